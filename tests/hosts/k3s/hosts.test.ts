@@ -16,7 +16,7 @@ const bootOf = (host: Host) => sh(host, 'cat /proc/sys/kernel/random/boot_id');
 const slowly = (what: string, holds: () => Promise<boolean>) => until(what, STEP_MS, () => pause(1_000).then(holds));
 
 async function nodeSettings(host: Host, role: string): Promise<Settings> {
-  const build = `nix-build ${HERE}/host.nix -o /srv/k3s --argstr role ${role} --arg servers '[ "10.77.0.1" ]'`;
+  const build = `nix-build ${HERE}/host.nix -o /srv/node --argstr role ${role} --arg servers '[ "10.77.0.1" ]'`;
   const { program, units } = JSON.parse(await sh(host, `cat $(${build})`));
   await sh(host, `ln -s ${program} /srv/n3x-k3s`);
   return { units, etc: { 'n3x/hooks/before': `${program} before "$1"`, 'n3x/hooks/after': `${program} after` } };

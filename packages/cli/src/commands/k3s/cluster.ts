@@ -15,7 +15,7 @@ import { stateText } from '../../wait/vm-verdict.ts';
 import { openLogin, UNATTENDED } from '../guest/login.ts';
 import { finished, SSH_FAILED, start } from '../guest/programs.ts';
 import { shellWord } from '../guest/shell-text.ts';
-import { clusterName, ROLES, type Role, setOf } from './parts.ts';
+import { clusterName, namesOf, ROLES, type Role, setOf } from './parts.ts';
 
 /** Time in ms for a verb, unless `--timeout` names one. Each VM may have to be built, and they start one by one. */
 const WORK_MS = 1_800_000;
@@ -23,7 +23,8 @@ const WORK_MS = 1_800_000;
 const ASK_MS = 45_000;
 const PAUSE_MS = 2_000;
 const OUTPUT_MAX = 1_048_576;
-const NODE_LINE = '{.metadata.name},{.status.nodeInfo.kubeletVersion},{.spec.unschedulable}';
+const NODE_LINE =
+  '{.metadata.name},{.status.nodeInfo.kubeletVersion},{.spec.unschedulable},{.status.conditions[?(@.type=="Ready")].status}';
 
 /** The query of a read on which a change depends. */
 export const FRESH = { query: { consistency: 'linearizable' } } as const;
@@ -74,6 +75,11 @@ export class K3s {
     const { items } = await this.context.call('listSets', FRESH);
     const set = setOf(items, this.name, role);
     if (set !== undefined && !set.deleting) return set;
+    if (set === undefined && items.some(({ name }) => name === `${this.name}-${role}`)) {
+      throw this.refusal(
+        `set ${this.name}-${role} lacks the labels of k3s: see \`n3xctl vm history ${this.name}-${role}\``,
+      );
+    }
     if (ROLES.every((one) => setOf(items, this.name, one) === undefined)) throw unknownK3s(this.name);
     throw this.refusal(`its set of ${role}s was deleted: finish with \`n3xctl k3s delete ${this.name}\``);
   }
@@ -139,7 +145,7 @@ export class K3s {
   }
 
   /** The nodes that Kubernetes knows, by name. */
-  async records(server: K3sNode): Promise<Map<string, { version: string; isCordoned: boolean }>> {
+  async records(server: K3sNode): Promise<Map<string, { version: string; isCordoned: boolean; isReady: boolean }>> {
     const text = await this.run(
       server,
       ['kubectl', 'get', 'nodes', '-o', `jsonpath={range .items[*]}${NODE_LINE} {end}`],
@@ -147,7 +153,10 @@ export class K3s {
     );
     const rows = text.split(' ').flatMap((line) => (line === '' ? [] : [printable(line).split(',')]));
     return new Map(
-      rows.map(([name = '', version = '', cordoned]) => [name, { version, isCordoned: cordoned === 'true' }]),
+      rows.map(([name = '', version = '', cordoned, ready]) => [
+        name,
+        { version, isCordoned: cordoned === 'true', isReady: ready === 'True' },
+      ]),
     );
   }
 
@@ -157,6 +166,16 @@ export class K3s {
       if ((await this.state(node)) === 'ready') continue;
       throw this.refusal(`${node.name} is not ready: see \`n3xctl k3s status ${this.name}\`, and then run this again`);
     }
+  }
+
+  /** Its tokens that exist. Rejects if hosts get one, because then it belongs to their k3s. */
+  async tokens(): Promise<string[]> {
+    const { items } = await this.context.call('listSecrets', FRESH);
+    const own = items.filter(({ name }) => ROLES.map(namesOf(this.name).secret).includes(name));
+    const delivered = own.find(({ hosts }) => hosts.length > 0);
+    if (delivered)
+      throw this.refusal(`nothing was changed, because hosts use secret ${delivered.name}: check the name`);
+    return own.map(({ name }) => name);
   }
 
   /** An error that names the cluster. */
@@ -207,6 +226,8 @@ export class K3s {
 /** Names a node that is not up yet. Throws if it needs help. */
 export function onItsWay({ vm }: K3sNode): string {
   const text = `${vm.name} (${stateText(vm)})`;
+  if (vm.status.reason === 'NoHostFits')
+    throw new CommandFailure(ERROR_CODES.refused, `${text} has no place: add a host`);
   if (vm.phase !== 'failed' && vm.power === 'running') return text;
   const hint = `see \`n3xctl vm show ${vm.name}\`, and then run this again`;
   throw new CommandFailure(ERROR_CODES.driver, `${text} does not run`, { hint });

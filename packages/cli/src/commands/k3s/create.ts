@@ -115,7 +115,7 @@ async function check(k3s: K3s, declared: Declaration[], exists: boolean): Promis
   for (const { action, fields, notes, placements, ...object } of plan.objects) {
     if (exists && (action === 'change' || action === 'refuse')) {
       const other = fields[0] === undefined ? 'other settings' : `another ${fields[0].path} in ${object.name}`;
-      const message = `k3s ${name} exists already, with ${other}: use \`n3xctl k3s scale\`, \`upgrade\` or \`repair\``;
+      const message = `k3s ${name} exists already, with ${other}: use \`n3xctl k3s scale\`, \`upgrade\` or \`repair\`. If it has never come up, delete it first`;
       throw new N3xError(ERROR_CODES.conflict, message);
     }
     if (action === 'refuse')
@@ -128,10 +128,11 @@ async function check(k3s: K3s, declared: Declaration[], exists: boolean): Promis
 }
 
 /** A token is never replaced: k3s encrypts its data with it. */
-async function makeTokens({ context, name }: K3s): Promise<void> {
-  const { items } = await context.call('listSecrets', FRESH);
+async function makeTokens(k3s: K3s): Promise<void> {
+  const { context, name } = k3s;
+  const known = await k3s.tokens();
   for (const secret of ROLES.map(namesOf(name).secret)) {
-    if (items.some((one) => one.name === secret)) continue;
+    if (known.includes(secret)) continue;
     const body = { value: randomBytes(32).toString('hex'), follow: 'none' } as const;
     await context.call('setSecret', { params: { name: secret }, body });
   }

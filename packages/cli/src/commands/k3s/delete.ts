@@ -20,9 +20,7 @@ export async function remove(
     return ROLES.flatMap((role) => setOf(items, name, role) ?? []);
   };
   const sets = await findSets();
-  const secrets = (await context.call('listSecrets', FRESH)).items.filter((one) =>
-    ROLES.map(names.secret).includes(one.name),
-  );
+  const secrets = await k3s.tokens();
   const network = (await context.call('listNetworks', FRESH)).items.find(
     (one) => one.name === names.network && one.collection?.name === names.collection,
   );
@@ -37,7 +35,7 @@ export async function remove(
   if (flags.wait === false && sets.length > 0)
     return await show('its VMs are going; then run this again for its network and tokens');
   await k3s.until(async () => (await findSets()).map((set) => `set ${set.name} (${set.waitsFor})`)[0]);
-  for (const secret of secrets) await context.call('deleteSecret', { params: { name: secret.name } });
+  for (const secret of secrets) await context.call('deleteSecret', { params: { name: secret } });
   if (network !== undefined) await context.call('deleteNetwork', { params: { name: network.name } });
   await show('deleted');
 }

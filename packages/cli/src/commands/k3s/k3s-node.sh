@@ -102,20 +102,7 @@ init() {
   echo "k3s founds a cluster on $node, and the other nodes join it"
 }
 
-before() {
-  # The way out for a host whose k3s is broken.
-  systemctl --quiet is-active k3s && [ "$(stored)" = member ] || return 0
-  if ! works; then
-    [ "$1" = live ] || fail "$node is not ready, so it cannot be drained. To reboot it anyway, first run: systemctl stop k3s"
-    return
-  fi
-  : >$served
-  # Pods outlive a restart of k3s, and etcd does not.
-  if [ "$1" != live ]; then
-    was=$(as_node get node "$node" -o 'jsonpath={.spec.unschedulable}')
-    [ "$was" = true ] || { : >$cordoned && sync -f $cordoned; }
-    as_node drain "$node" --ignore-daemonsets --delete-emptydir-data
-  fi
+need_peers() {
   [ "$role" = server ] || return 0
   all=$(as_admin get nodes -l node-role.kubernetes.io/etcd -o "jsonpath={range .items[*]}{.metadata.name}=$is_ready {end}")
   for one in $all; do
@@ -123,11 +110,31 @@ before() {
   done
 }
 
+before() {
+  rm -f $served
+  # The way out for a host whose k3s is broken.
+  systemctl --quiet is-active k3s && [ "$(stored)" = member ] || return 0
+  if ! works; then
+    [ "$1" = live ] || fail "$node is not ready, so it cannot be drained. To reboot it anyway, first run: systemctl stop k3s"
+    return
+  fi
+  need_peers
+  : >$served
+  # Pods outlive a restart of k3s, and etcd does not.
+  if [ "$1" != live ]; then
+    was=$(as_node get node "$node" -o 'jsonpath={.spec.unschedulable}')
+    [ "$was" = true ] || { : >$cordoned && sync -f $cordoned; }
+    as_node drain "$node" --ignore-daemonsets --delete-emptydir-data
+    need_peers
+  fi
+}
+
 heartbeat() { as_node --request-timeout=4s -n kube-node-lease get lease "$node" -o 'jsonpath={.spec.renewTime}' 2>/dev/null; }
 
 # A node that an admin has cordoned stays so.
 after() {
-  [ -e $served ] || [ -e $cordoned ] || return 0
+  # A node that was broken before its turn must not hold up every rollout.
+  [ -e $served ] || { [ -e $cordoned ] && works; } || return 0
   echo "n3x-k3s: waiting until $node is ready" >&2
   # After a live switch the record is still Ready, so only a new heartbeat shows that the kubelet runs.
   until systemctl --quiet is-active k3s && first=$(heartbeat); do sleep 2; done

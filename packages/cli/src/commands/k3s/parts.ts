@@ -105,3 +105,14 @@ export function withK3s(template: VmSpec, name: string, role: Role, minor: numbe
     source: { ...source, modules: [{ kind: 'text', name: MODULE, text: moduleText(name, role, minor) }, ...others] },
   };
 }
+
+/** A changed template of a set. If that is part of k3s, it keeps the labels, tokens and module that flags would replace. */
+export function keepingK3s(set: Pick<SetView, 'name' | 'template'>, asked: VmSpec): VmSpec {
+  const { labels, secrets = [] } = set.template;
+  const role = ROLES.find((one) => set.name === namesOf(labels[roleLabel(one)] ?? '').set(one));
+  if (role === undefined) return asked;
+  const name = labels[roleLabel(role)] ?? '';
+  const tokens = ROLES.map((one) => nameInProject(namesOf(name).secret(one)));
+  const all = new Set([...secrets.filter((one) => tokens.includes(one)), ...(asked.secrets ?? [])]);
+  return withK3s({ ...asked, secrets: [...all] }, name, role, minorOf(set.template));
+}

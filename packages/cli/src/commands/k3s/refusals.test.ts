@@ -1,6 +1,9 @@
 /** Wrong input that n3xctl refuses before it asks the cluster. tests/hosts/k3s has the rest. */
+
+import { vmSpecSchema } from '@n3x/core/model/vm';
 import t from 'tap';
 import { runCli } from '../../testing/run-cli.ts';
+import { keepingK3s, withK3s } from './parts.ts';
 import { checkStep } from './upgrade.ts';
 
 const WRONG = {
@@ -29,4 +32,11 @@ t.test('an upgrade that has stopped halfway can only be finished', async (t) => 
   t.doesNotThrow(() => checkStep([36, 35], 36));
   t.throws(() => checkStep([36, 35], 37), /from 1.35 to 1.36 first/);
   t.throws(() => checkStep([36, 35], 35), /cannot go back/);
+});
+
+t.test('an update with other labels, modules and secrets leaves k3s in place', async (t) => {
+  const plain = vmSpecSchema.parse({ source: { kind: 'inline' } });
+  const template = withK3s({ ...plain, secrets: ['lab-k3s-agent'] }, 'lab', 'agent', 35);
+  t.same(keepingK3s({ name: 'lab-agent', template }, plain), template);
+  t.same(keepingK3s({ name: 'copy', template }, plain), plain);
 });

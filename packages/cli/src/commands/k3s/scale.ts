@@ -33,12 +33,14 @@ async function needRoom(k3s: K3s, { name, template, replicas }: SetView, count: 
 async function takeOut(k3s: K3s, server: K3sNode, node: K3sNode): Promise<void> {
   const record = (await k3s.records(server)).get(node.name);
   // Only a kubelet that runs can end its pods.
-  if (record !== undefined && (await k3s.state(node)) === 'ready') {
+  if (record?.isReady === false) k3s.context.tell(`${node.name} is not ready, so it is not drained`);
+  if (record?.isReady) {
     k3s.context.tell(`draining ${node.name}`);
     const seconds = Math.ceil(Math.min(DRAIN_MS, k3s.deadline.remainingMs() / 2) / 1000) + 1;
     const flags = ['--ignore-daemonsets', '--delete-emptydir-data', `--timeout=${seconds}s`];
     await k3s.run(server, ['kubectl', 'drain', node.name, ...flags]).catch(async (error: unknown) => {
       if (!record.isCordoned) await k3s.run(server, ['kubectl', 'uncordon', node.name]);
+      else k3s.context.tell(`${node.name} stays cordoned until \`kubectl uncordon ${node.name}\``);
       throw error;
     });
   }

@@ -30,6 +30,11 @@ export async function upgrade(
   if (!now.includes(to)) {
     await k3s.needReady(nodes);
     const server = await k3s.server();
+    // A VM still runs its old version while the next one is built.
+    checkStep(
+      [...(await k3s.records(server)).values()].flatMap(({ version }) => Number(version.split('.')[1]) || []),
+      to,
+    );
     await k3s.run(server, ['snapshot', `before-1-${to}`]);
     context.tell(`${server.name} has a snapshot of etcd in /var/lib/rancher/k3s/server/db/snapshots`);
   }

@@ -67,7 +67,8 @@ async function change(
     const found = await findEither(context, name, deadlines.request);
     const before = 'vm' in found ? found.vm : found.set;
     const present = 'vm' in found ? found.vm.spec : found.set.template;
-    const asked = await checkedSpec(await make(present));
+    const made = await checkedSpec(await make(present));
+    const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, made) : made;
     if (flags.userData !== undefined) context.warn(await userDataNotes(asked));
     const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
     const spec = { ...asked, ...kept };

@@ -186,7 +186,7 @@ export function whatSetWaitsFor(set: VmSet, progress: SetProgress): string {
   if (current?.outcome === 'failed') {
     const left = outdated.length === 0 ? '' : `; ${outdated.length} of ${places.length} keep their previous revision`;
     const canGoBack = set.revisions.some(({ outcome, number }) => outcome === 'ready' && number !== set.current);
-    const orBack = canGoBack ? `, or \`n3xctl vm rollback ${set.name}\`` : '';
+    const orBack = canGoBack && set.onFailure !== 'keep' ? `, or \`n3xctl vm rollback ${set.name}\`` : '';
     return `revision ${set.current} has failed (${current.message ?? 'a member did not get ready'})${left}: update the set again${orBack}`;
   }
   const next = nextToUpdate(set, progress);
