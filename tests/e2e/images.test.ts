@@ -1,7 +1,7 @@
 /** Images on two real daemons: from a server on loopback and from files, to the other host and into volumes. */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -134,8 +134,10 @@ t.test('uploads work over TLS and ssh, and a member needs an approval for a URL'
 t.test('a copy that was damaged on its disk is not passed on', async (t) => {
   const { id } = await show('base');
   const file = (host: Host): string => join(pool(host), 'images', id, 'volume.img');
-  await rm(file(one));
-  await writeFile(file(one), Buffer.concat([Buffer.of(1), DISK.subarray(1)], 8 * MIB));
+  // In one step, or the host may see its copy missing and give it up.
+  const damaged = join(one.directory, 'damaged');
+  await writeFile(damaged, Buffer.concat([Buffer.of(1), DISK.subarray(1)], 8 * MIB));
+  await rename(damaged, file(one));
   await rm(file(two));
   const problem = await until('the copy fails', WAIT_MS, async () => (await show('base')).hosts[1]?.problem ?? false);
   t.match(problem, /has another digest/);
