@@ -70,8 +70,8 @@ t.test('every option of the NixOS module is described', async (t) => {
   const options = [...read('nix/module.nix').matchAll(/^( +)([\w.]+) = mk(?:Enable)?Option\b/gm)];
   // Deeper ones are within `settings`.
   const names = options.map(([, indent = '', name = '']) => (indent.length > 4 ? `settings.${name}` : name));
-  for (const part of ['qemu', 'netboot']) {
-    for (const [, name] of read(`nix/${part}.nix`).matchAll(/(\w+) = lib\.mk(?:Enable)?Option/g))
+  for (const part of ['qemu', 'netboot', 'k3s', 'hooks']) {
+    for (const [, name] of read(`nix/${part}.nix`).matchAll(/(\w+) = (?:(?:lib\.)?mk(?:Enable)?Option|hook )/g))
       names.push(`${part}.${name}`);
   }
   const described = [...read('docs/reference/nixos-module.md').matchAll(/^\| `services\.n3x\.([\w.]+)` \|/gm)].map(

@@ -10,6 +10,8 @@ const ATTEMPTS = 15;
 
 /** Founds the cluster if all servers answer and none has ever had data. Gives whether it has done so. */
 export async function foundIfNew(k3s: K3s): Promise<boolean> {
+  // Without an n3xd, this fails now instead of waiting for one.
+  await k3s.set('server');
   let [isFounded, failures] = [false, 0];
   await k3s.until(async () => {
     const { replicas, revisions, waitsFor } = await k3s.set('server');
