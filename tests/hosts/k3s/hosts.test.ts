@@ -55,7 +55,7 @@ await t.test('a rollout brings k3s, which waits for its tokens and for init', as
   t.match(await n1.run(['/srv/n3x-k3s', 'init']), { code: 1, stderr: /has a cluster already/ });
 });
 
-await t.test('a disruption budget pauses the rollout, and the node ends uncordoned', async (t) => {
+await t.test('a disruption budget keeps a host from rebooting, and the node ends uncordoned', async (t) => {
   await guardedPod(kubectl, 'n2');
   const boot = await bootOf(n2);
   await reboot('budget', '--host-timeout 30s n2');
