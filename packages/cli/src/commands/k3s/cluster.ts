@@ -135,7 +135,7 @@ export class K3s {
     return undefined;
   }
 
-  /** The first server that is ready. Rejects if there is none. */
+  /** The first server that is ready. Rejects without one. */
   async server(): Promise<K3sNode> {
     const server = await this.readyServer();
     if (server !== undefined) return server;

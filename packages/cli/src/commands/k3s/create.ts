@@ -61,7 +61,7 @@ function forwardsOf({ source }: VmSpec) {
   return source.kind === 'inline' ? source.forwards : [];
 }
 
-/** The port of the cluster's address for the API: the one that it has, or else the first free one. */
+/** The port of the cluster's address for the API: its present port, or else the first free one. */
 async function portFor(context: Context, sets: readonly SetView[], before: SetView | undefined) {
   if (before !== undefined) return forwardsOf(before.template).find((one) => one.guestPort === API_PORT)?.clusterPort;
   const { cluster } = await context.call('getCluster', FRESH);

@@ -38,7 +38,7 @@ export async function repair(context: Context, args: readonly string[], flags: K
         continue;
       }
       if (state === 'member') {
-        // It may have lost only its password. k3s stores the next one that it shows.
+        // It may have lost only its password. k3s then stores its new password.
         await k3s.run(server, [
           'kubectl',
           '-n',

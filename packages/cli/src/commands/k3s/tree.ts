@@ -51,7 +51,7 @@ export function addK3s(program: Command, terminal: Terminal): void {
   }).option('--server <url>', "URL of the API (default: the cluster's address, or else a server's)");
   const scale = add({
     name: 'scale',
-    description: 'bring the servers or agents to another number; those that go are drained first',
+    description: 'bring the servers or agents to another number, with a drain before each deletion',
     destructive: true,
     work: READY,
     examples: ['n3xctl k3s scale lab --agents 4'],
