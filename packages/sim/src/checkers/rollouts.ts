@@ -20,7 +20,7 @@ export const ROLLOUT_TRUTH = 'S6 rollout-truth';
 export const ROLLOUT_PAUSE = 'S6 rollout-pause';
 export const SHARED_SLOTS = 'S4 shared-slots';
 export const ROLLOUT_REVISION = 'S6 rollout-revision';
-const ROLLOUT_HOOKS = 'S6 rollout-hooks';
+export const ROLLOUT_HOOKS = 'S6 rollout-hooks';
 
 /** Time in ms within which the leader must have noticed that a host is down. */
 const NOTICED_MS = 30_000;

@@ -346,6 +346,11 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'The other hosts are left without a quorum. Look at the configuration when the host got its turn.',
     shows: ['entries', 'applies'],
   },
+  'S6 rollout-hooks': {
+    promise: 'A host changes only after its first hook, and counts as well only after its second.',
+    broken: 'A hook had failed or not ended. Look at the reports of that host.',
+    shows: ['entries', 'applies'],
+  },
   'S6 rollout-pause': {
     promise: 'When a host fails in a rollout, no further host begins until a user has decided.',
     broken: 'Another host was given its turn after a failure. Look at the order of the two entries.',

@@ -94,7 +94,7 @@ async function templateOf(
     const source = before?.template.source;
     const keys = (source?.kind === 'inline' && source.sshKeys) || (await callerKeys(context.terminal.env));
     if (keys.length > 0) return keys;
-    throw new UsageError('n3xctl sets k3s up through ssh, and you have no key: run ssh-keygen, or give --ssh-key FILE');
+    throw new UsageError('the setup of k3s needs ssh, and you have no key: run ssh-keygen, or give --ssh-key FILE');
   };
   const spec = await checkedSpec((await vmRequest(set(role), asked, context.pathBase, undefined, findKeys)).spec);
   if (role === 'agent' || flags.shareHosts) return spec;

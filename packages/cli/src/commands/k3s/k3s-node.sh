@@ -54,8 +54,9 @@ plan() {
   [ -n "$address" ] || why="an IPv4 address on ${link:-a link with a default route}"
   for file in $token $agent_token; do [ -s "$file" ] || why="the secret $file"; done
   [ "$now" != removed ] || why='"n3x-k3s rejoin", because this server was removed from etcd'
+  [ -z "$why" ] || return 0
   # A server with data knows its peers, and they may need it to get ready.
-  [ -z "$why" ] && [ "$role $now" != 'server member' ] || return 0
+  [ "$role $now" != 'server member' ] || return 0
   for server in $servers; do
     case $(ask "$server") in 'ready '*) peer=$server && break ;; esac
   done

@@ -5,7 +5,8 @@ import { acceptFlag } from '../spellings.ts';
 import { repeated, verbsOf, YES } from '../verb.ts';
 
 const READY = { until: 'all nodes are ready', waits: true } as const;
-const STEPS = 'n3xctl itself takes the steps, through ssh, for up to 30m. After a break, run the same command again.';
+const STEPS =
+  'This command takes the steps itself, through ssh, for up to 30m. After a break, run the same command again.';
 
 /** Adds `k3s`. */
 export function addK3s(program: Command, terminal: Terminal): void {
