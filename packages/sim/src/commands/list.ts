@@ -39,6 +39,7 @@ import { ACKNOWLEDGED, INVARIANTS, ONCE } from '../checkers/reference-machine.ts
 import { REPLACED_KEPT, REPLICA_REMAINS } from '../checkers/replicas.ts';
 import { RESTART_POLICY } from '../checkers/restarts.ts';
 import {
+  ROLLOUT_HOOKS,
   ROLLOUT_LIMIT,
   ROLLOUT_PAUSE,
   ROLLOUT_QUORUM,
@@ -138,6 +139,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [ROLLOUT_QUORUM]: 'a rollout takes no voter that the cluster cannot spare',
   [ROLLOUT_REVISION]: 'all hosts of a rollout build the same revision of its flake',
   [ROLLOUT_TRUTH]: 'every host of a rollout ends with the system that is reported',
+  [ROLLOUT_HOOKS]: 'a host changes only between its two hooks',
   [ROLLOUT_PAUSE]: 'a rollout takes no further host after a failure until a user decides',
   [SET_SPARED]: 'drains, rebalancing and reboots of rollouts never take down more VMs of a set than allowed',
   [ROLLOUT_WAITS]: 'a rollout goes on only when the VMs that it has moved or stopped are ready again',

@@ -56,7 +56,7 @@ plan() {
   [ "$now" != removed ] || why='"n3x-k3s rejoin", because this server was removed from etcd'
   [ -z "$why" ] || return 0
   # A server with data knows its peers, and they may need it to get ready.
-  [ "$role $now" != 'server member' ] || return 0
+  [ "$role" != server ] || [ "$now" != member ] || return 0
   for server in $servers; do
     case $(ask "$server") in 'ready '*) peer=$server && break ;; esac
   done
