@@ -46,7 +46,8 @@ for (const name of SHORT) {
 
 t.test('n3xd loads the code for devices and for the web page only when it needs it', async (t) => {
   const from = await loadedWith('../../agent/src/daemon/daemon.ts');
-  const later = /drivers\/devices\/(?!vm-devices)|packages\/serve\/|api\/web-page|api\/remote\/listeners|boot\/plug/;
+  const later =
+    /drivers\/devices\/(?!vm-devices)|packages\/serve\/(?!src\/(certificate|plain-address))|api\/web-page|api\/remote\/listeners|boot\/plug/;
   t.ok(from.size > 1, 'it was followed');
   t.same(
     [...from.keys()].filter((input) => later.test(input)).map((input) => chain(from, input)),

@@ -1,28 +1,7 @@
 /** The IP addresses of clients, also behind proxies. */
-import { BlockList, isIP, isIPv4, SocketAddress } from 'node:net';
+import { BlockList, isIPv4 } from 'node:net';
+import { addressBytes, plainAddress } from '@n3x/serve/plain-address';
 import type { AddressRange } from '../config/remote-keys.ts';
-
-/** An address in the form that policies read: no zone, and no IPv4 inside IPv6. Undefined if `text` is no address. */
-export function plainAddress(text: string): string | undefined {
-  const [bare = ''] = text.split('%');
-  if (isIP(bare) === 0) return undefined;
-  if (isIPv4(bare)) return bare;
-  const { address } = new SocketAddress({ address: bare, family: 'ipv6' });
-  // A URL writes all groups in hex.
-  return /^::ffff:(\d+\.[\d.]+)$/.exec(address)?.[1] ?? new URL(`http://[${address}]`).hostname.slice(1, -1);
-}
-
-/** The 4 or 16 bytes of a plain address. */
-export function addressBytes(plain: string): Buffer {
-  if (isIPv4(plain)) return Buffer.from(plain.split('.').map(Number));
-  const [head = '', tail = ''] = plain.split('::').map((part) =>
-    part
-      .split(':')
-      .map((group) => group.padStart(4, '0'))
-      .join(''),
-  );
-  return Buffer.from(head.padEnd(32 - tail.length, '0') + tail, 'hex');
-}
 
 /** One text for all addresses of one party. With IPv6, a single machine can use a whole /64. */
 export function partyOf(plain: string): string {

@@ -3,9 +3,9 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Endpoint } from '@n3x/core/model/endpoint';
+import { pinOf, serverCertificate } from '@n3x/serve/certificate';
 import { readFile, stat } from '../base/disk.ts';
 import type { RemoteConfig } from '../config/config.ts';
-import { pinOf, serverCertificate } from './certificate.ts';
 import { keyText, type TlsKeys } from './tls-keys.ts';
 
 const FILE_BYTES_MAX = 65_536;

@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { anchorCertificate, serverCertificate } from './certificate.ts';
+import { anchorCertificate, serverCertificate } from '@n3x/serve/certificate';
 
 /** Writes the PEM files into `directory`, and returns their paths. */
 export async function tlsFiles(directory: string, name: string): Promise<Record<'ca' | 'cert' | 'key', string>> {

@@ -3,10 +3,10 @@
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
+import { anchorCertificate } from '@n3x/serve/certificate';
 import { writeFileAtomically } from '../base/atomic-file.ts';
 import { readFile } from '../base/disk.ts';
 import { hasCode } from '../base/files.ts';
-import { anchorCertificate } from './certificate.ts';
 
 /** The file in the data directory. */
 export const TLS_KEYS_FILE = 'tls-keys.pem';

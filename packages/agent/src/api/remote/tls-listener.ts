@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { plainAddress } from '../../http/client-address.ts';
+import { plainAddress } from '@n3x/serve/plain-address';
 import type { Credentials } from '../../http/credentials.ts';
 import type { Strangers } from '../../http/strangers.ts';
 import type { ApiServer } from '../server.ts';

@@ -5,8 +5,8 @@ import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type Serv
 import { METRICS_MEDIA_TYPE } from '@n3x/core/api/service-routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { plainAddress } from '@n3x/serve/plain-address';
 import { readFile } from '../../base/disk.ts';
-import { plainAddress } from '../../http/client-address.ts';
 import { refuseCrossSite } from '../../http/cross-site.ts';
 import { Strangers } from '../../http/strangers.ts';
 

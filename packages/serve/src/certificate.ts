@@ -5,7 +5,7 @@
  * names, and the anchor is its issuer. Both are valid at any time.
  */
 import { createHash, createPublicKey, type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto';
-import { addressBytes, plainAddress } from './client-address.ts';
+import { addressBytes, plainAddress } from './plain-address.ts';
 
 /** Tags of DER (X.690), and of the fields of a certificate. */
 const TAG = {
