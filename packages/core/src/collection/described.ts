@@ -12,17 +12,12 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { DEFAULT_CLUSTER_SETTINGS, NEW_VCPU_OVERCOMMIT } from '../model/cluster.ts';
-import { chosenMacs, type Vm, type VmSpec, type Volume, vmVolumes } from '../model/vm.ts';
+import { chosenMacs, mapVolumes, type Vm, type VmSpec, type Volume, vmVolumes } from '../model/vm.ts';
 import { DEFAULT_POOL } from '../model/volume.ts';
 
 type DeclaredVm = Extract<Declaration, { kind: 'vm' }>;
 
 const UNSET = { replicateSeconds: null, replicas: null, snapshotSeconds: null, retention: null };
-
-function mapVolumes(spec: VmSpec, map: (volume: Volume) => Volume): VmSpec {
-  const { source } = spec;
-  return source.kind === 'inline' ? { ...spec, source: { ...source, volumes: source.volumes.map(map) } } : spec;
-}
 
 function asItIs(vm: Vm, volume: Volume): Volume {
   const real = vmVolumes(vm).find(({ name }) => name === volume.name);

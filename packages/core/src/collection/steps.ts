@@ -3,7 +3,6 @@ import type { Declaration } from '../api/collection-routes.ts';
 import type { Step } from '../machine/collection/commands.ts';
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
 import { inForce } from '../machine/in-force.ts';
-import { completed } from '../machine/network/network.ts';
 import { findProject } from '../machine/project/find.ts';
 import { membersOf } from '../machine/set/set.ts';
 import { same } from '../machine/state/difference.ts';
@@ -12,10 +11,10 @@ import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { isFirstKind } from '../model/collection.ts';
 import { shownSource } from '../model/image.ts';
 import { FAMILIES } from '../model/ip.ts';
-import { mtuOf, type NetworkChanges, type NetworkSpec, vxlanOf } from '../model/network.ts';
+import { completed, mtuOf, type NetworkChanges, type NetworkSpec, vxlanOf } from '../model/network.ts';
 import { VXLAN_MAX } from '../model/network-limits.ts';
 import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
-import { mayLoseData, type Vm, type VmSpec } from '../model/vm.ts';
+import { hasOwnDisks, mayLoseData, type VmSpec } from '../model/vm.ts';
 import { wantedAddresses } from '../model/vm-address.ts';
 import { templateRevision } from '../model/vm-set.ts';
 import { specToStore } from './described.ts';
@@ -179,14 +178,6 @@ export function stepsTowards(state: ClusterState, declared: Declaration, uid: ()
     case 'vmset':
       return setSteps(state, declared, uid);
   }
-}
-
-/** Whether its flake or its modules may have disks. n3x does not manage them, so it cannot keep them. */
-function hasOwnDisks(vm: Vm): boolean {
-  const { source } = vm.spec;
-  // Without volumes, only the disks of a module can be the data that `disposable: false` protects.
-  const mayHave = source.kind === 'flake' || (source.modules.length > 0 && source.volumes.length === 0);
-  return mayHave && (vm.home !== undefined || vm.assignment !== null) && !mayLoseData(vm);
 }
 
 /** Whether the future VMs of a set need the network. The state machine counts only VMs that exist. */

@@ -10,7 +10,7 @@
 import { z } from 'zod';
 import { bridgeNameSchema } from './bridge.ts';
 import { collectionMarkSchema } from './collection.ts';
-import { contains, FAMILIES, type Family, only, parseAddress, parseRange, parseSubnet } from './ip.ts';
+import { contains, FAMILIES, type Family, formatAddress, only, parseAddress, parseRange, parseSubnet } from './ip.ts';
 import { addressSchema, rangeSchema, subnetSchema } from './ip-schema.ts';
 import { SHAPES } from './link-profile.ts';
 import { annotationsSchema, nameSchema } from './names.ts';
@@ -275,4 +275,18 @@ export function mtuOf({ link }: NetworkSpec): number | undefined {
 /** How many released addresses of a network are held back. No VM gets one of them. */
 export function heldCount({ released, freed }: Network): number {
   return released - freed;
+}
+
+/** The spec of a new network. Hosts that connect guests are also their gateway, so without a choice it is the first address. */
+export function completed(spec: NetworkSpec): NetworkSpec {
+  if (spec.link === undefined) return spec;
+  if (spec.link.bridge !== undefined) return { ...spec, link: { ...spec.link, dhcp: 'external' } };
+  const next = { ...spec };
+  for (const family of FAMILIES) {
+    const subnet = parseSubnet(spec[family]?.subnet ?? '');
+    const given = spec[family];
+    if (subnet === undefined || given === undefined) continue;
+    next[family] = { gateway: formatAddress({ family, value: subnet.first + 1n }), ...given };
+  }
+  return next;
 }

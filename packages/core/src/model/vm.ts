@@ -19,7 +19,7 @@ import { standbyHostsSchema } from './standby.ts';
 import { allocatedAddressSchema, seenAddressSchema } from './vm-address.ts';
 import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
 import { vmNameSchema } from './vm-name.ts';
-import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX } from './vm-source.ts';
+import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX, type Volume } from './vm-source.ts';
 import { vmVolumeSchema } from './volume.ts';
 
 export * from './vm-source.ts';
@@ -371,4 +371,18 @@ export function isHalted(vm: Vm): boolean {
   const { halt } = vm.status;
   if (halt === undefined || vm.power !== 'running') return false;
   return halt.restarts === vm.restarts && halt.generation >= wishGeneration(vm);
+}
+
+/** Whether its flake or its modules may have disks. n3x does not manage them, so it cannot keep them. */
+export function hasOwnDisks(vm: Vm): boolean {
+  const { source } = vm.spec;
+  // Without volumes, only the disks of a module can be the data that `disposable: false` protects.
+  const mayHave = source.kind === 'flake' || (source.modules.length > 0 && source.volumes.length === 0);
+  return mayHave && (vm.home !== undefined || vm.assignment !== null) && !mayLoseData(vm);
+}
+
+/** The spec with each of its volumes changed. */
+export function mapVolumes(spec: VmSpec, map: (volume: Volume) => Volume): VmSpec {
+  const { source } = spec;
+  return source.kind === 'inline' ? { ...spec, source: { ...source, volumes: source.volumes.map(map) } } : spec;
 }

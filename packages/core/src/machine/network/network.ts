@@ -16,6 +16,7 @@ import {
 import {
   carrierOf,
   carrierText,
+  completed,
   heldCount,
   mtuOf,
   NETWORK_LIMIT,
@@ -61,20 +62,6 @@ function overlapping(state: ClusterState, spec: NetworkSpec): { other: Network; 
     }
   }
   return undefined;
-}
-
-/** The spec of a new network. Hosts that connect guests are also their gateway, so without a choice it is the first address. */
-export function completed(spec: NetworkSpec): NetworkSpec {
-  if (spec.link === undefined) return spec;
-  if (spec.link.bridge !== undefined) return { ...spec, link: { ...spec.link, dhcp: 'external' } };
-  const next = { ...spec };
-  for (const family of FAMILIES) {
-    const subnet = parseSubnet(spec[family]?.subnet ?? '');
-    const given = spec[family];
-    if (subnet === undefined || given === undefined) continue;
-    next[family] = { gateway: formatAddress({ family, value: subnet.first + 1n }), ...given };
-  }
-  return next;
 }
 
 /** Why the hosts cannot be on these subnets themselves; undefined when they can. */
