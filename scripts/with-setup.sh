@@ -224,6 +224,11 @@ if [ -n "$servers" ] && [ ! -x "$programs/conda/bin/restic" ] && have micromamba
   attempt 'nothing provides' micromamba create -q -y -p "$programs/conda" --override-channels -c conda-forge restic rclone ||
     fail 'micromamba could not install restic and rclone; its last words are above'
 fi
+if { [ -n "$servers" ] || [ "${N3X_SETUP:-}" = bench ]; } && [ ! -x "$programs/opentofu/bin/tofu" ] && have micromamba; then
+  say 'installing OpenTofu from conda-forge'
+  attempt 'nothing provides' micromamba create -q -y -p "$programs/opentofu" --override-channels -c conda-forge opentofu ||
+    fail 'micromamba could not install OpenTofu; its last words are above'
+fi
 
 # Bundles of the programs. Without them, the programs run from their sources, but start more slowly and need more memory.
 if [ ! -e packages/agent/dist/n3xd.mjs ] || [ ! -e packages/cli/dist/n3xctl.mjs ] || [ ! -e packages/cli/dist/page.json ] ||

@@ -1,53 +1,73 @@
-# One VM, managed through the remote API. See docs/operations/remote.md.
+# A database with its volume and password, and three web servers. See docs/operations/opentofu.md.
 terraform {
+  required_version = ">= 1.11"
   required_providers {
-    restapi = {
-      source  = "Mastercard/restapi"
-      version = "~> 3.0"
+    n3x = { source = "n3x.internal/n3x/n3x" }
+  }
+}
+
+# A plan file would have the value of any other variable.
+variable "password" {
+  type      = string
+  sensitive = true
+  ephemeral = true
+}
+
+resource "n3x_network" "backend" {
+  name = "backend"
+  spec {
+    ipv4 { subnet = "10.20.0.0/24" }
+    link { vxlan = "auto" }
+  }
+}
+
+resource "n3x_secret" "password" {
+  name             = "db-password"
+  value_wo         = var.password
+  value_wo_version = 1
+}
+
+resource "n3x_volume" "data" {
+  name     = "data"
+  size_mib = 10240
+}
+
+resource "n3x_vm" "db" {
+  name = "db"
+  spec {
+    memory_mib = 2048
+    secrets    = [n3x_secret.password.name]
+    source {
+      kind = "inline"
+      interfaces {
+        type    = "tap"
+        network = n3x_network.backend.name
+      }
+      # A replacement of the VM gets the same volume.
+      volumes {
+        name        = "data"
+        from        = n3x_volume.data.id
+        size_mib    = n3x_volume.data.size_mib
+        mount_point = "/var/lib"
+      }
     }
   }
 }
 
-variable "url" {
-  description = "The remote API of one server, like https://192.0.2.1:7443"
-  type        = string
-}
-
-variable "key" {
-  description = "A key from `n3xctl key create`"
-  type        = string
-  sensitive   = true
-}
-
-variable "memory_mib" {
-  type    = number
-  default = 512
-}
-
-variable "power" {
-  type    = string
-  default = "running"
-}
-
-provider "restapi" {
-  uri          = var.url
-  bearer_token = var.key
-  root_ca_file = "${path.module}/n3x-ca.pem"
-  id_attribute = "name"
-  # Stay below api.requests_per_second.
-  rate_limit = 40
-}
-
-resource "restapi_object" "web" {
-  path = "/v1/vms"
-  # n3x adds defaults and the status.
-  ignore_server_additions = true
-  data = jsonencode({
-    name  = "shop.web"
-    power = var.power
-    spec = {
-      source    = { kind = "inline" }
-      memoryMib = var.memory_mib
+resource "n3x_vm_set" "web" {
+  name     = "web"
+  replicas = 3
+  template {
+    source {
+      kind = "inline"
+      interfaces {
+        type    = "tap"
+        network = n3x_network.backend.name
+      }
     }
-  })
+  }
+}
+
+output "db_address" {
+  value = n3x_vm.db.addresses[0]
 }

@@ -15,6 +15,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'tests/hosts': ['tests/hosts/run.ts', 'missing'],
   'tests/hosts/k3s': ['tests/hosts/k3s/programs.ts'],
   'tests/e2e/restic/s3.test.ts': ['tests/e2e/restic/programs.ts'],
+  'tests/e2e/tofu': ['tests/e2e/tofu/program.ts'],
 };
 
 const N3XD = 'packages/agent/bin/n3xd.mjs';

@@ -38,6 +38,7 @@ import { benchSimulator } from './simulator.ts';
 import { benchSnapshots } from './snapshots.ts';
 import { benchStandby } from './standby.ts';
 import { etcdVersion } from './systems/etcd-cluster.ts';
+import { benchTofu } from './tofu.ts';
 import { benchTraces } from './traces.ts';
 import { benchTurns } from './turns.ts';
 
@@ -77,6 +78,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   simulator: benchSimulator,
   snapshots: benchSnapshots,
   standby: benchStandby,
+  tofu: benchTofu,
   traces: benchTraces,
   turns: onCluster(benchTurns),
 };

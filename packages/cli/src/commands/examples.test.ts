@@ -12,6 +12,9 @@ const WITHOUT_N3XD: Readonly<Record<string, number>> = {
   help: 0,
   manual: 0,
   'context list': 0,
+  'tofu install': 0,
+  // Only tofu starts it.
+  'tofu serve': 2,
   // There is no such context, invitation or login.
   ...Object.fromEntries(['use', 'show', 'set', 'rename', 'delete'].map((verb) => [`context ${verb}`, 3])),
   login: 2,

@@ -24,6 +24,7 @@ import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
 import { addWork } from './running-work/tree.ts';
 import { addSecrets } from './secret/tree.ts';
+import { addTofu } from './tofu/tree.ts';
 import { addTokens } from './token/tree.ts';
 import { addTop } from './top/tree.ts';
 import { addUi } from './ui/tree.ts';
@@ -44,6 +45,7 @@ const NOUNS = [
     addProjects,
     addCollections,
     addK3s,
+    addTofu,
     addHosts,
     addCluster,
     addRollouts,

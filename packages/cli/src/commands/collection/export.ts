@@ -6,26 +6,9 @@ import { firstFew } from '@n3x/core/base/first-few';
 import { DECLARED_MAX } from '@n3x/core/model/collection';
 import { vmNameIn } from '../../arguments/project-name.ts';
 import type { Context } from '../../context.ts';
+import { withoutDefaults } from '../../output/without-defaults.ts';
 import { stringify } from '../../output/yaml.ts';
 import { collectionFlag } from './files.ts';
-
-/** The object without the fields that the schema would fill in again. */
-function withoutDefaults(object: Declaration): unknown {
-  const short = structuredClone(object);
-  const visit = (part: unknown): void => {
-    if (typeof part !== 'object' || part === null) return;
-    for (const [key, value] of Object.entries(part)) {
-      if (!Array.isArray(part)) {
-        Reflect.set(part, key, undefined);
-        if (isDeepStrictEqual(declarationSchema.safeParse(short).data, object)) continue;
-        Reflect.set(part, key, value);
-      }
-      visit(value);
-    }
-  };
-  visit(short);
-  return short;
-}
 
 /** The fields in the order of the schema. A newer n3xd may send fields that this build does not know. */
 function written(object: Declaration, withDefaults: boolean): unknown {
@@ -33,7 +16,7 @@ function written(object: Declaration, withDefaults: boolean): unknown {
   if (withDefaults) return ordered;
   // Without `power`, a later apply does not start a VM that somebody has stopped.
   if ('power' in ordered && ordered.power === 'running') delete ordered.power;
-  return withoutDefaults(ordered);
+  return withoutDefaults(ordered, (short) => isDeepStrictEqual(declarationSchema.safeParse(short).data, ordered));
 }
 
 async function read(context: Context, project?: string) {

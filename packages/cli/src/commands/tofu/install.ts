@@ -1,0 +1,40 @@
+/** `tofu install`: writes the provider into a mirror in the file system. */
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { reasonOf } from '../../arguments/file-error.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+
+/** Nobody can register a name under `.internal`, so no public registry can offer another provider in its place. */
+const SOURCE = 'n3x.internal/n3x/n3x';
+/** Lock files have the hash of the script. So it names no path, and another text needs another version. */
+const [VERSION, SCRIPT] = ['1.0.0', '#!/bin/sh\nexec n3xctl tofu serve\n'];
+
+const USAGE = `terraform {
+  required_providers {
+    n3x = { source = "${SOURCE}" }
+  }
+}
+`;
+
+/** `tofu install`. It can be repeated. */
+export async function install(
+  context: Context,
+  _args: readonly string[],
+  options: { readonly directory?: string },
+): Promise<void> {
+  const { env, cwd } = context.terminal;
+  const mirror = options.directory ?? (env.HOME && join(env.HOME, '.terraform.d/plugins'));
+  if (!mirror) throw new UsageError('there is no place for the provider: set HOME, or name one with --directory');
+  const platform = `${process.platform}_${process.arch === 'x64' ? 'amd64' : process.arch}`;
+  const path = resolve(cwd, mirror, SOURCE, VERSION, platform, 'terraform-provider-n3x');
+  try {
+    await mkdir(dirname(path), { recursive: true });
+    await writeFile(path, SCRIPT);
+    await chmod(path, 0o755);
+  } catch (error) {
+    throw new UsageError(`cannot write ${path}: ${reasonOf(error)}`, 'name another place with --directory');
+  }
+  const text = () => `installed ${path}\nAdd this to your configuration, and run "tofu init":\n\n${USAGE}`;
+  await context.show({ source: SOURCE, version: VERSION, path }, { names: [path], text });
+}

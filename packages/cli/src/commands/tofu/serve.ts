@@ -1,0 +1,28 @@
+/** `tofu serve`: the life of the provider's process. */
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { listen } from '../../tofu/plugin/server.ts';
+import { Provider } from '../../tofu/provider.ts';
+
+/** Time in ms between two checks that tofu still runs. */
+const PARENT_MS = 1000;
+
+/** `tofu serve`. It ends when tofu says so, or is gone. */
+export async function serve(context: Context): Promise<void> {
+  const { env, takeSignals } = context.terminal;
+  const certificate = env['PLUGIN_CLIENT_CERT'];
+  if (!certificate) throw new UsageError('only tofu starts this command: run "n3xctl tofu install", then "tofu init"');
+  const provider = new Provider(context);
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+  const server = await listen(certificate, provider.methods(), end);
+  // Ctrl-C reaches tofu too, which still needs the answers to its open calls for its state.
+  const giveBack = takeSignals?.((signal) => (signal === 'SIGINT' || signal === 'SIGTERM' ? provider.stop() : end()));
+  const parent = process.ppid;
+  const timer = setInterval(() => process.ppid === parent || end(), PARENT_MS);
+  context.write(server.handshake);
+  await ended;
+  clearInterval(timer);
+  giveBack?.();
+  provider.close();
+  await server.close();
+}

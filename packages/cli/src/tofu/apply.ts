@@ -1,0 +1,52 @@
+/** Carries out a plan. Whatever fails, the state has every object that is known to exist. */
+import { assert } from '@n3x/core/base/assert';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { Interrupted } from '../output/error-report.ts';
+import { isPassing } from '../wait/poll.ts';
+import { actualOf } from './read.ts';
+import type { ResourceType } from './resource-types.ts';
+import { fullName, type Task } from './resources/resource.ts';
+import { checked } from './values/check.ts';
+import { assumed, isKnown, type Values } from './values/paths.ts';
+
+/** Deletes the object, unless it is gone already. */
+export async function destroy(type: ResourceType, task: Task): Promise<void> {
+  await task.cluster.identify(task.state['clusterId']);
+  await type.checkDelete?.(task);
+  try {
+    await type.delete(task);
+  } catch (error) {
+    task.cluster.forget();
+    const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
+    if (!isMissing || (await actualOf(type, task)) !== undefined) throw error;
+  }
+}
+
+/** Creates or changes the object. `store` gets each new state, which also counts if this rejects later. */
+export async function apply(
+  type: ResourceType,
+  asked: Task,
+  { config, planned }: Record<'config' | 'planned', Values>,
+  store: (state: unknown) => void,
+): Promise<void> {
+  // The plan has the old values under `ignore_changes`, and only the configuration has the write-only ones.
+  const hidden = type.shape.fields.filter(({ isWriteOnly }) => isWriteOnly).map(({ key }) => [key, config[key]]);
+  const settings = checked(type.schema, type.shape, { ...planned, ...Object.fromEntries(hidden) });
+  assert(settings !== undefined, 'an apply knows all values');
+  await asked.cluster.identify(planned['clusterId']);
+  const isNew = asked.state['id'] === undefined;
+  const task = isNew ? { ...asked, id: fullName(settings) } : asked;
+  const { id = task.id, finish } = await type.write(task, settings, isNew).catch((error) => {
+    if (isNew && isPassing(error)) {
+      task.warn(`${type.kind} ${task.id} may exist now: the next apply creates it, or says how to import it`);
+    }
+    throw error;
+  });
+  store(assumed(planned, { id }));
+  await finish().catch((error) => {
+    // After an error, tofu would replace the new object.
+    if (!(error instanceof Interrupted)) throw error;
+    task.warn(`${error.message}: ${error.hint}`);
+  });
+  if (!isKnown(planned)) store(assumed(planned, { id, ...(await type.outputs?.read({ ...task, id })) }));
+}

@@ -1,0 +1,184 @@
+/** Refreshes, plans and applies against the double of the API. tests/e2e/tofu has the real tofu. */
+import { PassThrough } from 'node:stream';
+import { declarationSchema, type Planned } from '@n3x/core/api/collection-routes';
+import { assert } from '@n3x/core/base/assert';
+import t, { type Test } from 'tap';
+import { z } from 'zod';
+import { Context } from '../context.ts';
+import { ApiDouble, apiError } from '../testing/api-double.ts';
+import { makeVm, makeVolume } from '../testing/objects.ts';
+import { apply, destroy } from './apply.ts';
+import { plan } from './plan.ts';
+import { valuesMessage } from './plugin/messages.ts';
+import { pack } from './plugin/msgpack.ts';
+import { encodeMessage, Received } from './plugin/protobuf.ts';
+import { Provider } from './provider.ts';
+import { imported, read } from './read.ts';
+import { RESOURCE_TYPES } from './resource-types.ts';
+import { Cluster } from './resources/cluster.ts';
+import { checked } from './values/check.ts';
+import { toTofu } from './values/convert.ts';
+import { UNKNOWN, type Values } from './values/paths.ts';
+
+function typeOf(name: string) {
+  const type = RESOURCE_TYPES.get(`n3x_${name}`);
+  assert(type !== undefined, name);
+  return type;
+}
+
+const [VM, NETWORK, VOLUME, SECRET] = [typeOf('vm'), typeOf('network'), typeOf('volume'), typeOf('secret')];
+const LIST = { index: 1, stale: false };
+const STORED = { id: 'it', clusterId: 'ours' };
+const vm = (source: object = {}, spec: object = {}) => ({
+  name: 'it',
+  spec: { source: { kind: 'inline', ...source }, ...spec },
+});
+
+/** A cluster with these objects. Its plans create every object, except those in `actions`. */
+async function setUp(t: Test, objects: object[] = [], actions: Record<string, Planned['action']> = {}) {
+  const api = await ApiDouble.start(t);
+  const items = objects.map((one) => ({ collection: null, object: declarationSchema.parse(one) }));
+  api.on('whoami', () => ({
+    principal: 'socket',
+    via: 'socket' as const,
+    key: null,
+    grants: [],
+    cluster: { id: 'ours', name: 'lab', endpoints: [] },
+  }));
+  api.on('exportObjects', () => ({ ...LIST, items }));
+  api.on('listVms', () => ({ ...LIST, items: [] }));
+  api.on('can', () => ({ allowed: true, message: '', policies: [] }));
+  api.on('applyCollection', () => ({ changed: true, index: 2 }));
+  api.on('planCollection', ({ body }) => {
+    const asked = z.object({ objects: z.array(declarationSchema) }).parse(body).objects;
+    const facts = { fields: [], drift: false, restarts: false, notes: ['a note'], placements: [] };
+    const planned = asked.map(({ kind, name }) => ({ kind, name, action: actions[name] ?? 'create', ...facts }));
+    return { collection: 'tofu', id: '0'.repeat(14), index: 1, objects: planned };
+  });
+  const streams = { stdin: new PassThrough(), stdout: new PassThrough(), stderr: new PassThrough() };
+  const terminal = { ...streams, env: {}, cwd: '/', startedAtMs: 0, interrupted: new AbortController().signal };
+  const context = new Context(terminal, { socket: api.socket, output: 'table', color: false });
+  const cluster = new Cluster(context, { wait: true, waitSeconds: 60, formerClusterId: 'former' });
+  const warnings: string[] = [];
+  const fresh = { cluster, id: 'it', state: {}, warn: (text: string) => void warnings.push(text) };
+  return { api, context, warnings, fresh, task: (state: Values) => ({ ...fresh, state: { ...STORED, ...state } }) };
+}
+
+t.test('known values are checked beside unknown ones, with the names of tofu', async (t) => {
+  const check = (values: Values) => checked(VM.schema, VM.shape, values);
+  t.equal(check(vm({ volumes: UNKNOWN, interfaces: [{ type: UNKNOWN }], boot: {} }, { labels: UNKNOWN })), undefined);
+  t.throws(() => check(vm({ volumes: [{ name: UNKNOWN, sizeMib: 0 }] })), {
+    message: /^spec.source.volumes\[0\].size_mib: must be at least 1/,
+  });
+  t.throws(() => check(vm({ ref: 'github:a/b' })), { code: 'N3X_INVALID', message: /ref: does not go with/ });
+  t.throws(() => check(vm({ boot: { passwordHash: 'plain' } })), {
+    message: /password_hash: has a wrong form or length$/,
+  });
+  t.same(check({ ...vm({ sshKeys: [] }), protected: false }), check(vm()));
+});
+
+t.test('what the cluster fills in or spells otherwise is no drift', async (t) => {
+  const disk = { name: 'root', sizeMib: 64 };
+  const booting = vm({ boot: { tpm: true }, volumes: [{ ...disk, image: 'base' }] });
+  const cases: [string, Values, Values][] = [
+    ['vm', { ...booting, deleteData: true }, { ...booting, power: 'stopped', protected: true }],
+    ['vm', vm({ volumes: [{ ...disk, from: 'v1-0' }] }), vm({ volumes: [{ ...disk, pool: 'fast' }] })],
+    ['vm', vm({ volumes: [{ ...disk, pool: 'default' }] }), vm({ volumes: [disk] })],
+    [
+      'network',
+      { closed: true, spec: { ipv6: { subnet: 'FD00:0::/64' }, dns: [], link: { vxlan: 'auto' } } },
+      { spec: { ipv6: { subnet: 'fd00::/64', gateway: 'fd00::1' }, link: { vxlan: 7 }, rules: [] } },
+    ],
+    ['project', { approved: { networks: ['b', 'a'] } }, { approved: { networks: ['a', 'b'] } }],
+    [
+      'image',
+      { source: { type: 'url', url: 'https://u:p@a.invalid/b?c' } },
+      { source: { type: 'url', url: 'https://a.invalid/b?...' } },
+    ],
+  ];
+  for (const [kind, written, actual] of cases) {
+    const { task } = await setUp(t, [{ kind, name: 'it', ...actual }]);
+    const [type, asked] = [typeOf(kind), task({ name: 'it', addresses: [], ...written })];
+    t.strictSame(toTofu(type.shape, await read(type, asked)), toTofu(type.shape, asked.state), kind);
+  }
+});
+
+t.test('a refresh and an import have only what differs from the defaults', async (t) => {
+  const actual = vm({}, { memoryMib: 300, labels: { a: 'b' } });
+  const { task, fresh } = await setUp(t, [{ kind: 'vm', power: 'running', ...actual }]);
+  const wanted = toTofu(VM.shape, { ...actual, ...STORED, addresses: [] });
+  t.strictSame(toTofu(VM.shape, await read(VM, task(vm({}, { labels: { gone: 'x' } })))), wanted);
+  t.strictSame(toTofu(VM.shape, await imported(VM, fresh)), wanted);
+});
+
+t.test('an object is gone only in its own cluster, and for a caller who would see it', async (t) => {
+  const { api, task, fresh } = await setUp(t);
+  t.equal(await read(VM, task(vm())), undefined);
+  t.equal(await read(VM, task({ clusterId: 'former' })), undefined);
+  await t.rejects(imported(VM, fresh), { code: 'N3X_NOT_FOUND' });
+  await t.rejects(read(VM, task({ clusterId: 'other' })), { code: 'N3X_CONFLICT' });
+  await t.rejects(destroy(VM, task({ clusterId: 'other' })), { code: 'N3X_CONFLICT' });
+  api.on('deleteVm', () => Promise.reject(apiError('N3X_NOT_FOUND', 'gone')));
+  await t.resolves(destroy(VM, task(vm())));
+  api.on('can', () => ({ allowed: false, message: 'no', policies: [] }));
+  await t.rejects(read(VM, task(vm())), { code: 'N3X_FORBIDDEN' });
+});
+
+t.test('a fixed attribute replaces if it changes or is unknown, and never for its spelling', async (t) => {
+  const network = (subnet: unknown, dns?: unknown) => ({ name: 'it', spec: { ipv6: { subnet }, dns } });
+  const { task, warnings } = await setUp(t, [{ kind: 'network', ...network('fd00::/64') }], { it: 'refuse' });
+  const replacing = async (config: Values) => (await plan(NETWORK, task(network('fd00::/64')), config)).replacing;
+  for (const subnet of ['fd01::/64', UNKNOWN]) t.same(await replacing(network(subnet)), [['spec', 'ipv6', 'subnet']]);
+  t.same(await replacing({ ...network('fd00::/64'), name: 'new' }), [['name']]);
+  t.same(await replacing(network('FD00::/64', UNKNOWN)), []);
+  t.same(warnings, ['network it would be refused now: a note']);
+});
+
+t.test('data is deleted only with delete_data', async (t) => {
+  const { api, task } = await setUp(t);
+  const spec = { source: { kind: 'flake', ref: 'github:a/b', attribute: 'c' } } as const;
+  api.on('listVms', () => ({ ...LIST, items: [makeVm({ name: 'it', spec, home: { hostId: 1, host: 'n1' } })] }));
+  api.on('deleteVm', () => ({ changed: true, index: 2 }));
+  api.on('getVm', () => Promise.reject(apiError('N3X_NOT_FOUND', 'gone')));
+  await t.rejects(destroy(VM, task({})), { code: 'N3X_REFUSED' }, 'the disks of a flake');
+  const consenting = task({ ...vm(), deleteData: true });
+  await t.rejects(plan(VM, consenting, { ...vm(), name: 'new' }), { code: 'N3X_REFUSED' }, 'a withdrawn consent');
+  await destroy(VM, consenting);
+  await destroy(VM, { ...task({}), id: 'other' });
+  t.same(
+    api.seen('deleteVm').map(({ query }) => query['keepVolumes']),
+    ['false', 'true'],
+  );
+  await destroy(VOLUME, task({}));
+  t.same(api.seen('deleteVolume'), []);
+});
+
+t.test('a volume follows a restore', async (t) => {
+  const { api, task } = await setUp(t);
+  const items = [makeVolume({ uid: 'v1-0', line: 'v9-100' }), makeVolume({ uid: 'v9-0', line: 'v1-0' })];
+  api.on('listVolumes', () => ({ ...LIST, items }));
+  t.match(await read(VOLUME, { ...task({ line: 'v1-0' }), id: 'v1-0' }), { id: 'v9-0', line: 'v1-0' });
+});
+
+t.test('creations share one apply, fail alone, and are stored before their wait', async (t) => {
+  const { api, fresh } = await setUp(t, [], { taken: 'none', bad: 'refuse' });
+  const stored = new Set<string>();
+  const create = (name: string, power = 'stopped') => {
+    const planned = { ...vm(), name, power, id: UNKNOWN };
+    return apply(VM, fresh, { config: planned, planned }, () => stored.add(name)).catch(({ code }) => code);
+  };
+  await Promise.all([create('a'), create('b')]);
+  t.same([api.seen('applyCollection').length, api.seen('listVms').length], [1, 1]);
+  t.same(await Promise.all([create('taken'), create('c'), create('bad')]), ['N3X_CONFLICT', undefined, 'N3X_REFUSED']);
+  api.on('listSets', () => Promise.reject(apiError('N3X_INTERNAL', 'broken')));
+  t.equal(await create('late', 'running'), 'N3X_INTERNAL');
+  t.same([...stored], ['a', 'b', 'c', 'late']);
+});
+
+t.test('the provider sends no secret back, and refuses an old tofu and an unknown cluster', async (t) => {
+  t.notMatch(encodeMessage(valuesMessage(SECRET.shape, { valueWo: 'hidden' })).toString(), 'hidden');
+  const methods = new Provider((await setUp(t)).context).methods();
+  const request = new Received(encodeMessage({ 1: 'n3x_secret', 2: { 1: pack({ name: 'it', context: UNKNOWN }) } }));
+  t.match(encodeMessage(await methods.ValidateResourceConfig(request)).toString(), 'N3X_VERSION');
+  t.match(encodeMessage(methods.ConfigureProvider(request)).toString(), 'N3X_INVALID');
+});

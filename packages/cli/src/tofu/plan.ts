@@ -1,0 +1,72 @@
+/** Plans a change. The planned state is the configuration itself, so an apply can always keep to it. */
+import { isDeepStrictEqual } from 'node:util';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { type ResourceType, settingsIn } from './resource-types.ts';
+import { fullName, type Named, type Task } from './resources/resource.ts';
+import { checked } from './values/check.ts';
+import { toTofu } from './values/convert.ts';
+import { alike } from './values/drift.ts';
+import { assumed, isKnown, type Path, pathsLike, UNKNOWN, type Values, valueAt } from './values/paths.ts';
+
+/** What tofu shows. */
+export interface Plan {
+  /** Absent for a deletion. */
+  readonly planned?: Values;
+  /** The attributes that force a replacement. */
+  readonly replacing: readonly Path[];
+}
+
+function withComputed({ shape }: ResourceType, config: Values, of: (key: string) => unknown): Values {
+  const computed = shape.fields.filter(({ use }) => use === 'computed');
+  return { ...config, ...Object.fromEntries(computed.map(({ key }) => [key, of(key)])) };
+}
+
+/** The fixed attributes that change, or may change. Another spelling is no change. */
+async function changedFixed(type: ResourceType, task: Task, config: Values, likely?: Named): Promise<Path[]> {
+  const differs = (path: Path, a: unknown, b: unknown) => !alike(valueAt(a, path), valueAt(b, path));
+  const paths = type.fixed.flatMap((pattern) => pathsLike(pattern.split('.'), task.state, config));
+  const edited = paths.filter((path) => differs(path, task.state, config));
+  const actual = edited.length === 0 ? undefined : await type.find(task);
+  if (actual === undefined || likely === undefined) return edited;
+  const expected = type.expected(likely, actual);
+  return edited.filter((path) => valueAt(config, path) === UNKNOWN || differs(path, expected, actual));
+}
+
+/** The attributes that force a replacement. Without any, it warns of the consequences of the update. */
+async function replacingOf(type: ResourceType, task: Task, config: Values): Promise<Path[]> {
+  const likely = settingsIn(type, assumed(config, task.state));
+  const paths = await changedFixed(type, task, config, likely);
+  if (likely === undefined || !paths.every((path) => isKnown(valueAt(config, path)))) return paths;
+  if (paths.length > 0 && fullName(likely) !== task.id) return paths;
+  const { isRefused, notes } = (await type.preview?.(task, likely)) ?? { isRefused: false, notes: [] };
+  if (isRefused && paths.length > 0) return paths;
+  // A refusal is no error yet, because other resources of this run may remove its cause.
+  for (const note of notes) task.warn(`${type.kind} ${task.id}${isRefused ? ' would be refused now' : ''}: ${note}`);
+  return [];
+}
+
+/** Plans the way from the state to `config`, which is undefined for a deletion. Rejects if there is no safe way. */
+export async function plan(type: ResourceType, task: Task, config: Values | undefined): Promise<Plan> {
+  const { cluster, state } = task;
+  if (config !== undefined) checked(type.schema, type.shape, config);
+  const clusterId = await cluster.identify(state['clusterId']);
+  if (config === undefined) {
+    await type.checkDelete?.(task);
+    return { replacing: [] };
+  }
+  if (state['id'] === undefined)
+    return { planned: { ...withComputed(type, config, () => UNKNOWN), clusterId }, replacing: [] };
+  const kept = withComputed(type, config, (key) => state[key]);
+  if (isDeepStrictEqual(toTofu(type.shape, kept), toTofu(type.shape, state))) return { planned: kept, replacing: [] };
+  const replacing = await replacingOf(type, task, config);
+  if (replacing.length > 0) {
+    // tofu gives a deletion only the old state.
+    if (state['deleteData'] === true && config['deleteData'] !== true) {
+      const message = `this replacement would still delete the data of ${task.id}: apply the change of delete_data alone first`;
+      throw new N3xError(ERROR_CODES.refused, message);
+    }
+    await type.checkDelete?.(task);
+  }
+  const renewed = type.outputs?.renewed ? type.outputs.schemas : {};
+  return { planned: withComputed(type, config, (key) => (key in renewed ? UNKNOWN : state[key])), replacing };
+}

@@ -1,0 +1,40 @@
+import fc from 'fast-check';
+import { Packr } from 'msgpackr';
+import t from 'tap';
+import { UNKNOWN } from '../values/paths.ts';
+import { pack, unpack } from './msgpack.ts';
+import { encodeMessage, Received } from './protobuf.ts';
+
+t.test('MessagePack agrees with msgpackr', async (t) => {
+  const other = new Packr({ useRecords: false, variableMapSize: true });
+  const scalar = fc.oneof(
+    fc.integer(),
+    fc.maxSafeInteger(),
+    fc.boolean(),
+    fc.string({ unit: 'grapheme', size: 'medium' }),
+  );
+  const values = fc.dictionary(fc.nat().map(String), fc.option(fc.oneof(scalar, fc.array(scalar, { maxLength: 20 }))));
+  const agrees = (value: unknown) =>
+    [unpack(other.pack(value)), other.unpack(pack(value))].every(
+      (one) => JSON.stringify(one) === JSON.stringify(value),
+    );
+  t.doesNotThrow(() => fc.assert(fc.property(values, agrees)));
+  t.equal(unpack(Buffer.from('cf0000010000000000', 'hex')), 2 ** 40);
+  t.throws(() => unpack(pack('text').subarray(0, -1)));
+});
+
+t.test('an unknown value may carry refinements', async (t) => {
+  t.strictSame(unpack(Buffer.from('93d40000c7030c8101c207', 'hex')), [UNKNOWN, UNKNOWN, 7]);
+  t.equal(unpack(pack(UNKNOWN)), UNKNOWN);
+});
+
+t.test('Protocol Buffers', async (t) => {
+  t.equal(
+    encodeMessage({ 1: 300, 2: ['a', 'b'], 3: { 1: true }, 4: undefined }).toString('hex'),
+    '08ac021201611201621a020801',
+  );
+  const bytes = encodeMessage({ 3: { 2: true }, 20: 'ü'.repeat(200) });
+  const message = new Received(bytes);
+  t.same([message.message(3).flag(2), message.text(20), message.message(9).flag(1)], [true, 'ü'.repeat(200), false]);
+  t.throws(() => new Received(bytes.subarray(0, -1)));
+});

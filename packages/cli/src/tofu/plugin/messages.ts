@@ -1,0 +1,64 @@
+/** The messages that several calls share. The numbers of their fields are those of OpenTofu's `tfplugin6.9.proto`. */
+import { isRecord } from '../../client/answers.ts';
+import { reportOf } from '../../output/error-report.ts';
+import { fromTofu, toTofu } from '../values/convert.ts';
+import type { Path, Values } from '../values/paths.ts';
+import { blockOf, type Field, type ObjectShape, type Shape, stepsAlong } from '../values/shape.ts';
+import { pack, unpack } from './msgpack.ts';
+import type { Message, Received } from './protobuf.ts';
+
+const NESTING = { single: 1, list: 2, map: 4 };
+const SEVERITY = { error: 1, warning: 2 };
+
+function typeOf(shape: Shape): unknown {
+  return 'of' in shape ? [shape.type, typeOf(shape.of)] : shape.type;
+}
+
+function attribute({ name, shape, use, isSensitive, isWriteOnly }: Field): Message {
+  const uses = { 4: use === 'required', 5: use === 'optional', 6: use === 'computed' };
+  return { 1: name, 2: JSON.stringify(typeOf(shape)), ...uses, 7: isSensitive, 11: isWriteOnly };
+}
+
+function block({ fields }: ObjectShape): Message {
+  const nested = fields.flatMap(({ name, shape }) => {
+    const inner = blockOf(shape);
+    return inner === undefined ? [] : { 1: name, 2: block(inner), 3: NESTING['of' in shape ? shape.type : 'single'] };
+  });
+  return { 2: fields.filter(({ shape }) => blockOf(shape) === undefined).map(attribute), 3: nested };
+}
+
+/** A `Schema`. */
+export function schemaMessage(shape: ObjectShape): Message {
+  return { 2: block(shape) };
+}
+
+/** A `DynamicValue`. It never has a write-only attribute. */
+export function valuesMessage(shape: ObjectShape, values: unknown): Message {
+  return { 1: pack(toTofu(shape, values)) };
+}
+
+/** The content of a `DynamicValue`; undefined for an object that does not exist. */
+export function valuesIn(shape: ObjectShape, message: Received): Values | undefined {
+  const values = fromTofu(shape, unpack(message.bytes(1)));
+  return isRecord(values) ? values : undefined;
+}
+
+/** An `AttributePath`. */
+export function pathMessage(shape: ObjectShape, path: Path): Message {
+  const steps = stepsAlong(shape, path).map((step): Message => {
+    if (typeof step === 'object') return { 1: step.name };
+    return typeof step === 'string' ? { 2: step } : { 3: step };
+  });
+  return { 1: steps };
+}
+
+/** The `Diagnostic` of an error: its line, and below it its code and hint. */
+export function errorMessage(error: unknown, path?: Message): Message {
+  const { message, code, hint } = reportOf(error);
+  return { 1: SEVERITY.error, 2: message, 3: hint === undefined ? code : `${code}: ${hint}`, 4: path };
+}
+
+/** The `Diagnostic` of a warning. */
+export function warningMessage(text: string): Message {
+  return { 1: SEVERITY.warning, 2: text };
+}

@@ -1,0 +1,179 @@
+/** The calls of tofu. The numbers of their fields are those of OpenTofu's `tfplugin6.9.proto`. */
+import { setMaxListeners } from 'node:events';
+import { assert } from '@n3x/core/base/assert';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { z } from 'zod';
+import { Context, WAIT_TIMEOUT_MS } from '../context.ts';
+import { apply, destroy } from './apply.ts';
+import { plan } from './plan.ts';
+import {
+  errorMessage,
+  pathMessage,
+  schemaMessage,
+  valuesIn,
+  valuesMessage,
+  warningMessage,
+} from './plugin/messages.ts';
+import type { Message, Received } from './plugin/protobuf.ts';
+import type { Method } from './plugin/server.ts';
+import { imported, read } from './read.ts';
+import { RESOURCE_TYPES, type ResourceType } from './resource-types.ts';
+import { Cluster } from './resources/cluster.ts';
+import type { Task } from './resources/resource.ts';
+import { checked, WrongAttribute } from './values/check.ts';
+import { fromTofu } from './values/convert.ts';
+import type { Values } from './values/paths.ts';
+import { fieldsOf, type ObjectShape } from './values/shape.ts';
+
+/** The block `provider "n3x"`. It takes no key, because a plan file would have that. */
+const settingsSchema = z.strictObject({
+  context: z.string().min(1).optional(),
+  socket: z.string().min(1).optional(),
+  wait: z.boolean().default(true),
+  waitSeconds: z
+    .int()
+    .min(1)
+    .max(86_400)
+    .default(WAIT_TIMEOUT_MS / 1000),
+  formerClusterId: z.string().optional(),
+});
+const SETTINGS: ObjectShape = { type: 'object', fields: fieldsOf(settingsSchema.shape) };
+
+/** A call about one resource. */
+interface Call {
+  readonly type: ResourceType;
+  readonly request: Received;
+  /** The values in a field of the request. */
+  values(field: number): Values | undefined;
+  task(state: Values | undefined): Task;
+  /** Puts a state into the first field of the answer. It stays there after an error. */
+  store(state: unknown): void;
+}
+
+function getSchema(): Message {
+  const resources = [...RESOURCE_TYPES].map(([name, { shape }]) => ({ 1: name, 2: schemaMessage(shape) }));
+  // Capabilities: it plans deletions too, and tofu may keep the schema for later processes.
+  return { 1: schemaMessage(SETTINGS), 2: resources, 6: { 1: true, 2: true } };
+}
+
+async function validateResource({ type, request, values }: Call): Promise<undefined> {
+  const knowsWriteOnly = request.message(3).flag(2);
+  if (!knowsWriteOnly && type.shape.fields.some(({ isWriteOnly }) => isWriteOnly)) {
+    const message = `${request.text(1)} needs OpenTofu or Terraform 1.11, because older ones would store its value`;
+    throw new N3xError(ERROR_CODES.version, message);
+  }
+  checked(type.schema, type.shape, values(2));
+}
+
+async function upgradeState({ type, request, store }: Call): Promise<undefined> {
+  store(fromTofu(type.shape, JSON.parse(request.message(3).text(1))));
+}
+
+async function readResource({ type, values, task, store }: Call): Promise<undefined> {
+  const prior = values(2);
+  store(prior);
+  store(await read(type, task(prior)));
+}
+
+async function importResource({ type, request, task }: Call): Promise<Message> {
+  const state = await imported(type, { ...task(undefined), id: request.text(2) });
+  return { 1: { 1: request.text(1), 2: valuesMessage(type.shape, state) } };
+}
+
+async function planChange({ type, values, task, store }: Call): Promise<Message> {
+  const { planned, replacing } = await plan(type, task(values(2)), values(4));
+  store(planned);
+  return { 2: replacing.map((path) => pathMessage(type.shape, path)) };
+}
+
+async function applyChange({ type, values, task, store }: Call): Promise<undefined> {
+  const [prior, planned, config = {}] = [values(2), values(3), values(4)];
+  store(prior);
+  if (planned === undefined) await destroy(type, task(prior)).then(() => store(undefined));
+  else await apply(type, task(prior), { config, planned }, store);
+}
+
+/** The provider within one process. */
+export class Provider {
+  readonly #command: Context;
+  readonly #stopped = new AbortController();
+  #cluster: Cluster | undefined;
+
+  constructor(command: Context) {
+    this.#command = command;
+    // Each wait listens, and tofu's -parallelism limits their number.
+    setMaxListeners(0, this.#stopped.signal);
+  }
+
+  /** The methods of the service, by name. */
+  methods() {
+    return {
+      GetProviderSchema: getSchema,
+      ValidateProviderConfig: () => ({}),
+      ConfigureProvider: (request) => this.#configure(request),
+      ValidateResourceConfig: this.#method(validateResource, { diagnostics: 1 }),
+      UpgradeResourceState: this.#method(upgradeState, { diagnostics: 2 }),
+      ReadResource: this.#method(readResource, { diagnostics: 2 }),
+      ImportResourceState: this.#method(importResource, { diagnostics: 2 }),
+      PlanResourceChange: this.#method(planChange, { diagnostics: 4 }),
+      ApplyResourceChange: this.#method(applyChange, { diagnostics: 3 }),
+      StopProvider: () => {
+        this.stop();
+        return {};
+      },
+    } satisfies Record<string, Method>;
+  }
+
+  /** Ends all waits. Requests that change something run to their end, so that the state gets their result. */
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  /** Ends all waits and connections. */
+  close(): void {
+    this.stop();
+    this.#cluster?.context.close();
+  }
+
+  #configure(request: Received): Message {
+    try {
+      const settings = checked(settingsSchema, SETTINGS, valuesIn(SETTINGS, request.message(2)) ?? {});
+      if (settings === undefined) {
+        const message = 'the settings of the provider are not known yet: apply what they depend on first, with -target';
+        throw new N3xError(ERROR_CODES.invalid, message);
+      }
+      const { context, socket } = settings;
+      const terminal = { ...this.#command.terminal, interrupted: this.#stopped.signal };
+      const options = { ...this.#command.options, ...(context && { context }), ...(socket && { socket }) };
+      this.#cluster = new Cluster(new Context(terminal, { ...options, quiet: true, unattended: true }), settings);
+      return {};
+    } catch (error) {
+      return { 1: errorMessage(error) };
+    }
+  }
+
+  /** Errors and warnings of `work` go into the field `diagnostics` of its answer. */
+  #method(work: (call: Call) => Promise<Message | undefined>, { diagnostics }: { diagnostics: number }): Method {
+    return async (request) => {
+      const type = RESOURCE_TYPES.get(request.text(1));
+      assert(type !== undefined, 'tofu asks only about the types of the schema');
+      const { shape } = type;
+      const said: Message[] = [];
+      const states: unknown[] = [];
+      const answer = await work({
+        type,
+        request,
+        values: (field) => valuesIn(shape, request.message(field)),
+        store: (state) => states.push(state),
+        task: (state = {}) => {
+          const cluster = this.#cluster;
+          assert(cluster !== undefined, 'tofu has configured the provider');
+          return { cluster, id: String(state['id'] ?? ''), state, warn: (text) => said.push(warningMessage(text)) };
+        },
+      }).catch((error): undefined => {
+        said.push(errorMessage(error, error instanceof WrongAttribute ? pathMessage(shape, error.path) : undefined));
+      });
+      return { ...(states.length > 0 && { 1: valuesMessage(shape, states.at(-1)) }), ...answer, [diagnostics]: said };
+    };
+  }
+}

@@ -1,0 +1,46 @@
+/** Refreshes and imports. The state has the user's spelling of everything that has not drifted. */
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { projectOf } from '@n3x/core/model/vm-name';
+import { withoutDefaults } from '../output/without-defaults.ts';
+import { type ResourceType, settingsIn } from './resource-types.ts';
+import type { Named, Task } from './resources/resource.ts';
+import { alike, withDrift } from './values/drift.ts';
+import type { Values } from './values/paths.ts';
+
+/** The object as it is; undefined only if it is certainly gone. */
+export async function actualOf(type: ResourceType, task: Task): Promise<Named | undefined> {
+  const actual = await type.find(task);
+  if (actual !== undefined) return actual;
+  const project = type.kind === 'project' ? task.id : String(task.state['project'] ?? projectOf(task.id));
+  await task.cluster.requireSight(type.kind, project);
+  return undefined;
+}
+
+/** The settings as a user would write them. What is not a default stays, even if it could be left to the cluster. */
+function shortest(type: ResourceType, actual: Named): object {
+  return withoutDefaults(actual, (short) => {
+    const settings = settingsIn(type, short);
+    if (settings === undefined) return false;
+    const whenNew = { power: 'running', ...settings };
+    return alike(type.expected(settings, whenNew), actual);
+  });
+}
+
+/** The new state; undefined if the object is gone. */
+export async function read(type: ResourceType, task: Task): Promise<Values | undefined> {
+  const { cluster, id, state } = task;
+  const clusterId = await cluster.identify(state['clusterId']);
+  const actual = await actualOf(type, task);
+  if (actual === undefined) return undefined;
+  const settings = settingsIn(type, state);
+  const values = settings ? withDrift(state, type.expected(settings, actual), actual) : shortest(type, actual);
+  return { ...Object(values), id, clusterId, ...(await type.outputs?.read(task)) };
+}
+
+/** The first state of an existing object. */
+export async function imported(type: ResourceType, task: Task): Promise<Values> {
+  const state = await read(type, task);
+  if (state !== undefined) return state;
+  const form = type.kind === 'volume' ? 'its uid, from `n3xctl volume list`' : 'NAME, or PROJECT.NAME within a project';
+  throw new N3xError(ERROR_CODES.notFound, `${type.kind} ${task.id} does not exist: the id is ${form}`);
+}

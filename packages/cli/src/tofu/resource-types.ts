@@ -1,0 +1,40 @@
+/** The types of resources. */
+import { z } from 'zod';
+import { IMAGE } from './resources/image.ts';
+import { NETWORK } from './resources/network.ts';
+import { PROJECT } from './resources/project.ts';
+import type { Named, Resource } from './resources/resource.ts';
+import { SCHEDULE } from './resources/schedule.ts';
+import { SECRET } from './resources/secret.ts';
+import { SET } from './resources/set.ts';
+import { VM } from './resources/vm.ts';
+import { VOLUME } from './resources/volume.ts';
+import { toInput } from './values/convert.ts';
+import { fieldsOf, type ObjectShape } from './values/shape.ts';
+
+/** A resource with all its attributes. */
+export interface ResourceType extends Resource {
+  readonly shape: ObjectShape;
+}
+
+function typeOf(resource: Resource): ResourceType {
+  const computed = fieldsOf({ id: z.string(), clusterId: z.string(), ...resource.outputs?.schemas }, 'computed');
+  return { ...resource, shape: { type: 'object', fields: [...fieldsOf(resource.schema.shape), ...computed] } };
+}
+
+/** The types, by their names in tofu. */
+export const RESOURCE_TYPES: ReadonlyMap<string, ResourceType> = new Map([
+  ['n3x_vm', typeOf(VM)],
+  ['n3x_vm_set', typeOf(SET)],
+  ['n3x_image', typeOf(IMAGE)],
+  ['n3x_network', typeOf(NETWORK)],
+  ['n3x_volume', typeOf(VOLUME)],
+  ['n3x_project', typeOf(PROJECT)],
+  ['n3x_secret', typeOf(SECRET)],
+  ['n3x_backup_schedule', typeOf(SCHEDULE)],
+]);
+
+/** The settings in a state or a configuration, with their defaults; undefined if the schema refuses them. */
+export function settingsIn({ schema, shape }: ResourceType, values: unknown): Named | undefined {
+  return schema.safeParse(toInput(shape, values)).data;
+}

@@ -1,0 +1,119 @@
+/**
+ * Changes objects as `n3xctl apply` does, in the collection `tofu` of their project. Two applies of one collection
+ * conflict, so the changes that tofu asks for at the same time go into one.
+ */
+import type { Declaration, Planned, PlanView } from '@n3x/core/api/collection-routes';
+import { assert } from '@n3x/core/base/assert';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import { pause } from '../../client/deadline.ts';
+import { isPassing } from '../../wait/poll.ts';
+import type { Cluster } from './cluster.ts';
+import { existsAlready, type Preview, type Task } from './resource.ts';
+
+/** Time in ms in which more changes can join the first one. */
+const GATHER_MS = 5;
+/** Most plans for one change, while others change the collection too. */
+const ATTEMPTS_MAX = 5;
+
+type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
+
+interface Change extends PromiseWithResolvers<PlanView> {
+  readonly object: Declaration;
+  readonly isNew: boolean;
+}
+
+/** The waiting changes. A cluster has an entry while {@link drain} runs. */
+const QUEUES = new WeakMap<Cluster, Change[]>();
+
+function requestFor(objects: Declaration[]) {
+  const name = qualifiedName(projectOf(objects[0]?.name ?? ''), 'tofu');
+  return { params: { name }, body: { objects, take: true } };
+}
+
+function partOf({ objects }: PlanView, { kind, name }: Declaration): Planned {
+  const planned = objects.find((one) => one.kind === kind && one.name === name);
+  assert(planned !== undefined, 'a plan has each declared object');
+  return planned;
+}
+
+function requireAsAsked({ kind, name, action, notes, fields }: Planned, isNew: boolean): void {
+  // A refusal names fields only if the object exists.
+  if (isNew && (action === 'refuse' ? fields.length > 0 : action !== 'create')) throw existsAlready(kind, name);
+  if (action === 'refuse') throw new N3xError(ERROR_CODES.refused, `${kind} ${name}: ${notes[0]}`);
+  if (!isNew && action === 'create') {
+    throw new N3xError(ERROR_CODES.conflict, `${kind} ${name} was deleted after the plan was made: plan again`);
+  }
+}
+
+async function applyAll(cluster: Cluster, changes: readonly Change[], attempt = 1): Promise<PlanView> {
+  const { params, body } = requestFor(changes.map(({ object }) => object));
+  const plan = await cluster.context.call('planCollection', { params, body });
+  for (const { object, isNew } of changes) requireAsAsked(partOf(plan, object), isNew);
+  try {
+    const { index } = await cluster.context.call('applyCollection', { params, body: { ...body, plan: plan.id } });
+    cluster.forget();
+    return { ...plan, index };
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.conflict || attempt === ATTEMPTS_MAX) throw error;
+    return applyAll(cluster, changes, attempt + 1);
+  }
+}
+
+async function settle(cluster: Cluster, changes: readonly Change[]): Promise<void> {
+  try {
+    const plan = await applyAll(cluster, changes);
+    for (const { object, resolve } of changes) resolve({ ...plan, objects: [partOf(plan, object)] });
+  } catch (error) {
+    // A refusal has changed nothing, and must reach only the resource that has caused it.
+    for (const change of changes) {
+      if (changes.length === 1 || isPassing(error)) change.reject(error);
+      else await settle(cluster, [change]);
+    }
+  }
+}
+
+async function drain(cluster: Cluster, queue: Change[]): Promise<void> {
+  QUEUES.set(cluster, queue);
+  while (queue.length > 0) {
+    await pause(GATHER_MS);
+    const byProject = Map.groupBy(queue.splice(0), ({ object }) => projectOf(object.name));
+    for (const changes of byProject.values()) await settle(cluster, changes);
+  }
+  QUEUES.delete(cluster);
+}
+
+/** Creates or changes an object. Gives its part of the plan, with the index of the apply. */
+export async function declare({ cluster, id, warn }: Task, object: Declaration, isNew: boolean): Promise<PlanView> {
+  const change = { object, isNew, ...Promise.withResolvers<PlanView>() };
+  const queue = QUEUES.get(cluster);
+  if (queue === undefined) void drain(cluster, [change]);
+  else queue.push(change);
+  const plan = await change.promise;
+  // tofu's plan has shown the notes of an update.
+  if (isNew) for (const note of partOf(plan, object).notes) warn(`${object.kind} ${id}: ${note}`);
+  return plan;
+}
+
+/** What {@link declare} would do to an existing object. */
+export async function preview({ cluster }: Task, object: Declaration): Promise<Preview> {
+  const { action, notes } = partOf(await cluster.context.call('planCollection', requestFor([object])), object);
+  return { isRefused: action === 'refuse', notes };
+}
+
+function withoutKind<T extends { kind: unknown }>({ kind: _kind, ...settings }: T): Omit<T, 'kind'> {
+  return settings;
+}
+
+/** The object as `n3xctl export` describes it, without its kind. */
+export async function described<Kind extends Declaration['kind']>(
+  { cluster, id }: Task,
+  kind: Kind,
+): Promise<Omit<Declared<Kind>, 'kind'> | undefined> {
+  const { items, more = [] } = await cluster.exported();
+  const found = [...items, ...more]
+    .filter(({ object }) => object.name === id)
+    .map(({ object, settings }): Declaration => ({ ...object, ...settings }))
+    .find((object): object is Declared<Kind> => object.kind === kind);
+  return found === undefined ? undefined : withoutKind<Declared<Kind>>(found);
+}

@@ -1,0 +1,29 @@
+/** What the resources have in common that `n3xctl apply` knows too. */
+import { type Declaration, declarationSchema, type PlanView } from '@n3x/core/api/collection-routes';
+import { declare, described, preview } from './collection.ts';
+import { type Named, namesOf, type Resource, type Task } from './resource.ts';
+
+const [network, project, , , schedule, image, vm, set] = declarationSchema.options;
+
+/** The schemas of the declarations. */
+export const DECLARED = { network, project, schedule, image, vm, set };
+
+/** The methods that go through a collection. `wait` follows the hosts after a change. */
+export function declared<T extends Named>(
+  declarationOf: (task: Task, settings: T) => Declaration | Promise<Declaration>,
+  wait?: (task: Task, settings: T, plan: PlanView) => Promise<unknown>,
+): Required<Pick<Resource<T>, 'preview' | 'write'>> {
+  return {
+    preview: async (task, settings) => preview(task, await declarationOf(task, settings)),
+    async write(task, settings, isNew) {
+      const plan = await declare(task, await declarationOf(task, settings), isNew);
+      return { finish: async () => wait?.(task, settings, plan) };
+    },
+  };
+}
+
+/** Finds an object of a project. */
+export async function findInProject<Kind extends Declaration['kind']>(task: Task, kind: Kind) {
+  const found = await described(task, kind);
+  return found === undefined ? undefined : { ...found, ...namesOf(task.id) };
+}

@@ -1,0 +1,61 @@
+/** What VMs and sets share: their waits, and the care for their data. */
+import type { PlanView } from '@n3x/core/api/collection-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { hasOwnDisks, type Power, vmVolumes } from '@n3x/core/model/vm';
+import { z } from 'zod';
+import { waitForCollection } from '../../wait/collection-wait.ts';
+import { IN_PROJECT, type Task } from './resource.ts';
+
+/** Attributes beside the declaration. */
+export const OF_GUESTS = { ...IN_PROJECT, deleteData: z.boolean().optional() };
+
+/** What cannot change in place, with the spec at `spec`. Another list of volumes replaces nothing: it is refused. */
+export function fixedParts(spec: string): string[] {
+  const addresses = ['network', 'ipv4', 'ipv6'].flatMap((field) => [`interfaces.*.${field}`, `networks.*.${field}`]);
+  return ['name', 'project', ...addresses.map((path) => `${spec}.source.${path}`)];
+}
+
+/** Waits as `n3xctl apply --wait` does. */
+export async function waitForGuests(
+  { cluster }: Task,
+  { power }: { readonly power?: Power | undefined },
+  plan: PlanView,
+): Promise<void> {
+  const isIdle = power === 'stopped' && plan.objects.every(({ action }) => action === 'create');
+  if (isIdle || !cluster.options.wait) return;
+  await waitForCollection(cluster.context, plan, plan.index, cluster.deadline());
+  cluster.forget();
+}
+
+/** Says what happens to each volume. Rejects for a protected VM, and for data that would be lost unasked. */
+export async function checkDelete({ cluster, id, state, warn }: Task): Promise<void> {
+  const deletes = state['deleteData'] === true;
+  const { items } = await cluster.vms();
+  for (const vm of items.filter(({ name, memberOf }) => (memberOf?.set ?? name) === id)) {
+    const refusal = (why: string) => new N3xError(ERROR_CODES.refused, `vm ${vm.name} ${why}`);
+    if (vm.protected) throw refusal(`is protected: to delete or replace it, run \`n3xctl vm unprotect ${vm.name}\``);
+    if (!deletes && hasOwnDisks(vm)) {
+      const wayOut = `apply delete_data = true first, or run \`n3xctl vm delete ${id} --keep-volumes\``;
+      throw refusal(`may have disks of its flake or modules, which n3x cannot keep: ${wayOut}`);
+    }
+    for (const { name, uid, keep } of vmVolumes(vm).filter(({ created }) => created)) {
+      const fate = deletes && !keep ? 'is deleted with its data' : `is kept: a new VM gets it with from = "${uid}"`;
+      warn(`volume ${name} of vm ${vm.name} ${fate}`);
+    }
+  }
+}
+
+/** Deletes a VM or a set, and waits until its hosts have removed it. */
+export async function deleteGuests({ cluster, id, state }: Task, noun: 'Vm' | 'Set'): Promise<void> {
+  const params = { name: id };
+  const query = { keepVolumes: state['deleteData'] === true ? 'false' : 'true' } as const;
+  await cluster.context.call(`delete${noun}`, { params, query });
+  await cluster.until({ what: `${id} to be gone`, show: `n3xctl vm show ${id}` }, async () => {
+    try {
+      return !(await cluster.context.call(`get${noun}`, { params })).deleting;
+    } catch (error) {
+      if (error instanceof N3xError && error.code === ERROR_CODES.notFound) return true;
+      throw error;
+    }
+  });
+}

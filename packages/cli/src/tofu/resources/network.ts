@@ -1,0 +1,49 @@
+/** `n3x_network`. */
+import { completed, mtuOf, type NetworkSpec } from '@n3x/core/model/network';
+import { z } from 'zod';
+import { described } from './collection.ts';
+import { DECLARED, declared } from './declared.ts';
+import type { Resource } from './resource.ts';
+
+/** An empty list of rules allows nothing. Blocks cannot tell it from no list, so `closed` stands for it. */
+const schema = DECLARED.network.omit({ kind: true }).extend({ closed: z.literal(true).optional() });
+type Settings = z.infer<typeof schema>;
+
+function specOf({ spec, closed }: Settings): NetworkSpec {
+  return closed ? { ...spec, rules: spec.rules ?? [] } : spec;
+}
+
+function settingsOf(name: string, spec: NetworkSpec): Settings {
+  const link = spec.link && { ...spec.link, mtu: mtuOf(spec) };
+  const closed = spec.rules?.length === 0 || undefined;
+  return { name, closed, spec: { ...spec, link, rules: closed ? undefined : spec.rules } };
+}
+
+/** A network. */
+export const NETWORK: Resource<Settings> = {
+  kind: 'network',
+  schema,
+  fixed: ['name', 'spec.ipv4.subnet', 'spec.ipv6.subnet', 'spec.link.*'],
+  ...declared<Settings>(({ id }, settings) => ({ kind: 'network', name: id, spec: specOf(settings) })),
+  async find(task) {
+    const found = await described(task, 'network');
+    return found && settingsOf(found.name, found.spec);
+  },
+  expected(settings, actual) {
+    const spec = completed(specOf(settings));
+    const vxlan = actual.spec.link?.vxlan ?? 'auto';
+    return settingsOf(settings.name, spec.link?.vxlan === 'auto' ? { ...spec, link: { ...spec.link, vxlan } } : spec);
+  },
+  async delete({ cluster, id }) {
+    const params = { name: id };
+    const read = () => cluster.context.call('getNetwork', { params });
+    const { uses, held } = await read();
+    // The addresses of the VMs that this run has just deleted would keep the network for minutes.
+    if (uses === 0 && held > 0) {
+      await cluster.context.call('setNetwork', { params, body: { holdSeconds: 0 } });
+      const standing = { what: `network ${id} to free its addresses`, show: `n3xctl network show ${id}` };
+      await cluster.until(standing, async () => (await read()).held === 0);
+    }
+    await cluster.context.call('deleteNetwork', { params });
+  },
+};

@@ -1,0 +1,32 @@
+/** `n3x_project`. */
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import type { z } from 'zod';
+import { described } from './collection.ts';
+import { DECLARED, declared } from './declared.ts';
+import type { Resource } from './resource.ts';
+
+const schema = DECLARED.project.omit({ kind: true });
+type Settings = z.infer<typeof schema>;
+
+/** The cluster keeps approvals in its own order. */
+function inOrderOf(actual: readonly string[] = [], wanted: readonly string[] = []): string[] {
+  return [...new Set([...actual.filter((one) => wanted.includes(one)), ...wanted])];
+}
+
+/** A project. `default` exists before anybody has made it. */
+export const PROJECT: Resource<Settings> = {
+  kind: 'project',
+  schema,
+  fixed: ['name'],
+  ...declared<Settings>((_task, settings) => ({ kind: 'project', ...settings })),
+  find: async (task) =>
+    (await described(task, 'project')) ?? (task.id === DEFAULT_PROJECT ? { name: task.id, quotas: {} } : undefined),
+  expected: (settings, { approved }) => ({
+    ...settings,
+    approved: {
+      sources: inOrderOf(approved?.sources, settings.approved?.sources),
+      networks: inOrderOf(approved?.networks, settings.approved?.networks),
+    },
+  }),
+  delete: ({ cluster, id }) => cluster.context.call('deleteProject', { params: { name: id } }),
+};

@@ -1,0 +1,80 @@
+/** What each type of resource must say and do. */
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { nameSchema } from '@n3x/core/model/names';
+import { DEFAULT_PROJECT, localName, projectNameSchema, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import type { z } from 'zod';
+import type { Values } from '../values/paths.ts';
+import type { Cluster } from './cluster.ts';
+
+/** What the settings of all resources have. */
+export interface Named {
+  readonly name: string;
+  readonly project?: string;
+}
+
+/** The attributes that name an object of a project. The project of the context does not count, because it can change. */
+export const IN_PROJECT = { name: nameSchema, project: projectNameSchema.default(DEFAULT_PROJECT) };
+
+/** The name in the API. */
+export function fullName({ name, project = DEFAULT_PROJECT }: Named): string {
+  return qualifiedName(project, name);
+}
+
+/** The opposite of {@link fullName}. */
+export function namesOf(full: string): Required<Named> {
+  return { name: localName(full), project: projectOf(full) };
+}
+
+/** The error for a new resource whose object exists. To adopt it would let a later destroy delete another owner's object. */
+export function existsAlready(kind: string, id: string): N3xError {
+  const wayOut = `choose another name, or run \`tofu import ADDRESS ${id}\` if it is yours, as after an interrupted apply`;
+  return new N3xError(ERROR_CODES.conflict, `${kind} ${id} exists already: ${wayOut}`);
+}
+
+/** One call of tofu about one object. */
+export interface Task {
+  readonly cluster: Cluster;
+  readonly id: string;
+  /** What tofu has stored. Empty before a creation or an import. */
+  readonly state: Values;
+  warn(text: string): void;
+}
+
+/** A change that the cluster has accepted. From here on, the state must have the object. */
+export interface Written {
+  /** Only if the id is not the full name. */
+  readonly id?: string;
+  /** Does the remaining work, and waits for the hosts. */
+  finish(): Promise<unknown>;
+}
+
+/** What the cluster says about a change in place. */
+export interface Preview {
+  readonly isRefused: boolean;
+  readonly notes: readonly string[];
+}
+
+/** A type of resource with the settings `T`. Its methods reject with the errors of the API. */
+export interface Resource<T extends Named = Named> {
+  /** Its kind in the API. */
+  readonly kind: string;
+  readonly schema: z.ZodType<T> & { readonly shape: z.core.$ZodShape };
+  /** Paths like `a.*.b` whose change replaces the object. */
+  readonly fixed: readonly string[];
+  /** Attributes that the cluster decides. An update keeps them, unless they are `renewed`. */
+  readonly outputs?: {
+    readonly schemas: z.core.$ZodShape;
+    readonly renewed?: true;
+    read(task: Task): Promise<Values>;
+  };
+  /** The object as it is; undefined if the caller sees none. */
+  find(task: Task): Promise<T | undefined>;
+  /** What `find` gives if the object has these settings. `actual` fills in what they leave to the cluster. */
+  expected(settings: T, actual: T): T;
+  preview?(task: Task, settings: T): Promise<Preview>;
+  write(task: Task, settings: T, isNew: boolean): Promise<Written>;
+  /** Warns of the consequences of a deletion, and rejects if the object must stay. */
+  checkDelete?(task: Task): Promise<void>;
+  /** Resolves when the name is free again. */
+  delete(task: Task): Promise<unknown>;
+}

@@ -1,0 +1,87 @@
+/** `n3x_secret`. The provider never reads a value from the cluster, and stores nothing that derives from one. */
+import { SECRET_ROUTES, type SecretView } from '@n3x/core/api/secret-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { secretHostsSchema } from '@n3x/core/model/secret';
+import { z } from 'zod';
+import { alike } from '../values/drift.ts';
+import { existsAlready, IN_PROJECT, namesOf, type Resource, type Task, type Written } from './resource.ts';
+
+const { value, encoding, follow } = SECRET_ROUTES.setSecret.body.shape;
+
+const schema = z
+  .strictObject({
+    ...IN_PROJECT,
+    valueWo: value.optional(),
+    /** A plan cannot see a new value, so another number here asks for it. */
+    valueWoVersion: z.int().optional(),
+    encoding,
+    follow: follow.default('restart'),
+    hosts: secretHostsSchema.options[1].optional(),
+    allHosts: z.literal(true).optional(),
+  })
+  .refine((one) => one.valueWo === undefined || one.valueWoVersion !== undefined, {
+    path: ['valueWoVersion'],
+    message: 'is missing: begin with 1, and raise it for each new value',
+  })
+  .refine((one) => !(one.allHosts && one.hosts?.length), { path: ['hosts'], message: 'does not go with all_hosts' });
+type Settings = z.infer<typeof schema>;
+
+async function viewOf({ cluster, id }: Task): Promise<SecretView | undefined> {
+  return (await cluster.secrets()).items.find(({ name }) => name === id);
+}
+
+function sorted(hosts: readonly string[] = []): string[] {
+  return [...new Set(hosts)].sort();
+}
+
+async function find(task: Task): Promise<Settings | undefined> {
+  const secret = await viewOf(task);
+  if (secret === undefined) return undefined;
+  const { setAtMs, valueWoVersion: version } = task.state;
+  return {
+    ...namesOf(task.id),
+    // After somebody else has set a value, the state has no version, and the plan shows that.
+    valueWoVersion: setAtMs === secret.setAtMs && typeof version === 'number' ? version : undefined,
+    encoding: 'utf8',
+    follow: secret.follow,
+    ...(secret.hosts === 'all' ? { allHosts: true } : { hosts: sorted(secret.hosts) }),
+  };
+}
+
+async function write(task: Task, settings: Settings, isNew: boolean): Promise<Written> {
+  const { cluster, id } = task;
+  const params = { name: id };
+  // The API would overwrite a secret that the caller does not see.
+  if (isNew) await cluster.requireSight('secret', settings.project);
+  cluster.forget();
+  const actual = await find(task);
+  if (isNew && actual !== undefined) throw existsAlready('secret', id);
+  const { valueWo, valueWoVersion } = settings;
+  const isRaised = valueWoVersion !== undefined && valueWoVersion !== actual?.valueWoVersion;
+  if (isRaised || settings.follow !== actual?.follow) {
+    if (valueWo === undefined) throw new N3xError(ERROR_CODES.invalid, `secret ${id}: this change needs value_wo`);
+    const body = { value: valueWo, encoding: settings.encoding, follow: settings.follow };
+    const { notes } = await cluster.context.call('setSecret', { params, body });
+    for (const note of notes) task.warn(note);
+    cluster.forget();
+  }
+  const hosts = settings.allHosts ? 'all' : sorted(settings.hosts);
+  const isDelivered = alike(hosts, actual?.allHosts ? 'all' : actual?.hosts);
+  return { finish: async () => isDelivered || cluster.context.call('deliverSecret', { params, body: { hosts } }) };
+}
+
+/** A secret. */
+export const SECRET: Resource<Settings> = {
+  kind: 'secret',
+  schema,
+  fixed: ['name', 'project'],
+  outputs: {
+    schemas: { setAtMs: z.number() },
+    renewed: true,
+    read: async (task) => ({ setAtMs: (await viewOf(task))?.setAtMs }),
+  },
+  find,
+  expected: (settings) => ({ ...settings, valueWo: undefined, encoding: 'utf8', hosts: sorted(settings.hosts) }),
+  write,
+  delete: ({ cluster, id }) => cluster.context.call('deleteSecret', { params: { name: id } }),
+};

@@ -1,0 +1,23 @@
+/** `n3x_vm_set`. */
+import type { z } from 'zod';
+import { DECLARED, declared, findInProject } from './declared.ts';
+import { checkDelete, deleteGuests, fixedParts, OF_GUESTS, waitForGuests } from './guests.ts';
+import type { Resource } from './resource.ts';
+
+const schema = DECLARED.set.omit({ kind: true }).extend(OF_GUESTS);
+type Settings = z.infer<typeof schema>;
+
+/** A set of VMs. */
+export const SET: Resource<Settings> = {
+  kind: 'vmset',
+  schema,
+  fixed: fixedParts('template'),
+  ...declared<Settings>(
+    ({ id }, { project: _project, deleteData: _deletes, ...rest }) => ({ ...rest, kind: 'vmset', name: id }),
+    waitForGuests,
+  ),
+  find: (task) => findInProject(task, 'vmset'),
+  expected: (settings, actual) => ({ ...settings, deleteData: undefined, power: settings.power ?? actual.power }),
+  checkDelete,
+  delete: (task) => deleteGuests(task, 'Set'),
+};

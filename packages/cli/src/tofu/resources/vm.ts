@@ -1,0 +1,82 @@
+/** `n3x_vm`. */
+import type { Declaration } from '@n3x/core/api/collection-routes';
+import type { VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { allocatedTexts } from '@n3x/core/model/allocated-texts';
+import { mapVolumes, type Volume } from '@n3x/core/model/vm';
+import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { z } from 'zod';
+import { DECLARED, declared, findInProject } from './declared.ts';
+import { checkDelete, deleteGuests, fixedParts, OF_GUESTS, waitForGuests } from './guests.ts';
+import type { Resource, Task } from './resource.ts';
+
+const schema = DECLARED.vm.omit({ kind: true }).extend(OF_GUESTS);
+type Settings = z.infer<typeof schema>;
+
+async function viewOf({ cluster, id }: Task): Promise<VmView | undefined> {
+  return (await cluster.vms()).items.find(({ name }) => name === id);
+}
+
+function entryOf({ spec: { source } }: Pick<Settings, 'spec'>, volume: string): Volume | undefined {
+  return source.kind === 'inline' ? source.volumes.find(({ name }) => name === volume) : undefined;
+}
+
+async function declarationOf(task: Task, settings: Settings): Promise<Declaration> {
+  const { id, state } = task;
+  const { project: _project, deleteData: _deletes, ...rest } = settings;
+  const vm = state['id'] === undefined ? undefined : await viewOf(task);
+  if (vm?.protected && state['protected'] === true && !settings.protected) {
+    task.warn(`vm ${id} stays protected until you run \`n3xctl vm unprotect ${id}\``);
+  }
+  const spec = mapVolumes(settings.spec, (volume) => {
+    const real = vm?.volumes?.find(({ name }) => name === volume.name);
+    if (vm === undefined || real === undefined) return volume;
+    // The cluster accepts the size that a volume began with, so every plan would show this change again.
+    if (real.sizeMib > volume.sizeMib) {
+      const message = `volume ${real.name} of vm ${id} cannot shrink: set size_mib to at least ${real.sizeMib}`;
+      throw new N3xError(ERROR_CODES.refused, message);
+    }
+    if (real.sizeMib < volume.sizeMib && entryOf(vm, volume.name)?.sizeMib === volume.sizeMib) {
+      task.warn(`volume ${real.name} of vm ${id} grows only by \`n3xctl volume grow ${real.uid} ${volume.sizeMib}M\``);
+    }
+    // A restore gives a volume a new uid, which the stored spec does not have.
+    return volume.from === real.uid ? { ...volume, from: undefined } : volume;
+  });
+  return { ...rest, kind: 'vm', name: id, spec };
+}
+
+/** As in the files of `n3xctl apply`, the settings beside the spec stay as they are if they are left out. */
+function expected(settings: Settings, actual: Settings): Settings {
+  const spec = mapVolumes(settings.spec, ({ from: _from, ...volume }) => {
+    const pool = entryOf(actual, volume.name)?.pool;
+    return volume.pool === undefined || volume.pool === (pool ?? DEFAULT_POOL) ? { ...volume, pool } : volume;
+  });
+  return {
+    ...settings,
+    spec,
+    deleteData: undefined,
+    power: settings.power ?? actual.power,
+    protected: settings.protected ?? actual.protected,
+    volumes: { ...actual.volumes, ...settings.volumes },
+  };
+}
+
+/** A VM. Its host and its phase are no attributes, so a move or a crash is no drift. */
+export const VM: Resource<Settings> = {
+  kind: 'vm',
+  schema,
+  fixed: fixedParts('spec'),
+  outputs: {
+    schemas: { addresses: z.array(z.string()) },
+    async read(task) {
+      const vm = await viewOf(task);
+      const leased = (vm?.seenAddresses ?? []).flatMap((one) => one.leased ?? []);
+      return { addresses: [...allocatedTexts(vm?.allocation.addresses), ...leased] };
+    },
+  },
+  ...declared(declarationOf, waitForGuests),
+  find: (task) => findInProject(task, 'vm'),
+  expected,
+  checkDelete,
+  delete: (task) => deleteGuests(task, 'Vm'),
+};

@@ -1,0 +1,31 @@
+/** Checks a configuration against its schema, and says what is wrong with the names of tofu. */
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { describeIssues } from '@n3x/core/model/issues';
+import type { z } from 'zod';
+import { toInput } from './convert.ts';
+import { type Path, UNKNOWN, valueAt } from './paths.ts';
+import { type Shape, stepsAlong } from './shape.ts';
+
+/** An attribute has a wrong value. */
+export class WrongAttribute extends N3xError {
+  readonly path: Path;
+
+  constructor(path: Path, message: string) {
+    super(ERROR_CODES.invalid, message);
+    this.path = path;
+  }
+}
+
+/** The settings with their defaults; undefined while a part is unknown. Throws for the first known part that is wrong. */
+export function checked<T>(schema: z.ZodType<T>, shape: Shape, values: unknown): T | undefined {
+  const input = toInput(shape, values);
+  const { data, error } = schema.safeParse(input);
+  const issue = error && describeIssues(error, schema, input).find(({ steps }) => valueAt(input, steps) !== UNKNOWN);
+  if (issue === undefined) return data;
+  const steps = stepsAlong(shape, issue.steps);
+  const place = steps.map((step) => (typeof step === 'object' ? `.${step.name}` : `[${JSON.stringify(step)}]`));
+  let { message } = issue;
+  if (steps.some((step) => typeof step === 'object' && step.isSensitive)) message = 'has a wrong form or length';
+  if (issue.unknownField) message = 'does not go with the kind or type of its block: leave it out';
+  throw new WrongAttribute(issue.steps, place.length === 0 ? message : `${place.join('').slice(1)}: ${message}`);
+}

@@ -1,0 +1,52 @@
+/** Converts between the values of tofu and those of the API. */
+import { z } from 'zod';
+import { isRecord } from '../../client/answers.ts';
+import { keysOf, mapParts, UNKNOWN } from './paths.ts';
+import { blockOf, type Field, type Shape } from './shape.ts';
+
+function isEmpty(value: unknown): boolean {
+  return typeof value === 'object' && keysOf(value).length === 0;
+}
+
+/** A value with the names of the API, and without what the user has left out. {@link toTofu} restores it exactly. */
+export function fromTofu(shape: Shape, value: unknown): unknown {
+  if ('of' in shape) return mapParts(value, (part) => fromTofu(shape.of, part));
+  if (shape.type !== 'object' || !isRecord(value)) return value;
+  const given = shape.fields.filter(({ name, shape: inner }) => {
+    const part = value[name] ?? null;
+    return part !== null && !('of' in inner && blockOf(inner) && isEmpty(part));
+  });
+  return Object.fromEntries(given.map((field) => [field.key, fromTofu(field.shape, value[field.name])]));
+}
+
+/** A value with every attribute of its shape, and no other. Write-only attributes are null. */
+export function toTofu(shape: Shape, value: unknown): unknown {
+  if (value === UNKNOWN) return value;
+  if ('of' in shape) {
+    const none = blockOf(shape) ? { list: [], map: {} }[shape.type] : null;
+    return mapParts(value ?? none, (part) => toTofu(shape.of, part));
+  }
+  if (shape.type === 'string' && typeof value === 'number') return String(value);
+  if (shape.type !== 'object' || !isRecord(value)) return value ?? null;
+  return Object.fromEntries(
+    shape.fields.map((field) => [field.name, field.isWriteOnly ? null : toTofu(field.shape, value[field.key])]),
+  );
+}
+
+/** Expressions give `false` or `[]` where the API wants a field to be left out. */
+function meansNothing({ use, schema }: Field, value: unknown): boolean {
+  if (value === undefined || use === 'computed') return true;
+  const isBlank = typeof value === 'boolean' || (Array.isArray(value) && value.length === 0);
+  return isBlank && schema instanceof z.ZodOptional && !schema.safeParse(value).success;
+}
+
+/** The input for the schema, from a result of {@link fromTofu}. */
+export function toInput(shape: Shape, value: unknown): unknown {
+  if ('of' in shape) return mapParts(value, (part) => toInput(shape.of, part));
+  if (shape.type !== 'object') {
+    return shape.takesNumbers && typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
+  }
+  if (!isRecord(value)) return value;
+  const given = shape.fields.filter((field) => !meansNothing(field, value[field.key]));
+  return Object.fromEntries(given.map((field) => [field.key, toInput(field.shape, value[field.key])]));
+}

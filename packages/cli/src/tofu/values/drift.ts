@@ -1,0 +1,25 @@
+/** Tells a change of an object from another spelling of it. */
+import { isRecord } from '../../client/answers.ts';
+import { keysOf, valueAt } from './paths.ts';
+
+/** Whether two values are equal. An empty list or object is like an absent one. */
+export function alike(a: unknown, b: unknown): boolean {
+  if (a === b) return true;
+  if ([a, b].some((one) => one !== undefined && typeof one !== 'object')) return false;
+  if ([a, b].some(Array.isArray) && keysOf(a).length !== keysOf(b).length) return false;
+  return keysOf(a, b).every((key) => alike(valueAt(a, [key]), valueAt(b, [key])));
+}
+
+/** What the user has `written`, with those parts of `actual` that are not as `expected`. So a plan shows only these. */
+export function withDrift(written: unknown, expected: unknown, actual: unknown): unknown {
+  if (alike(expected, actual)) return written;
+  const part = (key: string | number) =>
+    withDrift(valueAt(written, [key]), valueAt(expected, [key]), valueAt(actual, [key]));
+  const all = [written, expected, actual];
+  if (all.every(isRecord)) {
+    const entries = keysOf(...all).map((key) => [key, part(key)]);
+    return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+  }
+  const positions = keysOf(actual);
+  return all.every((one) => Array.isArray(one) && one.length === positions.length) ? positions.map(part) : actual;
+}
