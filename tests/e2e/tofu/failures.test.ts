@@ -7,7 +7,10 @@ import { COMMAND_MS, formRemote, HEAD, stoppedVms, Workspace } from './workspace
 const VMS = 20;
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
-let env: Record<string, string>;
+const env = await formRemote(cluster).catch(async (error) => {
+  await cluster.destroy();
+  throw error;
+});
 
 /** Starts an apply that waits, because its VM fits no host. */
 async function waitingApply(name: string) {
@@ -26,7 +29,6 @@ async function waitingApply(name: string) {
 }
 
 await t.test('after Ctrl-C, the state has the new VM, and does not replace it', async (t) => {
-  env = await formRemote(cluster);
   const { tofu, apply } = await waitingApply('interrupted');
   apply.interrupt();
   await apply.ended(COMMAND_MS);

@@ -1,11 +1,11 @@
-/** Finds tofu. As a script, it fails with the reason when there is none that these tests can use. */
+/** Finds tofu. As a script, it fails with the reason if tofu is missing or too old. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
 const OWN = join(import.meta.dirname, '../../../node_modules/.n3x-programs/opentofu/bin/tofu');
 
-/** The tofu from scripts/with-setup.sh, or else that of the system. */
+/** The tofu from scripts/with-setup.sh, or else from `PATH`. */
 export const TOFU = existsSync(OWN) ? OWN : 'tofu';
 
 if (import.meta.main) {

@@ -30,7 +30,7 @@ export function stoppedVms(prefix: string, count: number): string {
   }\n`;
 }
 
-/** Forms the cluster with the remote API. Returns the variables of an admin, who asks the leader first. */
+/** Forms the cluster with the remote API. Returns the variables of an admin, with the leader as the first URL. */
 export async function formRemote(cluster: Cluster): Promise<Variables> {
   for (const host of cluster.hosts) {
     host.api = `listen = ["127.0.0.1:${await testPort()}"]`;

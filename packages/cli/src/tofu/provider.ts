@@ -1,4 +1,4 @@
-/** The calls of tofu. The numbers of their fields are those of OpenTofu's `tfplugin6.9.proto`. */
+/** The calls of tofu. The numbers of their fields come from OpenTofu's `tfplugin6.9.proto`. */
 import { setMaxListeners } from 'node:events';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';

@@ -16,7 +16,7 @@ export async function actualOf(type: ResourceType, task: Task): Promise<Named | 
   return undefined;
 }
 
-/** The settings as a user would write them. What is not a default stays, even if it could be left to the cluster. */
+/** The settings as a user would write them. Only the defaults of a new object are left out. */
 function shortest(type: ResourceType, actual: Named): object {
   return withoutDefaults(actual, (short) => {
     const settings = settingsIn(type, short);

@@ -1,4 +1,4 @@
-/** The messages that several calls share. The numbers of their fields are those of OpenTofu's `tfplugin6.9.proto`. */
+/** The messages that several calls share. The numbers of their fields come from OpenTofu's `tfplugin6.9.proto`. */
 import { isRecord } from '../../client/answers.ts';
 import { reportOf } from '../../output/error-report.ts';
 import { fromTofu, toTofu } from '../values/convert.ts';

@@ -1,4 +1,4 @@
-/** Converts between the values of tofu and those of the API. */
+/** Converts values between tofu and the API. */
 import { z } from 'zod';
 import { isRecord } from '../../client/answers.ts';
 import { keysOf, mapParts, UNKNOWN } from './paths.ts';
