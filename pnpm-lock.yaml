@@ -169,6 +169,9 @@ importers:
       minisearch:
         specifier: ^7.2.0
         version: 7.2.0
+      msgpackr:
+        specifier: ^2.1.3
+        version: 2.1.3
       string-width:
         specifier: ^8.0.0
         version: 8.3.0

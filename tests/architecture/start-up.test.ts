@@ -34,11 +34,11 @@ const SHORT = [
 ];
 
 for (const name of SHORT) {
-  t.test(`${name} loads no schemas`, async (t) => {
+  t.test(`${name} loads no schemas and no MessagePack`, async (t) => {
     const from = await loadedWith(`${name}.ts`);
     t.ok(from.size > 1, 'it was followed');
     t.same(
-      [...from.keys()].filter((input) => /\/zod\/index\.js$/.test(input)).map((input) => chain(from, input)),
+      [...from.keys()].filter((input) => /\/(zod|msgpackr)\/index\.js$/.test(input)).map((input) => chain(from, input)),
       [],
     );
   });
