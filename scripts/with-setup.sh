@@ -226,7 +226,7 @@ if [ -n "$servers" ] && [ ! -x "$programs/conda/bin/restic" ] && have micromamba
 fi
 if { [ -n "$servers" ] || [ "${N3X_SETUP:-}" = bench ]; } && [ ! -x "$programs/opentofu/bin/tofu" ] && have micromamba; then
   say 'installing OpenTofu from conda-forge'
-  attempt 'nothing provides' micromamba create -q -y -p "$programs/opentofu" --override-channels -c conda-forge opentofu ||
+  attempt 'nothing provides' micromamba create -q -y -p "$programs/opentofu" --override-channels -c conda-forge 'opentofu>=1.11' ||
     fail 'micromamba could not install OpenTofu; its last words are above'
 fi
 

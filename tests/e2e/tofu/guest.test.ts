@@ -19,7 +19,7 @@ const VM = `resource "n3x_vm" "it" {
   }
 }`;
 
-t.test('an apply ends when the guest is ready, and a destroy keeps its volume', async (t) => {
+t.test('a creation and an update end when the guest is ready, and a destroy keeps its volume', async (t) => {
   const cluster = await Cluster.create(1);
   t.teardown(() => cluster.destroy());
   const host = cluster.host(0);
@@ -28,6 +28,9 @@ t.test('an apply ends when the guest is ready, and a destroy keeps its volume', 
   const { phase, volumes } = await host.vm('db');
   const uid = volumes?.[0]?.uid;
   t.equal(phase, 'running');
+  await tofu.write('main.tf', HEAD + VM.replace('128', '160'));
+  t.match(await tofu.ok('apply'), /rebuilds and restarts.*0 added, 1 changed, 0 destroyed/s);
+  t.match(await host.vm('db'), { phase: 'running', spec: { memoryMib: 160 }, revision: { state: 'ready' } });
   t.match(await tofu.ok('plan'), 'No changes.');
   t.match(await tofu.ok('destroy'), `from = "${uid}"`);
   t.same(await host.items(['vm', 'list']), []);

@@ -3,8 +3,8 @@ import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { Interrupted } from '../output/error-report.ts';
 import { isPassing } from '../wait/poll.ts';
-import { actualOf } from './read.ts';
-import type { ResourceType } from './resource-types.ts';
+import { actualOf, hasNamesake, namesakeText, outputsOf } from './read.ts';
+import { type ResourceType, stateKey } from './resource-types.ts';
 import { fullName, type Task } from './resources/resource.ts';
 import { checked } from './values/check.ts';
 import { assumed, isKnown, type Values } from './values/paths.ts';
@@ -12,6 +12,9 @@ import { assumed, isKnown, type Values } from './values/paths.ts';
 /** Deletes the object, unless it is gone already. */
 export async function destroy(type: ResourceType, task: Task): Promise<void> {
   await task.cluster.identify(task.state['clusterId']);
+  task.cluster.states.delete(stateKey(type, task.state));
+  task.cluster.forgetOld();
+  if (await hasNamesake(type, task)) return task.warn(namesakeText(type, task));
   await type.checkDelete?.(task);
   try {
     await type.delete(task);
@@ -36,17 +39,25 @@ export async function apply(
   await asked.cluster.identify(planned['clusterId']);
   const isNew = asked.state['id'] === undefined;
   const task = isNew ? { ...asked, id: fullName(settings) } : asked;
+  if (!isNew) task.cluster.forgetOld();
+  if (await hasNamesake(type, task))
+    throw new N3xError(ERROR_CODES.conflict, `${namesakeText(type, task)}: plan again`);
   const { id = task.id, finish } = await type.write(task, settings, isNew).catch((error) => {
     if (isNew && isPassing(error)) {
       task.warn(`${type.kind} ${task.id} may exist now: the next apply creates it, or says how to import it`);
     }
     throw error;
   });
+  const storeOutputs = async (): Promise<void> => {
+    if (!isKnown(planned)) store(assumed(planned, await outputsOf(type, { ...task, id })));
+  };
   store(assumed(planned, { id }));
+  await storeOutputs();
+  if (finish === undefined) return;
   await finish().catch((error) => {
     // After an error, tofu would replace the new object.
     if (!(error instanceof Interrupted)) throw error;
     task.warn(`${error.message}: ${error.hint}`);
   });
-  if (!isKnown(planned)) store(assumed(planned, { id, ...(await type.outputs?.read({ ...task, id })) }));
+  await storeOutputs();
 }

@@ -18,7 +18,7 @@ import { RESOURCE_TYPES } from './resource-types.ts';
 import { Cluster } from './resources/cluster.ts';
 import { checked } from './values/check.ts';
 import { toTofu } from './values/convert.ts';
-import { UNKNOWN, type Values } from './values/paths.ts';
+import { keysOf, mapParts, UNKNOWN, type Values, valueAt } from './values/paths.ts';
 
 function typeOf(name: string) {
   const type = RESOURCE_TYPES.get(`n3x_${name}`);
@@ -47,6 +47,7 @@ async function setUp(t: Test, objects: object[] = [], actions: Record<string, Pl
   }));
   api.on('exportObjects', () => ({ ...LIST, items }));
   api.on('listVms', () => ({ ...LIST, items: [] }));
+  api.on('listImages', () => ({ ...LIST, items: [] }));
   api.on('can', () => ({ allowed: true, message: '', policies: [] }));
   api.on('applyCollection', () => ({ changed: true, index: 2 }));
   api.on('planCollection', ({ body }) => {
@@ -74,7 +75,46 @@ t.test('known values are checked beside unknown ones, with the names of tofu', a
   t.throws(() => check(vm({ boot: { passwordHash: 'plain' } })), {
     message: /password_hash: has a wrong form or length$/,
   });
+  t.throws(() => check(vm({}, { memoryMib: '100.1' })), { message: /must be a whole number \(got 100.1\)/ });
   t.same(check({ ...vm({ sshKeys: [] }), protected: false }), check(vm()));
+});
+
+t.test('any part of a configuration may be unknown', async (t) => {
+  const variants = (value: unknown): unknown[] =>
+    keysOf(value).flatMap((key) =>
+      [UNKNOWN, ...variants(valueAt(value, [key]))].map((one) =>
+        mapParts(value, (part, at) => (at === key ? one : part)),
+      ),
+    );
+  const { spec } = vm(
+    {
+      boot: { tpm: true },
+      volumes: [{ name: 'root', sizeMib: 64, image: 'base' }],
+      interfaces: [{ type: 'tap', network: 'lan', ipv4: '10.0.0.5', mac: '02:00:00:00:00:01' }],
+      forwards: [{ guestPort: 80 }],
+    },
+    { labels: { a: 'b' }, secrets: ['one'] },
+  );
+  const ipv4 = { subnet: '10.0.0.0/24', gateway: '10.0.0.1', exclude: ['10.0.0.9'] };
+  const samples = {
+    vm: { spec, volumes: { root: { snapshotSeconds: 3600, retention: { days: 2 } } } },
+    vm_set: { replicas: 2, template: vm().spec },
+    network: { spec: { ipv4, dns: ['10.0.0.2'], link: { vxlan: '7' } } },
+    project: { quotas: { vms: { guaranteed: 1, maximum: 2 } }, approved: { networks: ['lan'] } },
+    secret: { valueWo: 'a', valueWoVersion: 1, hosts: ['n1'], allHosts: false },
+    image: { source: { type: 'url', url: 'https://a.invalid/b' }, spares: true },
+    backup_schedule: { target: 'far', at: ['01:00'], timeZone: 'UTC', keep: { days: 1 } },
+  };
+  for (const [name, sample] of Object.entries(samples)) {
+    const { schema, shape } = typeOf(name);
+    const config = { name: 'it', ...sample };
+    t.ok(checked(schema, shape, config), name);
+    t.same(
+      variants(config).filter((one) => checked(schema, shape, one)),
+      [],
+      name,
+    );
+  }
 });
 
 t.test('what the cluster fills in or spells otherwise is no drift', async (t) => {
@@ -131,7 +171,10 @@ t.test('a fixed attribute replaces if it changes or is unknown, and never for it
   for (const subnet of ['fd01::/64', UNKNOWN]) t.same(await replacing(network(subnet)), [['spec', 'ipv6', 'subnet']]);
   t.same(await replacing({ ...network('fd00::/64'), name: 'new' }), [['name']]);
   t.same(await replacing(network('FD00::/64', UNKNOWN)), []);
-  t.same(warnings, ['network it would be refused now: a note']);
+  t.same(warnings, [
+    'network it is replaced, because an update would be refused: a note',
+    'network it would be refused now: a note',
+  ]);
 });
 
 t.test('data is deleted only with delete_data', async (t) => {
@@ -173,6 +216,20 @@ t.test('creations share one apply, fail alone, and are stored before their wait'
   api.on('listSets', () => Promise.reject(apiError('N3X_INTERNAL', 'broken')));
   t.equal(await create('late', 'running'), 'N3X_INTERNAL');
   t.same([...stored], ['a', 'b', 'c', 'late']);
+});
+
+t.test('a creation outlasts conflicts, and waits share their lists', async (t) => {
+  const { api, fresh } = await setUp(t);
+  const names = ['a', 'b', 'c', 'd'];
+  let conflicts = 5;
+  api.on('applyCollection', () =>
+    conflicts-- > 0 ? Promise.reject(apiError('N3X_CONFLICT', 'outdated')) : { changed: true, index: 2 },
+  );
+  api.on('listVms', () => ({ ...LIST, items: names.map((name) => makeVm({ name })) }));
+  api.on('listSets', () => ({ ...LIST, items: [] }));
+  const plans = names.map((name) => ({ ...vm(), name }));
+  await Promise.all(plans.map((planned) => apply(VM, fresh, { config: planned, planned }, () => undefined)));
+  t.same([api.seen('applyCollection').length, api.seen('listSets').length], [6, 1]);
 });
 
 t.test('the provider sends no secret back, and refuses an old tofu and an unknown cluster', async (t) => {

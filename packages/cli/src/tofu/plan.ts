@@ -1,7 +1,8 @@
 /** Plans a change. The planned state is the configuration itself, so an apply can always keep to it. */
 import { isDeepStrictEqual } from 'node:util';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type ResourceType, settingsIn } from './resource-types.ts';
+import { hasNamesake } from './read.ts';
+import { type ResourceType, settingsIn, stateKey } from './resource-types.ts';
 import { fullName, type Named, type Task } from './resources/resource.ts';
 import { checked } from './values/check.ts';
 import { toTofu } from './values/convert.ts';
@@ -32,17 +33,45 @@ async function changedFixed(type: ResourceType, task: Task, config: Values, like
   return edited.filter((path) => valueAt(config, path) === UNKNOWN || differs(path, expected, actual));
 }
 
-/** The attributes that force a replacement. Without any, it warns of the consequences of the update. */
+/** The attributes that force a replacement. It warns of the consequences of the change. */
 async function replacingOf(type: ResourceType, task: Task, config: Values): Promise<Path[]> {
   const likely = settingsIn(type, assumed(config, task.state));
   const paths = await changedFixed(type, task, config, likely);
   if (likely === undefined || !paths.every((path) => isKnown(valueAt(config, path)))) return paths;
-  if (paths.length > 0 && fullName(likely) !== task.id) return paths;
+  const id = fullName(likely);
+  if (paths.length > 0 && id !== task.id) {
+    const isTaken = (await type.find({ ...task, id, state: {} })) !== undefined;
+    if (isTaken) task.warn(`${type.kind} ${id} exists already, so ${task.id} may be deleted without a replacement`);
+    return paths;
+  }
   const { isRefused, notes } = (await type.preview?.(task, likely)) ?? { isRefused: false, notes: [] };
-  if (isRefused && paths.length > 0) return paths;
+  if (isRefused && paths.length > 0) {
+    task.warn(`${type.kind} ${task.id} is replaced, because an update would be refused: ${notes[0]}`);
+    return paths;
+  }
   // A refusal is no error yet, because other resources of this run may remove its cause.
   for (const note of notes) task.warn(`${type.kind} ${task.id}${isRefused ? ' would be refused now' : ''}: ${note}`);
   return [];
+}
+
+/** Rejects unless the old object of a replacement may go. */
+async function checkReplacement(type: ResourceType, task: Task, config: Values): Promise<void> {
+  // tofu gives a deletion only the old state.
+  if (task.state['deleteData'] === true && config['deleteData'] !== true) {
+    const wayOut = 'apply the change of delete_data alone first, after `tofu untaint` if it is tainted';
+    throw new N3xError(ERROR_CODES.refused, `this replacement would still delete the data of ${task.id}: ${wayOut}`);
+  }
+  await type.checkDelete?.(task);
+}
+
+/** After a taint, `-replace` or `replace_triggered_by`, tofu asks only about a creation. It deletes the old object first. */
+async function checkCreation(type: ResourceType, task: Task, config: Values): Promise<void> {
+  type.checkNew?.(config);
+  const state = task.cluster.states.get(stateKey(type, config));
+  if (state === undefined) return;
+  const old = { ...task, id: String(state['id']), state };
+  if ((await type.find(old)) !== undefined && !(await hasNamesake(type, old)))
+    await checkReplacement(type, old, config);
 }
 
 /** Plans the way from the state to `config`, which is undefined for a deletion. Rejects if there is no safe way. */
@@ -54,19 +83,14 @@ export async function plan(type: ResourceType, task: Task, config: Values | unde
     await type.checkDelete?.(task);
     return { replacing: [] };
   }
-  if (state['id'] === undefined)
+  if (state['id'] === undefined) {
+    await checkCreation(type, task, config);
     return { planned: { ...withComputed(type, config, () => UNKNOWN), clusterId }, replacing: [] };
+  }
   const kept = withComputed(type, config, (key) => state[key]);
   if (isDeepStrictEqual(toTofu(type.shape, kept), toTofu(type.shape, state))) return { planned: kept, replacing: [] };
   const replacing = await replacingOf(type, task, config);
-  if (replacing.length > 0) {
-    // tofu gives a deletion only the old state.
-    if (state['deleteData'] === true && config['deleteData'] !== true) {
-      const message = `this replacement would still delete the data of ${task.id}: apply the change of delete_data alone first`;
-      throw new N3xError(ERROR_CODES.refused, message);
-    }
-    await type.checkDelete?.(task);
-  }
+  if (replacing.length > 0) await checkReplacement(type, task, config);
   const renewed = type.outputs?.renewed ? type.outputs.schemas : {};
   return { planned: withComputed(type, config, (key) => (key in renewed ? UNKNOWN : state[key])), replacing };
 }

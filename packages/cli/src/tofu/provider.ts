@@ -3,6 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { z } from 'zod';
+import { isRecord } from '../client/answers.ts';
 import { Context, WAIT_TIMEOUT_MS } from '../context.ts';
 import { apply, destroy } from './apply.ts';
 import { plan } from './plan.ts';
@@ -17,7 +18,7 @@ import {
 import type { Message, Received } from './plugin/protobuf.ts';
 import type { Method } from './plugin/server.ts';
 import { imported, read } from './read.ts';
-import { RESOURCE_TYPES, type ResourceType } from './resource-types.ts';
+import { RESOURCE_TYPES, type ResourceType, stateKey } from './resource-types.ts';
 import { Cluster } from './resources/cluster.ts';
 import type { Task } from './resources/resource.ts';
 import { checked, WrongAttribute } from './values/check.ts';
@@ -65,8 +66,11 @@ async function validateResource({ type, request, values }: Call): Promise<undefi
   checked(type.schema, type.shape, values(2));
 }
 
-async function upgradeState({ type, request, store }: Call): Promise<undefined> {
-  store(fromTofu(type.shape, JSON.parse(request.message(3).text(1))));
+async function upgradeState({ type, request, task, store }: Call): Promise<undefined> {
+  const state = fromTofu(type.shape, JSON.parse(request.message(3).text(1)));
+  assert(isRecord(state), 'a state is an object');
+  task(state).cluster.states.set(stateKey(type, state), state);
+  store(state);
 }
 
 async function readResource({ type, values, task, store }: Call): Promise<undefined> {

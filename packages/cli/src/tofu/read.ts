@@ -7,6 +7,22 @@ import type { Named, Task } from './resources/resource.ts';
 import { alike, withDrift } from './values/drift.ts';
 import type { Values } from './values/paths.ts';
 
+/** Whether another object has taken the name since the state was written. */
+export async function hasNamesake(type: ResourceType, task: Task): Promise<boolean> {
+  const { uid } = task.state;
+  return uid !== undefined && ((await type.uid?.(task)) ?? uid) !== uid;
+}
+
+/** Says that the provider leaves a namesake alone. */
+export function namesakeText({ kind }: ResourceType, { id }: Task): string {
+  return `${kind} ${id} is gone, and the one that has its name now stays as it is`;
+}
+
+/** The attributes that the cluster decides. */
+export async function outputsOf(type: ResourceType, task: Task): Promise<Values> {
+  return { id: task.id, uid: await type.uid?.(task), ...(await type.outputs?.read(task)) };
+}
+
 /** The object as it is; undefined only if it is certainly gone. */
 export async function actualOf(type: ResourceType, task: Task): Promise<Named | undefined> {
   const actual = await type.find(task);
@@ -28,13 +44,18 @@ function shortest(type: ResourceType, actual: Named): object {
 
 /** The new state; undefined if the object is gone. */
 export async function read(type: ResourceType, task: Task): Promise<Values | undefined> {
-  const { cluster, id, state } = task;
+  const { cluster, state } = task;
   const clusterId = await cluster.identify(state['clusterId']);
   const actual = await actualOf(type, task);
   if (actual === undefined) return undefined;
+  if (await hasNamesake(type, task)) {
+    task.warn(namesakeText(type, task));
+    return undefined;
+  }
   const settings = settingsIn(type, state);
   const values = settings ? withDrift(state, type.expected(settings, actual), actual) : shortest(type, actual);
-  return { ...Object(values), id, clusterId, ...(await type.outputs?.read(task)) };
+  const outputs = await outputsOf(type, task);
+  return { ...Object(values), clusterId, ...outputs, uid: state['uid'] ?? outputs['uid'] };
 }
 
 /** The first state of an existing object. */

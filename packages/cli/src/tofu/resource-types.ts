@@ -1,4 +1,5 @@
 /** The types of resources. */
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
 import { z } from 'zod';
 import { IMAGE } from './resources/image.ts';
 import { NETWORK } from './resources/network.ts';
@@ -10,6 +11,7 @@ import { SET } from './resources/set.ts';
 import { VM } from './resources/vm.ts';
 import { VOLUME } from './resources/volume.ts';
 import { toInput } from './values/convert.ts';
+import type { Values } from './values/paths.ts';
 import { fieldsOf, type ObjectShape } from './values/shape.ts';
 
 /** A resource with all its attributes. */
@@ -18,7 +20,8 @@ export interface ResourceType extends Resource {
 }
 
 function typeOf(resource: Resource): ResourceType {
-  const computed = fieldsOf({ id: z.string(), clusterId: z.string(), ...resource.outputs?.schemas }, 'computed');
+  const ids = { id: z.string(), clusterId: z.string(), ...(resource.uid && { uid: z.string() }) };
+  const computed = fieldsOf({ ...ids, ...resource.outputs?.schemas }, 'computed');
   return { ...resource, shape: { type: 'object', fields: [...fieldsOf(resource.schema.shape), ...computed] } };
 }
 
@@ -33,6 +36,11 @@ export const RESOURCE_TYPES: ReadonlyMap<string, ResourceType> = new Map([
   ['n3x_secret', typeOf(SECRET)],
   ['n3x_backup_schedule', typeOf(SCHEDULE)],
 ]);
+
+/** The key of a state or a configuration in `Cluster.states`. */
+export function stateKey({ kind }: ResourceType, { project = DEFAULT_PROJECT, name }: Values): string {
+  return [kind, project, name].map(String).join(' ');
+}
 
 /** The settings in a state or a configuration, with their defaults; undefined if the schema refuses them. */
 export function settingsIn({ schema, shape }: ResourceType, values: unknown): Named | undefined {

@@ -37,19 +37,24 @@ function verdictOn(planned: Planned, found: VmView | SetView | undefined, index:
   return found.kind === 'vm' ? ofVm(found, index) : ofSet(found, planned);
 }
 
+function listGuests(context: Context, deadline: Deadline) {
+  const read = { deadline, signal: context.terminal.interrupted, query: { consistency: 'linearizable' } } as const;
+  return Promise.all([context.call('listVms', read), context.call('listSets', read)]);
+}
+
 /** Waits for the plan that was applied at `index`. Rejects with `CommandFailure` at the first failure. */
 export async function waitForCollection(
   context: Context,
   plan: PlanView,
   index: number,
   deadline: Deadline,
+  list = () => listGuests(context, deadline),
 ): Promise<void> {
   const wanted = plan.objects.filter(({ kind, action }) => (kind === 'vm' || kind === 'vmset') && action !== 'keep');
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
-  const read = { deadline, signal: context.terminal.interrupted, query: { consistency: 'linearizable' } } as const;
   let standing = `collection ${plan.collection}`;
   const look = async (): Promise<true | undefined> => {
-    const [vms, sets] = await Promise.all([context.call('listVms', read), context.call('listSets', read)]);
+    const [vms, sets] = await list();
     const byName = new Map([...vms.items, ...sets.items].map((one) => [`${one.kind} ${one.name}`, one]));
     const waiting = wanted.flatMap((planned) => {
       const what = `${planned.kind} ${planned.name}`;

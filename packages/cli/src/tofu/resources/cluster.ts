@@ -4,6 +4,7 @@ import { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import type { Standing } from '../../wait/early-end.ts';
 import { poll } from '../../wait/poll.ts';
+import type { Values } from '../values/paths.ts';
 
 /** Settings of the provider. */
 export interface ClusterOptions {
@@ -23,9 +24,14 @@ export class Cluster {
   readonly options: ClusterOptions;
   readonly exported = this.#shared(() => this.context.call('exportObjects'));
   readonly vms = this.#shared(() => this.context.call('listVms'));
+  readonly sets = this.#shared(() => this.context.call('listSets'));
+  readonly images = this.#shared(() => this.context.call('listImages'));
   readonly volumes = this.#shared(() => this.context.call('listVolumes'));
   readonly secrets = this.#shared(() => this.context.call('listSecrets'));
+  /** The states that tofu has loaded and not yet destroyed, by kind and name. */
+  readonly states = new Map<string, Values>();
   #changes = 0;
+  #forgottenAtMs = performance.now();
   #id: Promise<string> | undefined;
 
   constructor(context: Context, options: ClusterOptions) {
@@ -44,6 +50,12 @@ export class Cluster {
   /** Drops the lists, because they may be out of date. */
   forget(): void {
     this.#changes += 1;
+    this.#forgottenAtMs = performance.now();
+  }
+
+  /** Drops the lists unless they are recent. So calls at the same time still share them. */
+  forgetOld(): void {
+    if (performance.now() - this.#forgottenAtMs >= PAUSE_MS) this.forget();
   }
 
   /** Its id. Rejects if the state has another one: there, objects would seem gone, or namesakes would be deleted. */

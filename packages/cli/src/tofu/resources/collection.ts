@@ -4,6 +4,7 @@
  */
 import type { Declaration, Planned, PlanView } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
+import { backoffDelay } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import { pause } from '../../client/deadline.ts';
@@ -13,8 +14,10 @@ import { existsAlready, type Preview, type Task } from './resource.ts';
 
 /** Time in ms in which more changes can join the first one. */
 const GATHER_MS = 5;
-/** Most plans for one change, while others change the collection too. */
-const ATTEMPTS_MAX = 5;
+/** Most plans for one change, while deletions or other runs change the collection too. */
+const ATTEMPTS_MAX = 20;
+/** The first and the longest time in ms between two of them. */
+const RETRY_MS = [20, 1000] as const;
 
 type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
 
@@ -56,6 +59,7 @@ async function applyAll(cluster: Cluster, changes: readonly Change[], attempt = 
     return { ...plan, index };
   } catch (error) {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.conflict || attempt === ATTEMPTS_MAX) throw error;
+    await pause(backoffDelay(attempt, RETRY_MS));
     return applyAll(cluster, changes, attempt + 1);
   }
 }

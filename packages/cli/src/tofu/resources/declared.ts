@@ -1,23 +1,23 @@
 /** What the resources have in common that `n3xctl apply` knows too. */
 import { type Declaration, declarationSchema, type PlanView } from '@n3x/core/api/collection-routes';
 import { declare, described, preview } from './collection.ts';
-import { type Named, namesOf, type Resource, type Task } from './resource.ts';
+import { type Named, namesOf, type Resource, type Task, type Written } from './resource.ts';
 
 const [network, project, , , schedule, image, vm, set] = declarationSchema.options;
 
 /** The schemas of the declarations. */
 export const DECLARED = { network, project, schedule, image, vm, set };
 
-/** The methods that go through a collection. `wait` follows the hosts after a change. */
+/** The methods that go through a collection. `wait` gives the wait for the hosts, if a change needs one. */
 export function declared<T extends Named>(
   declarationOf: (task: Task, settings: T) => Declaration | Promise<Declaration>,
-  wait?: (task: Task, settings: T, plan: PlanView) => Promise<unknown>,
+  wait?: (task: Task, settings: T, plan: PlanView) => Written['finish'],
 ): Required<Pick<Resource<T>, 'preview' | 'write'>> {
   return {
     preview: async (task, settings) => preview(task, await declarationOf(task, settings)),
     async write(task, settings, isNew) {
       const plan = await declare(task, await declarationOf(task, settings), isNew);
-      return { finish: async () => wait?.(task, settings, plan) };
+      return { finish: wait?.(task, settings, plan) };
     },
   };
 }

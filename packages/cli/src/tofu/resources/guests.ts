@@ -4,7 +4,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { hasOwnDisks, type Power, vmVolumes } from '@n3x/core/model/vm';
 import { z } from 'zod';
 import { waitForCollection } from '../../wait/collection-wait.ts';
-import { IN_PROJECT, type Task } from './resource.ts';
+import { IN_PROJECT, type Task, type Written } from './resource.ts';
 
 /** Attributes beside the declaration. */
 export const OF_GUESTS = { ...IN_PROJECT, deleteData: z.boolean().optional() };
@@ -15,16 +15,21 @@ export function fixedParts(spec: string): string[] {
   return ['name', 'project', ...addresses.map((path) => `${spec}.source.${path}`)];
 }
 
-/** Waits as `n3xctl apply --wait` does. */
-export async function waitForGuests(
+/** The wait of `n3xctl apply --wait`. A change of only `delete_data` needs none, so it also works for a broken guest. */
+export function waitForGuests(
   { cluster }: Task,
   { power }: { readonly power?: Power | undefined },
   plan: PlanView,
-): Promise<void> {
-  const isIdle = power === 'stopped' && plan.objects.every(({ action }) => action === 'create');
-  if (isIdle || !cluster.options.wait) return;
-  await waitForCollection(cluster.context, plan, plan.index, cluster.deadline());
-  cluster.forget();
+): Written['finish'] {
+  const hasWork = plan.objects.some(
+    ({ action }) => action === 'change' || (action === 'create' && power !== 'stopped'),
+  );
+  if (!hasWork || !cluster.options.wait) return undefined;
+  return () =>
+    waitForCollection(cluster.context, plan, plan.index, cluster.deadline(), () => {
+      cluster.forgetOld();
+      return Promise.all([cluster.vms(), cluster.sets()]);
+    });
 }
 
 /** Says what happens to each volume. Rejects for a protected VM, and for data that would be lost unasked. */

@@ -2,6 +2,8 @@
 import { shownSource } from '@n3x/core/model/image';
 import type { z } from 'zod';
 import { waitUntilReady } from '../../wait/image-wait.ts';
+import { WrongAttribute } from '../values/check.ts';
+import { valueAt } from '../values/paths.ts';
 import { DECLARED, declared, findInProject } from './declared.ts';
 import { IN_PROJECT, type Resource } from './resource.ts';
 
@@ -15,9 +17,19 @@ export const IMAGE: Resource<Settings> = {
   fixed: ['name', 'project', 'source.*', 'format', 'system', 'spares'],
   ...declared<Settings>(
     ({ id }, { project: _project, ...rest }) => ({ ...rest, kind: 'image', name: id }),
-    async ({ cluster: { context }, id }) =>
-      waitUntilReady(context, await context.call('getImage', { params: { name: id } })),
+    ({ cluster: { context }, id }) =>
+      async () =>
+        waitUntilReady(context, await context.call('getImage', { params: { name: id } })),
   ),
+  checkNew(config) {
+    const path = ['source', 'type'];
+    if (valueAt(config, path) !== 'upload') return;
+    throw new WrongAttribute(
+      path,
+      'source.type: the provider uploads nothing: run `n3xctl image create`, and import the image',
+    );
+  },
+  uid: async ({ cluster, id }) => (await cluster.images()).items.find(({ name }) => name === id)?.id,
   find: (task) => findInProject(task, 'image'),
   expected: (settings) => ({ ...settings, source: shownSource(settings.source) }),
   delete: ({ cluster, id }) => cluster.context.call('deleteImage', { params: { name: id } }),

@@ -44,8 +44,8 @@ export interface Task {
 export interface Written {
   /** Only if the id is not the full name. */
   readonly id?: string;
-  /** Does the remaining work, and waits for the hosts. */
-  finish(): Promise<unknown>;
+  /** Does the remaining work, and waits for the hosts. Absent if there is none. */
+  readonly finish?: (() => Promise<unknown>) | undefined;
 }
 
 /** What the cluster says about a change in place. */
@@ -67,10 +67,14 @@ export interface Resource<T extends Named = Named> {
     readonly renewed?: true;
     read(task: Task): Promise<Values>;
   };
+  /** Tells an object with data from a later one of the same name. Undefined if the caller sees none. */
+  uid?(task: Task): Promise<string | undefined>;
   /** The object as it is; undefined if the caller sees none. */
   find(task: Task): Promise<T | undefined>;
   /** What `find` gives if the object has these settings. `actual` fills in what they leave to the cluster. */
   expected(settings: T, actual: T): T;
+  /** Throws if this configuration can only describe an existing object. Any part of it may be unknown. */
+  checkNew?(config: Values): void;
   preview?(task: Task, settings: T): Promise<Preview>;
   write(task: Task, settings: T, isNew: boolean): Promise<Written>;
   /** Warns of the consequences of a deletion, and rejects if the object must stay. */

@@ -3,6 +3,7 @@ import { SECRET_ROUTES, type SecretView } from '@n3x/core/api/secret-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { secretHostsSchema } from '@n3x/core/model/secret';
 import { z } from 'zod';
+import { WrongAttribute } from '../values/check.ts';
 import { alike } from '../values/drift.ts';
 import { existsAlready, IN_PROJECT, namesOf, type Resource, type Task, type Written } from './resource.ts';
 
@@ -80,6 +81,11 @@ export const SECRET: Resource<Settings> = {
     renewed: true,
     read: async (task) => ({ setAtMs: (await viewOf(task))?.setAtMs }),
   },
+  checkNew({ valueWo }) {
+    if (valueWo === undefined)
+      throw new WrongAttribute(['valueWo'], 'value_wo: is missing: a new or replaced secret needs its value');
+  },
+  uid: async (task) => (await viewOf(task))?.createdAtMs.toString(),
   find,
   expected: (settings) => ({ ...settings, valueWo: undefined, encoding: 'utf8', hosts: sorted(settings.hosts) }),
   write,

@@ -16,6 +16,7 @@ export const SET: Resource<Settings> = {
     ({ id }, { project: _project, deleteData: _deletes, ...rest }) => ({ ...rest, kind: 'vmset', name: id }),
     waitForGuests,
   ),
+  uid: async ({ cluster, id }) => (await cluster.sets()).items.find(({ name }) => name === id)?.uid,
   find: (task) => findInProject(task, 'vmset'),
   expected: (settings, actual) => ({ ...settings, deleteData: undefined, power: settings.power ?? actual.power }),
   checkDelete,

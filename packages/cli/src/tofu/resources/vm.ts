@@ -75,6 +75,7 @@ export const VM: Resource<Settings> = {
     },
   },
   ...declared(declarationOf, waitForGuests),
+  uid: async (task) => (await viewOf(task))?.uid,
   find: (task) => findInProject(task, 'vm'),
   expected,
   checkDelete,

@@ -6,6 +6,9 @@ import { toInput } from './convert.ts';
 import { type Path, UNKNOWN, valueAt } from './paths.ts';
 import { type Shape, stepsAlong } from './shape.ts';
 
+/** A URL with a login or a query. tofu does not tell a provider which variables are sensitive. */
+const PRIVATE_URL = /^[^\s:/]*[:/].*[@?]/s;
+
 /** An attribute has a wrong value. */
 export class WrongAttribute extends N3xError {
   readonly path: Path;
@@ -25,7 +28,9 @@ export function checked<T>(schema: z.ZodType<T>, shape: Shape, values: unknown):
   const steps = stepsAlong(shape, issue.steps);
   const place = steps.map((step) => (typeof step === 'object' ? `.${step.name}` : `[${JSON.stringify(step)}]`));
   let { message } = issue;
-  if (steps.some((step) => typeof step === 'object' && step.isSensitive)) message = 'has a wrong form or length';
+  const isSensitive = steps.some((step) => typeof step === 'object' && step.isSensitive);
+  const value = valueAt(input, issue.steps);
+  if (isSensitive || (typeof value === 'string' && PRIVATE_URL.test(value))) message = 'has a wrong form or length';
   if (issue.unknownField) message = 'does not go with the kind or type of its block: leave it out';
   throw new WrongAttribute(issue.steps, place.length === 0 ? message : `${place.join('').slice(1)}: ${message}`);
 }

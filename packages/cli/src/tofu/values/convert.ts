@@ -43,6 +43,8 @@ function meansNothing({ use, schema }: Field, value: unknown): boolean {
 /** The input for the schema, from a result of {@link fromTofu}. */
 export function toInput(shape: Shape, value: unknown): unknown {
   if ('of' in shape) return mapParts(value, (part) => toInput(shape.of, part));
+  // tofu sends a number as text if no double is exactly equal to it, like 0.1.
+  if (shape.type === 'number' && typeof value === 'string') return Number(value);
   if (shape.type !== 'object') {
     return shape.takesNumbers && typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
   }
