@@ -87,7 +87,7 @@ export function changedDisks(
     if (one === first) return disk === undefined ? one : { ...one, sizeMib: parseDisk(disk).sizeMib };
     return given === undefined || isMachineVolume(one) ? one : [];
   });
-  return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name))];
+  return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name)).map(asDisk)];
 }
 
 /** Enlarges a disk of the default size, if its image of so many bytes needs more. */

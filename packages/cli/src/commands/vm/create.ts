@@ -40,9 +40,9 @@ export async function create(context: Context, args: readonly string[], options:
   };
   const images = namesImages(options) ? await import('./image-flags.ts') : undefined;
   const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
-  const request =
+  const [request, limits] =
     options.like === undefined
-      ? await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env))
+      ? [await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env)), {}]
       : await (await import('./like.ts')).requestLike(context, name, options.like, flags);
   context.warn(await userDataNotes(request.spec));
   if (files.size > 0) {
@@ -53,7 +53,7 @@ export async function create(context: Context, args: readonly string[], options:
   const { source } = request.spec;
   if (source.kind === 'inline') tellNotes(context, smallDiskNotes(source.volumes ?? []));
   if (source.kind === 'inline') context.warn(newMachineNotes(source));
-  await namingFlags(request, () => send(context, request, options));
+  await namingFlags(request, () => send(context, request, { ...(options.replicas && limits), ...options }));
 }
 
 async function send(context: Context, request: VmCreateRequest, options: VmCreateOptions): Promise<void> {

@@ -1,14 +1,17 @@
 /** `vm create --like`: the settings of another VM or set, without its data. */
 
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { clonedSpec } from '@n3x/core/model/clone-spec';
 import { placementSchema } from '@n3x/core/model/placement';
 import { localName, projectOf } from '@n3x/core/model/vm-name';
 import { SET_LABEL } from '@n3x/core/model/vm-set';
 import { vmNameIn } from '../../arguments/project-name.ts';
+import type { SetFlags } from '../../arguments/set-limits.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { changedSpec } from '../../arguments/vm-change.ts';
 import { checkedSpec, type VmCreateFlags } from '../../arguments/vm-request.ts';
+import { DISK_MOUNT, parseDisk, parseVolume } from '../../arguments/volume.ts';
 import type { Context } from '../../context.ts';
 import { findEither } from './vm-or-set.ts';
 
@@ -35,19 +38,41 @@ function withOwnRules(spec: Spec, from: string | undefined, name: string): Spec 
   return { ...spec, placement: placementSchema.parse(renamed) };
 }
 
-/** The request for VM `name`. Flags change the copy as in `vm update`. Throws `UsageError`. */
+/** Unlike an update, a copy can gain or lose its disk. It gets the volumes that its own machine needs from the cluster. */
+function withOwnDisks(spec: Spec, flags: VmCreateFlags): [Spec, VmCreateFlags] {
+  const { source } = spec;
+  if (source.kind !== 'inline') return [spec, flags];
+  const having = (volumes: typeof source.volumes): Spec => ({ ...spec, source: { ...source, volumes } });
+  const { disk, ...others } = flags;
+  const volumes = source.volumes.filter((one) => !source.boot || !isMachineVolume(one));
+  const root = source.boot ? volumes[0] : volumes.find(({ mountPoint }) => mountPoint === DISK_MOUNT);
+  if (disk === 'none' && !source.boot) return [having(volumes.filter((one) => one !== root)), others];
+  if (disk === undefined || root !== undefined) return [having(volumes), flags];
+  const { name, sizeMib } = parseDisk(disk);
+  const kind = source.boot ? ({ fsType: 'none' } as const) : ({ fsType: 'ext4', mountPoint: DISK_MOUNT } as const);
+  return [having([{ name, sizeMib, ...kind }, ...volumes]), flags];
+}
+
+/** The request for VM `name`, and the limits of a set. Flags change the copy as in `vm update`. Throws `UsageError`. */
 export async function requestLike(
   context: Context,
   name: string,
   like: string,
   flags: VmCreateFlags,
-): Promise<VmCreateRequest> {
+): Promise<[VmCreateRequest, SetFlags]> {
   const other = vmNameIn(projectOf(name), like);
   if (other === name) throw new UsageError(`--like: ${name} cannot be a copy of itself: choose another name`);
+  if (flags.volume?.some((text) => text !== 'none' && parseVolume(text).from !== undefined))
+    throw new UsageError('--like cannot go with from= in --volume: use --no-start, and then `n3xctl volume attach`');
   const found = await findEither(context, other, context.requestDeadline());
   const { spec, leftOut } = sharedPart('vm' in found ? found.vm.spec : found.set.template);
-  const copy = withOwnRules(spec, 'vm' in found ? found.vm.memberOf?.set : other, name);
-  const changed = await checkedSpec(changedSpec(copy, other, flags, context.pathBase));
+  const [copy, changes] = withOwnDisks(withOwnRules(spec, 'vm' in found ? found.vm.memberOf?.set : other, name), flags);
+  const changed = await checkedSpec(changedSpec(copy, other, changes, context.pathBase));
   if (leftOut.length > 0 && !context.quiet) context.note(`note: not copied from ${other}: ${leftOut.join(', ')}`);
-  return { name, spec: changed, power: flags.start ? 'running' : 'stopped' };
+  if (spec.source.kind === 'flake' && !context.quiet)
+    context.note(`note: ${name} runs the same guest as ${other}, with the host name, MACs and ports of its flake`);
+  return [
+    { name, spec: changed, power: flags.start ? 'running' : 'stopped' },
+    'set' in found ? { maxUnavailable: String(found.set.maxUnavailable), onFailure: found.set.onFailure } : {},
+  ];
 }
