@@ -116,23 +116,20 @@ export class Firewall {
     for (const flow of flows) await call(this.#exec, ['conntrack', '-D', '-p', 'udp', ...flow]);
   }
 
-  /** The same for the ports of the cluster's address, whose VM may have moved. */
+  /** The same for the ports of the cluster's address. Flows to the remaining members of a set stay with them. */
   async #redirectFlows({ clusterPorts = [] }: HostNetworks): Promise<void> {
-    const lists = [this.#clusterPorts, clusterPorts];
+    const byFlow = (ports: readonly ClusterPort[]) =>
+      new Map(ports.filter(({ protocol }) => protocol === 'udp').map((one) => [`${one.address}:${one.port}`, one]));
+    const [before, after] = [byFlow(this.#clusterPorts), byFlow(clusterPorts)];
     this.#clusterPorts = clusterPorts;
-    for (const one of lists.flat()) {
-      if (one.protocol !== 'udp' || lists.every((list) => list.some((other) => isDeepStrictEqual(one, other))))
-        continue;
-      await call(this.#exec, [
-        'conntrack',
-        '-D',
-        '-p',
-        'udp',
-        '--orig-dst',
-        one.address,
-        '--orig-port-dst',
-        String(one.port),
-      ]);
+    for (const [key, one] of new Map([...after, ...before])) {
+      if (isDeepStrictEqual(before.get(key), after.get(key))) continue;
+      const flow = ['--orig-dst', one.address, '--orig-port-dst', String(one.port)];
+      const gone = one.targets.filter((old) => !after.get(key)?.targets.some((now) => isDeepStrictEqual(old, now)));
+      // A flow that began without the tables leads to the cluster's address itself.
+      const ends = [one, ...gone].map(({ address, port }) => ['--reply-src', address, '--reply-port-src', `${port}`]);
+      for (const end of before.has(key) ? ends : [[]])
+        await call(this.#exec, ['conntrack', '-D', '-p', 'udp', ...flow, ...end]);
     }
   }
 

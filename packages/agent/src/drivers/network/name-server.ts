@@ -8,10 +8,12 @@ import { type Exec, signalProcess } from '../../base/exec.ts';
 import { readIfThere } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';
 import { isFree } from './free-ports.ts';
-import { type NameFiles, type NamePlaces, nameFiles } from './names.ts';
+import { type NamePlaces, nameFiles } from './names.ts';
 
 const START_TIMEOUT_MS = 10_000;
 const NAME_PORT = 53;
+/** The server starts afresh when so many guests have left. */
+const FORMER_MAX = 1_024;
 
 /** The server in one directory. */
 export class NameServer {
@@ -44,16 +46,15 @@ export class NameServer {
     // Its user must be able to read them.
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     const isOther = await this.#write('config', files);
-    const given = (await textOf(this.#places.reservations)).split('\n');
+    const isStale = await this.#noteFormer(files.reservations);
     const hasNews = [await this.#write('hosts', files), await this.#write('reservations', files)].includes(true);
     const pid = await this.#pid();
-    // It remembers who had an address, and would refuse that to the next guest.
-    const isLost = !given.every((line) => files.reservations.includes(line));
-    if (pid !== undefined && !isOther && !isLost) {
+    if (pid !== undefined && !isOther && !isStale) {
       if (hasNews) signalProcess(pid, 'SIGHUP');
       return;
     }
     await this.#end();
+    await this.#write('former', { former: '' });
     try {
       await this.#start();
     } catch (error) {
@@ -65,6 +66,20 @@ export class NameServer {
         cause: error,
       });
     }
+  }
+
+  /**
+   * Notes the reservations that have ended since the server's start. It remembers their leases, and would refuse such
+   * an address to the next guest. Returns whether it needs a restart for that, during which lookups fail.
+   */
+  async #noteFormer(reservations: string): Promise<boolean> {
+    const known = (await textOf(this.#places.reservations)) + (await textOf(join(this.#directory, 'former')));
+    const current = new Set(reservations.split('\n'));
+    const former = [...new Set(known.split('\n'))].filter((line) => !current.has(line));
+    await this.#write('former', { former: former.join('\n') });
+    const macAndAddress = (line: string) => line.split(',', 2);
+    const used = new Set([...current].flatMap(macAndAddress));
+    return former.length > FORMER_MAX || former.flatMap(macAndAddress).some((one) => used.has(one));
   }
 
   /** Ends the server. */
@@ -114,7 +129,7 @@ export class NameServer {
   }
 
   /** Writes a file if its content is new. Returns whether it was. */
-  async #write(name: keyof NameFiles, files: NameFiles): Promise<boolean> {
+  async #write<Name extends string>(name: Name, files: Readonly<Record<Name, string>>): Promise<boolean> {
     const path = join(this.#directory, name);
     if ((await textOf(path)) === files[name]) return false;
     await writeFile(`${path}.new`, files[name], { mode: 0o644 });

@@ -35,7 +35,7 @@ export function namesOf(state: ClusterState, linked: readonly Network[]): Networ
   const ofSets = [...state.table('vmset').all()].flatMap((set) =>
     backends(state, membersOf(state, set)).flatMap((vm) => ownNames(set.name, vm)),
   );
-  // A reverse lookup gives the first name of an address.
+  // Sets come last, because dnsmasq answers a reverse lookup with the first name of an address.
   const all = [...without(ofVms, ofHosts), ...ofVms, ...without(ofHosts, ofSets)];
   return all.filter(({ addresses }) => addresses.length > 0);
 }
