@@ -8,10 +8,11 @@ import { nixBlocks } from './markdown.ts';
 import { MACHINE_SOURCES } from './new-machines.ts';
 import { nixString } from './nix.ts';
 import { evaluateSystem, MACHINE } from './systems.ts';
+import { WEB_GUEST } from './web.ts';
 
 /** Examples that set these options are for a guest. */
 const GUEST_OPTIONS =
-  /^\s*(?:microvm\b(?!\.(?:host|vms|stateDir)\b)|services\.qemuGuest\b)|\bguest-(?:secrets|live)\b/m;
+  /^\s*(?:microvm\b(?!\.(?:host|vms|stateDir)\b)|services\.(?:qemuGuest|n3x\.web)\b)|\bguest-(?:secrets|live)\b/m;
 
 /** An example may only configure a service that its reader has already. NixOS ignores such settings while it is off. */
 function withServicesOf(text: string): string {
@@ -41,7 +42,8 @@ const GUEST = `microvm.nixosModules.microvm {
 async function evaluateModule(nix: Nix, text: string): Promise<void> {
   const module = /^\s*\{/.test(text) ? text : `{ config, lib, pkgs, ... }: {\n${text}}`;
   const base = GUEST_OPTIONS.test(text) ? GUEST : HOST;
-  const system = `lib.nixosSystem { modules = [ ${base} (${withServicesOf(text)}) (import ./example.nix n3x) ]; }`;
+  const web = text.includes('services.n3x.web') && !text.includes('guest-web') ? WEB_GUEST : '';
+  const system = `lib.nixosSystem { modules = [ ${base} ${web} (${withServicesOf(text)}) (import ./example.nix n3x) ]; }`;
   await evaluateSystem(nix, system, { 'example.nix': `n3x: ${module}` });
 }
 

@@ -6,6 +6,7 @@ import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
 import { k3sItems } from './k3s.ts';
 import { machineItems } from './new-machines.ts';
+import { webItems } from './web.ts';
 
 /** Each lists its items without Nix. */
 const PROVIDERS: readonly (() => readonly Item[])[] = [
@@ -15,6 +16,7 @@ const PROVIDERS: readonly (() => readonly Item[])[] = [
   machineItems,
   exampleItems,
   guestItems,
+  webItems,
 ];
 
 /** All items. */

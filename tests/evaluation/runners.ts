@@ -4,7 +4,8 @@ import { mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import type { Derivation, Store } from './store.ts';
 
-function attributesOf({ env }: Derivation): Record<string, string> {
+/** The attributes of a derivation, also if they are structured. */
+export function attributesOf({ env }: Derivation): Record<string, string> {
   return '__json' in env ? JSON.parse(env['__json'] ?? '{}') : env;
 }
 
