@@ -1,6 +1,7 @@
 /** `whatif` on real daemons. Then the leader dies, and the forecast stands beside what happened. */
 import { writeFile } from 'node:fs/promises';
 import type { WhatifAnswer } from '@n3x/core/api/whatif';
+import { parseProfile } from '@n3x/sim/profiles/profile-file';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
@@ -35,6 +36,18 @@ await t.test('the simulator tries an update, and nothing changes', async (t) => 
   const { stdout } = await witness.ctl(['whatif', 'vm', 'web', 'updates', ...ONCE], PATIENT);
   t.match(stdout, /^If web updates, the update completes .* 1 of 1 VM would run again within/);
   t.equal((await witness.vm('web')).generation, 1);
+});
+
+await t.test('a link profile of the cluster works in forecasts and in n3x-sim', async (t) => {
+  await witness.ctl('network profile create edge --delay 40ms --jitter 10ms --rate 20mbit --loss 0.5%'.split(' '));
+  const { stdout } = await witness.ctl(['whatif', 'shape', victim.name, 'edge', ...ONCE], PATIENT);
+  t.match(stdout, /is shaped as edge, the cluster goes on.*edge \(30 to 50 ms, 20 Mb\/s, 0.5 % loss\)/s);
+  const typo = ['whatif', 'host', victim.name, 'dies', '--shape', `${witness.name}=egde`, ...ONCE];
+  t.match(await witness.call(typo, PATIENT), { code: 3, stderr: /link profile egde does not exist/ });
+  const file = (await witness.ctl(['network', 'profile', 'show', 'edge', '-o', 'json'])).stdout;
+  const links = { latency: { minMs: 30, maxMs: 50 }, bytesPerSecond: 2_500_000, lossPermille: 5 };
+  t.match(parseProfile(file, 'edge.json'), { links });
+  t.match(await witness.call(['host', 'shape', victim.name, 'edge']), { code: 2, stderr: /web may be frozen.*--yes/s });
 });
 
 await t.test('the leader dies as forecast, and the next leader records that', async (t) => {

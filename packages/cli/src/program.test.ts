@@ -14,7 +14,7 @@ const BIN = fileURLToPath(new URL('../bin/n3xctl.mjs', import.meta.url));
 t.test('unknown words are answered with the near miss', async (t) => {
   const cases: readonly (readonly [line: string, stderr: string])[] = [
     ['cluste status', "n3xctl: unknown command 'cluste' (did you mean cluster?)\n"],
-    ['whatif n1 dies', "n3xctl: unknown command 'n1': use one of host, vm, rollout, last\n"],
+    ['whatif n1 dies', "n3xctl: unknown command 'n1': use one of host, vm, rollout, shape, last\n"],
     [
       'apply a.yaml',
       "n3xctl: too many arguments for 'apply'. Expected 0 arguments but got 1: a.yaml.\nhint: usage: n3xctl apply -f <path> [options]\n",

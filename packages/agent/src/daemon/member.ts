@@ -30,6 +30,7 @@ import { BackupDriver } from '../backups/backup-driver.ts';
 import type { MemberView } from '../base/mark.ts';
 import type { Pace } from '../base/pace.ts';
 import type { AgentConfig } from '../config/config.ts';
+import { removeShaping, shapingPort } from '../drivers/network/host-shaping.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
 import { NotifyDriver } from '../drivers/notify/notify-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
@@ -192,6 +193,7 @@ export class Member {
         backups: this.backups,
         standby: components.standby,
         networks: this.networks,
+        shaping: shapingPort((input) => this.shell.handle(input)),
         notify: this.#notify,
         netboot: this.netboot,
         secrets: { perform: (token, action) => this.secrets.perform(token, action) },
@@ -446,6 +448,7 @@ export class Member {
     this.shell.stop();
     await this.secrets.leave();
     await this.networks.remove();
+    await removeShaping();
   }
 
   /** Ends the loop and all its connected parts. VMs are not touched. */

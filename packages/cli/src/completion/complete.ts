@@ -31,6 +31,8 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
       return names(await client.call('listHosts', read));
     case 'network':
       return names(await client.call('listNetworks', read));
+    case 'profile':
+      return names(await client.call('listLinkProfiles', read));
     case 'device':
       return names(await client.call('listDevices', read));
     case 'hardware':

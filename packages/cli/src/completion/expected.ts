@@ -16,6 +16,7 @@ export type Named =
   | 'snapshot'
   | 'volume-or-snapshot'
   | 'network'
+  | 'profile'
   | 'device'
   | 'hardware'
   | 'share'
@@ -68,6 +69,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
   ...{ image: 'image', source: 'file' },
   ...{ backup: 'backup', target: 'target', schedule: 'schedule', job: 'job' },
   channel: 'channel',
+  profile: 'profile',
   interface: 'network',
   collection: 'collection',
   ref: 'directory',
@@ -91,6 +93,7 @@ function plain(words: readonly string[] | undefined): Candidate[] {
 /** The words for an argument that need no cluster. */
 function wordsFor(command: Command, argument: Argument | undefined): readonly string[] | undefined {
   if (argument?.name() === 'page') return PAGES;
+  if (argument?.name() === 'profile' && command.name() === 'shape') return ['default'];
   if (argument?.name() !== 'setting') return argument?.argChoices;
   const keys: Record<string, readonly string[]> = {
     cluster: CLUSTER_KEYS,

@@ -2,6 +2,7 @@
 
 import type { HostView } from '@n3x/core/api/schemas';
 import { hardwareFields } from '@n3x/core/model/hardware-text';
+import { hostShapeText } from '@n3x/core/model/shaping-text';
 import { vcpuFactor } from '@n3x/core/model/vcpu-factor';
 import { formatAge, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
@@ -170,6 +171,8 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['Others', othersText(host)],
     ['Bridges', printable(facts?.bridges?.join(', ') ?? '') || undefined],
     ['Firewall', facts?.firewall === undefined ? undefined : paint('bad', printable(facts.firewall))],
+    ['Shape', host.shape && paint('bad', printable(hostShapeText(host.name, host.shape)))],
+    ['  ordered', host.shape && `${formatAge(host.shape.sinceMs, nowMs)} ago`],
     ['Shaping', facts?.shaping && paint('bad', printable(facts.shaping))],
     [
       'Trunk',

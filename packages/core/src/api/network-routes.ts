@@ -1,9 +1,9 @@
 /** Routes of networks; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
-import { SHAPES } from '../model/link-profile.ts';
 import { nameSchema } from '../model/names.ts';
 import { networkChangesSchema } from '../model/network.ts';
+import { linkProfileSchema, shapeSecondsSchema } from '../model/shaping.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import {
   networkChangeResponseSchema,
@@ -74,6 +74,50 @@ export const NETWORK_ROUTES = routeTable('networks', {
     answer: { type: 'json', schema: changeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
+  listLinkProfiles: {
+    method: 'GET',
+    path: '/v1/link-profiles',
+    summary: 'List the link profiles, the built-in ones first',
+    access: { action: 'read', resource: 'network', verb: 'list' },
+    query: readQuerySchema,
+    answer: { type: 'json', schema: listSchema(linkProfileSchema) },
+    errors: READ,
+  },
+  createLinkProfile: {
+    method: 'POST',
+    path: '/v1/link-profiles',
+    summary: 'Create a link profile for networks, VMs and hosts',
+    description: 'A profile never changes. Only the simulator uses `slowPermille` and `slowMs`.',
+    access: { action: 'govern', resource: 'cluster', verb: 'set' },
+    body: linkProfileSchema,
+    answer: { type: 'json', schema: changeResponseSchema, created: true },
+    errors: CHANGE,
+  },
+  deleteLinkProfile: {
+    method: 'DELETE',
+    path: '/v1/link-profiles/:name',
+    summary: 'Delete a link profile that nothing uses',
+    access: { action: 'govern', resource: 'cluster', verb: 'set' },
+    params: nameParams,
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  shapeHost: {
+    method: 'POST',
+    path: '/v1/hosts/:name/shape',
+    summary: 'Give the traffic between a host and the other hosts a link profile, for a limited time',
+    description:
+      'Null ends it early. If VMs may be frozen, it needs `acceptFreeze`, and the refusal has the detail `risk`. The field `shape` of the host shows the outcome.',
+    access: { action: 'govern', resource: 'host', verb: 'shape' },
+    params: nameParams,
+    body: z.strictObject({
+      shape: nameSchema.nullable(),
+      seconds: shapeSecondsSchema.default(600),
+      acceptFreeze: z.boolean().default(false),
+    }),
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
   shapeVm: {
     method: 'POST',
     path: '/v1/vms/:name/shape',
@@ -81,7 +125,7 @@ export const NETWORK_ROUTES = routeTable('networks', {
     description: 'The VM keeps running. With null, its links follow their networks again.',
     access: { action: 'operate', resource: 'vm', verb: 'shape' },
     params: z.strictObject({ name: vmNameSchema }),
-    body: z.strictObject({ shape: z.enum(SHAPES).nullable() }),
+    body: z.strictObject({ shape: nameSchema.nullable() }),
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },

@@ -11,7 +11,12 @@ import { maxUnavailableSchema, onFailureSchema } from '../model/vm-set.ts';
 import { vmFateSchema } from './forecast-routes.ts';
 import { rolloutCreateRequestSchema } from './rollout-routes.ts';
 
+const shapedSchema = z.strictObject({ host: nameSchema, profile: nameSchema });
+/** A host with a link profile. */
+export type Shaped = z.infer<typeof shapedSchema>;
+
 const questionSchema = z.discriminatedUnion('type', [
+  shapedSchema.extend({ type: z.literal('shaped') }),
   z.strictObject({ type: z.enum(['dies', 'drains']), host: nameSchema }),
   /** `name` is a VM or a set. */
   z.strictObject({
@@ -46,6 +51,8 @@ export const whatifRequestSchema = z.strictObject({
   leader: nameSchema,
   runs: z.int().min(1).max(RUNS_MAX),
   timeMs: z.number().positive(),
+  /** They last for the whole of each run. */
+  shapes: z.array(shapedSchema).optional(),
 });
 /** A request to the simulator. */
 export type WhatifRequest = z.infer<typeof whatifRequestSchema>;

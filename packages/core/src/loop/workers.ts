@@ -7,6 +7,7 @@ import { MirrorWorker } from '../host/mirrors/worker.ts';
 import { NetbootWorker } from '../host/netboot/worker.ts';
 import { NetworkWorker } from '../host/networks/worker.ts';
 import { SecretWorker } from '../host/secrets/worker.ts';
+import { ShapingWorker } from '../host/shaping/worker.ts';
 import { SnapshotWorker } from '../host/snapshots/worker.ts';
 import { StandbyWorker } from '../host/standby/worker.ts';
 import { SystemWorker } from '../host/system/worker.ts';
@@ -28,6 +29,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   SystemWorker,
   NetbootWorker,
   NetworkWorker,
+  ShapingWorker,
   ChannelWorker,
   SecretWorker,
   VmWorker,

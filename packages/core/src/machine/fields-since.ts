@@ -7,6 +7,7 @@
  */
 import type { z } from 'zod';
 import { isFirstKind } from '../model/collection.ts';
+import { SHAPES } from '../model/link-profile.ts';
 import type { inlineSourceSchema } from '../model/vm.ts';
 import { stepsOf } from './collection/commands.ts';
 import type { Command } from './command.ts';
@@ -43,6 +44,11 @@ function isNewStep(step: unknown): boolean {
 function isNewItem(item: unknown): boolean {
   const protects = (step: unknown): boolean => hasParts(step) && step['type'] === 'vmProtect';
   return hasParts(item) && (!isFirstKind(item['kind']) || has(item, ['steps', '*', 'type'], protects));
+}
+
+/** Earlier formats know only the built-in link profiles. */
+function hasOwnProfile(owner: unknown): boolean {
+  return hasParts(owner) && owner['shape'] !== null && !SHAPES.some((name) => name === owner['shape']);
 }
 
 /** Several fields of one object. */
@@ -158,6 +164,9 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'clusterSet', path: ['settings', 'address'], since: 3, before: 'refuse' },
   ...ofFormat3('networkCreate', 'spec', ['link', 'rules', 'open', 'shape'], 'refuse'),
   ...ofFormat3('networkSet', 'changes', ['rules', 'addRule', 'force', 'removeRule', 'default', 'shape'], 'refuse'),
+  { command: 'networkCreate', path: ['spec', 'shape'], since: 6, before: 'refuse', isNew: hasOwnProfile },
+  { command: 'networkSet', path: ['changes', 'shape'], since: 6, before: 'refuse', isNew: hasOwnProfile },
+  { command: 'vmShape', path: ['shape'], since: 6, before: 'refuse', isNew: hasOwnProfile },
   { command: 'hostReport', path: ['facts', 'hardware'], since: 6, before: 'omit' },
   { command: 'hostJoin', path: ['facts', 'hardware'], since: 6, before: 'omit' },
   { command: 'hostReport', path: ['facts', 'bridges'], since: 6, before: 'omit' },

@@ -8,6 +8,7 @@ import { DEFAULT_STRATEGY, type Placement, type Strategy, strategySchema } from 
 import type { Project } from './project.ts';
 import { restartLeaseSchema } from './restarting.ts';
 import { recipientSchema } from './secret.ts';
+import { ownProfileSchema, PROFILES_MAX } from './shaping.ts';
 import { clusterSourcesSchema } from './sources.ts';
 
 /** Settings for voters, leases and placement. */
@@ -98,6 +99,8 @@ export const clusterSchema = z.strictObject({
   recoveryRecipient: recipientSchema.optional(),
   /** The versions of nixpkgs and microvm.nix for new builds. Absent before the first build. */
   sources: clusterSourcesSchema.optional(),
+  /** The link profiles of users. Absent before the first. */
+  linkProfiles: z.array(ownProfileSchema).max(PROFILES_MAX).optional(),
   /** The host that got the last VM placed by `round-robin`. */
   lastTurnHostId: z.int().min(1).optional(),
   /** Oldest first; absent before the first. */

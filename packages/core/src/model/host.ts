@@ -14,6 +14,7 @@ import { powerMethodSchema } from './power-method.ts';
 import { qemuFactsSchema } from './qemu.ts';
 import { restartingSchema } from './restarting.ts';
 import { sealKeysSchema } from './secret.ts';
+import { hostShapeSchema } from './shaping.ts';
 import { sourceRefsSchema } from './sources.ts';
 import { trunkSchema } from './trunk.ts';
 import { vcpuFactor } from './vcpu-factor.ts';
@@ -155,6 +156,8 @@ export const hostSchema = z.strictObject({
   guestsOff: z.literal(true).optional(),
   /** How other hosts switch its power. Absent until a user sets it. */
   powerMethod: powerMethodSchema.optional(),
+  /** Set while its traffic with other hosts may be shaped, and after that has failed. */
+  shape: hostShapeSchema.optional(),
   /** Labels set through the API. They override those in the configuration file. Absent when there are none. */
   ownLabels: labelsSchema.optional(),
   /** Absent when there are none. */

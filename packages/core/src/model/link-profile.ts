@@ -79,3 +79,48 @@ export const LINK_PROFILES = {
 export const SHAPES = ['constrained', 'lossy', 'satellite'] as const satisfies readonly (keyof typeof LINK_PROFILES)[];
 /** A profile that shapes the link of a guest. */
 export type Shape = (typeof SHAPES)[number];
+
+/** The figures of a profile, without the limits of the transport. */
+export type LinkFigures = Omit<LinkProfile, 'name' | 'maxBytes' | 'maxMessages'>;
+
+/** A profile that a user has created. It never changes. */
+export interface OwnProfile {
+  readonly name: string;
+  /** Below {@link PROFILE_NUMBERS}, and unique in the cluster. A host recognises its queues by it. */
+  readonly number: number;
+  readonly links: LinkFigures;
+}
+/** How many numbers there are for profiles. */
+export const PROFILE_NUMBERS = 3_000;
+
+/** The cluster's record, as far as it has profiles. */
+type WithProfiles = { readonly linkProfiles?: readonly OwnProfile[] | undefined } | undefined;
+
+/** The figures of a built-in profile. */
+export function builtInFigures(name: keyof typeof LINK_PROFILES): LinkFigures {
+  const { name: _name, maxBytes: _bytes, maxMessages: _messages, ...links } = LINK_PROFILES[name];
+  return links;
+}
+
+/** The profile of this name. Undefined for `default`, and for an unknown name. */
+export function findProfile(cluster: WithProfiles, name: string | undefined): Shape | OwnProfile | undefined {
+  return SHAPES.find((one) => one === name) ?? cluster?.linkProfiles?.find((one) => one.name === name);
+}
+
+/** The figures of the profile that {@link findProfile} finds. */
+export function figuresOf(cluster: WithProfiles, name: string): LinkFigures | undefined {
+  const found = findProfile(cluster, name);
+  return typeof found === 'string' ? builtInFigures(found) : found?.links;
+}
+
+/** The name of a profile, with its main figures if they are known. */
+export function profileText(name: string, links: LinkFigures | undefined): string {
+  if (links === undefined) return name;
+  const { latency, bytesPerSecond, lossPermille } = links;
+  return `${name} (${latency.minMs} to ${latency.maxMs} ms, ${bytesPerSecond / 125_000} Mb/s, ${lossPermille / 10} % loss)`;
+}
+
+/** The error for a name that no profile has. */
+export function unknownProfileText(name: string): string {
+  return `link profile ${name} does not exist: \`n3xctl network profile list\` shows those that do`;
+}

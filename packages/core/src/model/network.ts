@@ -12,7 +12,6 @@ import { bridgeNameSchema } from './bridge.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { contains, FAMILIES, type Family, formatAddress, only, parseAddress, parseRange, parseSubnet } from './ip.ts';
 import { addressSchema, rangeSchema, subnetSchema } from './ip-schema.ts';
-import { SHAPES } from './link-profile.ts';
 import { annotationsSchema, nameSchema } from './names.ts';
 import { DEFAULT_MTU, DEFAULT_VLAN_MTU, MTU_RANGE, VLAN_MAX, VXLAN_MAX } from './network-limits.ts';
 import { type NetworkRule, networkRuleSchema, networkRulesSchema } from './network-rule.ts';
@@ -119,7 +118,7 @@ export const networkSpecSchema = z
     /** The rules are kept but not enforced. */
     open: z.literal(true).optional(),
     /** The profile of the links to its guests. Only with `link`. */
-    shape: z.enum(SHAPES).optional(),
+    shape: nameSchema.optional(),
   })
   .superRefine((spec, context) => {
     if (spec.link?.bridge !== undefined) {
@@ -166,7 +165,7 @@ export const networkChangesSchema = z
     /** What happens to connections that no rule allows. */
     default: z.enum(['open', 'closed']).optional(),
     /** Null ends the shaping. */
-    shape: z.enum(SHAPES).nullable().optional(),
+    shape: nameSchema.nullable().optional(),
   })
   .refine((changes) => Object.keys(changes).length > 0, 'name at least one change');
 /** Changes to a network. */

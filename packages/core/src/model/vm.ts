@@ -7,7 +7,6 @@ import { collectionMarkSchema } from './collection.ts';
 import { decisionSchema } from './decision.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
 import { killedSchema } from './killed.ts';
-import { SHAPES } from './link-profile.ts';
 import { arrivalSchema, bootStateSchema } from './live.ts';
 import { moveFailureSchema, movingSchema } from './move.ts';
 import { annotationsSchema, labelsSchema, nameSchema } from './names.ts';
@@ -274,7 +273,7 @@ export const vmSchema = z.strictObject({
   /** Its last known addresses on networks with a bridge. */
   seenAddresses: z.array(seenAddressSchema).optional(),
   /** The profile of its links, in both directions. Absent: the profile of each network. */
-  shape: z.enum(SHAPES).optional(),
+  shape: nameSchema.optional(),
   /** The set that it belongs to. */
   memberOf: membershipOfSetSchema.optional(),
   /** Absent when there are none. */

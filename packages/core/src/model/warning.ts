@@ -11,6 +11,8 @@ export const WARNING_CODES = {
   DrainExpired: 'warning',
   FenceFailing: 'warning',
   FirewallBlocks: 'warning',
+  HostShaped: 'warning',
+  ShapingFailed: 'warning',
   PoolFailed: 'error',
   PoolFull: 'warning',
   InstallFailed: 'warning',

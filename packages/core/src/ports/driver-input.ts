@@ -6,6 +6,7 @@ import type { FoundMirrors } from './mirrors.ts';
 import type { NetbootInput } from './netboot.ts';
 import type { NetworkFacts, ObservedNetwork } from './networks.ts';
 import type { SecretInput } from './secrets.ts';
+import type { ShapingInput } from './shaping.ts';
 import type { ObservedSnapshot } from './snapshots.ts';
 import type { HeldRunner } from './standby.ts';
 import type { ObservedSystem, SystemOutcome } from './system.ts';
@@ -29,6 +30,7 @@ export type DriverInput =
   | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
   | SecretInput
   | ImageInput
+  | ShapingInput
   | NetbootInput
   | { readonly type: 'notifyDone'; readonly token: number; readonly failure: string | undefined }
   | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }

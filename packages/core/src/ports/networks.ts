@@ -3,7 +3,7 @@
  * when somebody removes a link, and while the cluster has no quorum.
  */
 import type { HostFacts } from '../model/host.ts';
-import type { Shape } from '../model/link-profile.ts';
+import type { OwnProfile, Shape } from '../model/link-profile.ts';
 import type { Carrier } from '../model/network.ts';
 import type { NetworkRule } from '../model/network-rule.ts';
 
@@ -17,7 +17,7 @@ export interface GuestLink {
   /** The addresses that it may use. On a {@link HostLan} it may use others, and this is its known lease. */
   readonly addresses: readonly string[];
   /** The profile of both directions, in place of the network's. */
-  readonly shape?: Shape;
+  readonly shape?: Shape | OwnProfile;
   /** All that it may reach outside its network. Undefined: everything. */
   readonly outside?: readonly OutsideTraffic[];
   /** Set while its guest still runs on another host, and moves here live. Switches must not hear of it yet. */
@@ -61,7 +61,7 @@ export interface HostNetwork {
   /** What guests may do. Undefined: everything. */
   readonly allowed?: readonly AllowedTraffic[];
   /** The profile for packets to its guests. So a packet between two guests is shaped once. */
-  readonly shape?: Shape;
+  readonly shape?: Shape | OwnProfile;
   /** Set if a router is the gateway. `gateways` is empty then. */
   readonly external?: ExternalGateway;
 }

@@ -13,6 +13,7 @@ import type { NetbootPort } from './netboot.ts';
 import type { NetworkPort } from './networks.ts';
 import type { NotifyPort } from './notify.ts';
 import type { SecretPort } from './secrets.ts';
+import type { ShapingPort } from './shaping.ts';
 import type { SnapshotPort } from './snapshots.ts';
 import type { StandbyPort } from './standby.ts';
 import type { StoragePort } from './storage.ts';
@@ -45,6 +46,8 @@ export interface Ports {
   /** Only boot servers have it. */
   readonly netboot?: NetbootPort | undefined;
   readonly networks: NetworkPort;
+  /** Without it, orders to shape the host wait. */
+  readonly shaping?: ShapingPort;
   readonly system: SystemPort;
   readonly client: ClientPort;
   readonly journal: JournalPort;

@@ -50,6 +50,7 @@ import {
 import { SECRET_KEPT, SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_NAME } from '../checkers/set-names.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
+import { SHAPING_ENDS, SHAPING_SHOWN } from '../checkers/shaping.ts';
 import { PLANNED_WORK, RUNS_ELSEWHERE, STAYS_UP, UNDISTURBED } from '../checkers/single-faults.ts';
 import { SNAPSHOT_COPY, SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
 import { SOURCES } from '../checkers/sources.ts';
@@ -157,6 +158,8 @@ export const RULES: Readonly<Record<string, string>> = {
   [NEVER_BUILDS]: 'a failover goes to a ready host if one fits, and that host has the runner',
   [IMAGE_CONTENT]: 'copies, new volumes and CD-ROMs have the content that the log records for their image',
   [NOTIFIED_ONCE]: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
+  [SHAPING_ENDS]: 'an order shapes its host for no longer than its time, also across restarts',
+  [SHAPING_SHOWN]: 'while a host is shaped, the state says so',
   [GUEST_MEMORY]: 'after one side of a live move has executed the guest, the other side never does',
   [DEVICE_ONCE]: 'no VM gets a device that the process of another has, even a frozen one',
   [NAMED_DISKS]: 'an installer wipes only the disks that an accept names for this boot, and only once',

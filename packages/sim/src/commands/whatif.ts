@@ -22,7 +22,7 @@ function requestOf(line: Buffer): WhatifRequest {
 /** The reply to a request that is followed by a backup. Throws `N3xError` for any other input. */
 export function replyTo(input: Buffer): WhatifReply {
   const end = input.indexOf('\n') + 1;
-  const { question, leader, runs, timeMs } = requestOf(input.subarray(0, end));
+  const { question, leader, runs, timeMs, shapes } = requestOf(input.subarray(0, end));
   const startMs = performance.now();
   const records: (readonly [string, Uint8Array])[] = [];
   const reader = new BackupReader({ name: 'standard input', onRecord: (record) => records.push(record) });
@@ -36,7 +36,7 @@ export function replyTo(input: Buffer): WhatifReply {
   const original = new Original(ClusterState.fromRecords(index, records), leader, madeAtMs);
   const isLate = (done: number) => performance.now() - startMs > timeMs * (done === 0 ? FIRST_RUN_PATIENCE : 1);
   try {
-    return { answer: answer(original, question, runs, isLate) };
+    return { answer: answer(original, question, runs, isLate, shapes) };
   } catch (error) {
     if (error instanceof Unable) return { unable: error.message };
     if (error instanceof N3xError) return { refused: { code: error.code, message: error.message } };

@@ -39,6 +39,7 @@ import { RESTART_MUTATIONS } from './restarts.ts';
 import { ROLLOUT_MUTATIONS } from './rollouts.ts';
 import { SECRET_MUTATIONS } from './secrets.ts';
 import { SET_MUTATIONS } from './sets.ts';
+import { SHAPING_MUTATIONS } from './shaping.ts';
 import { SNAPSHOT_MUTATIONS } from './snapshots.ts';
 import { SOURCE_MUTATIONS } from './sources.ts';
 import { STANDBY_MUTATIONS } from './standby.ts';
@@ -90,6 +91,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STANDBY_MUTATIONS,
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
+  ...SHAPING_MUTATIONS,
   ...DEVICE_MUTATIONS,
   ...INSTALL_MUTATIONS,
   ...LIVE_MUTATIONS,

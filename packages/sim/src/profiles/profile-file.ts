@@ -62,6 +62,8 @@ const linkNames = Object.keys(LINK_PROFILES) as (keyof typeof LINK_PROFILES)[];
 /** The content of a profile file. */
 export const profileFileSchema = z.strictObject({
   extends: z.enum(Object.keys(PROFILES)).optional(),
+  /** Ignored. With it, the JSON of `n3xctl network profile show` is a profile. */
+  name: z.string().optional(),
   summary: z.string().min(1).max(200).optional(),
   /** The name of a kind of link, or differences from the links of the extended profile. */
   links: z.union([z.enum(linkNames), links.partial()]).optional(),

@@ -1,5 +1,5 @@
 import { rolloutCreateRequestSchema } from '@n3x/core/api/rollout-routes';
-import type { Question, WhatifAnswer } from '@n3x/core/api/whatif';
+import type { Question, Shaped, WhatifAnswer } from '@n3x/core/api/whatif';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import { complete } from '@n3x/core/base/steps';
@@ -8,6 +8,7 @@ import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { clusterWith } from '@n3x/core/forecast/test-cluster';
 import { SAMPLE_START_MS, sampleSpec } from '@n3x/core/machine/sample';
 import { ClusterState } from '@n3x/core/machine/state/state';
+import { builtInFigures } from '@n3x/core/model/link-profile';
 import t from 'tap';
 import { answer } from './answer.ts';
 import { Original } from './twin.ts';
@@ -120,4 +121,22 @@ t.test('the time limit keeps the finished runs', async (t) => {
   const question = { type: 'dies', host: 'n2' } as const;
   t.equal(answer(original, question, 50, (done) => done === 1).runs, 1);
   t.throws(() => answer(original, question, 50, () => true), { message: /raise --time/ });
+});
+
+t.test('a link profile slows a drain, and a dead link costs a host its VMs', async (t) => {
+  const cluster = original.state.cluster;
+  assert(cluster !== undefined, 'the state has a cluster');
+  const state = ClusterState.fromRecords(original.state.index, original.state.records());
+  const links = { ...builtInFigures('default'), lossPermille: 1_000 };
+  state.put({ ...cluster, linkProfiles: [{ name: 'dead', number: 1, links }] });
+  const own = new Original(state, 'n1', original.atMs);
+  const shaped = (profile: string, shapes: Shaped[] = []) =>
+    answer(own, { type: 'shaped', host: 'n3', profile }, 1, undefined, shapes);
+  t.match(shaped('constrained'), { ok: true, summary: 'the cluster goes on; no VM is interrupted' });
+  t.match(shaped('dead'), { ok: false, summary: /^the leader loses n3/, vms: [{ from: 'n3', outcome: 'moves' }] });
+  t.match(shaped('dead', [{ host: 'n2', profile: 'dead' }]), { ok: false, summary: /loses its quorum meanwhile/ });
+  t.throws(() => shaped('typo'), { code: 'N3X_NOT_FOUND' });
+  const downMs = (profile: string) =>
+    answer(own, { type: 'drains', host: 'n3' }, 1, undefined, [{ host: 'n3', profile }]).vms[0]?.downMs?.[0] ?? 0;
+  t.ok(downMs('satellite') > downMs('default'));
 });

@@ -1,15 +1,16 @@
 /** Runs a question with many seeds, and sums up the runs. */
 import { FORECAST_VMS_MAX } from '@n3x/core/api/forecast-routes';
-import type { Question, Range, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
+import type { Question, Range, Shaped, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
 import { afterwards } from '@n3x/core/forecast/forecast';
 import { runnerAfterLoss } from '@n3x/core/forecast/standby';
 import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
+import { figuresOf, profileText } from '@n3x/core/model/link-profile';
 import { Violation } from '../world/observer.ts';
 import { Run, type RunFate, Unable } from './run.ts';
-import { type Ending, play, REBOOT_SECONDS, unfinishedRollouts } from './scenarios.ts';
+import { type Ending, play, REBOOT_SECONDS, SHAPED_SECONDS, unfinishedRollouts } from './scenarios.ts';
 import type { Original } from './twin.ts';
 
 interface Result {
@@ -45,11 +46,14 @@ function unknownSteps(
   runner: VmAnswer['runner'],
 ): VmAnswer['unknown'] {
   const [vm, pace] = [state.vm(name), paces.get(name)];
-  const failsOver = question.type === 'dies' || (question.type === 'rollout' && question.lost !== undefined);
+  // Such a guest was only frozen.
+  if (question.type === 'shaped' && outcome === 'restarts') return [];
+  const isLoss = question.type === 'dies' || question.type === 'shaped';
+  const failsOver = isLoss || (question.type === 'rollout' && question.lost !== undefined);
   const steps: VmAnswer['unknown'] = [];
   if (runner === 'copies') steps.push('copy');
   else if (failsOver && runner !== 'ready' && pace?.buildMs === undefined) steps.push('build');
-  if (question.type !== 'dies' && outcome === 'moves' && vm && volumesToCopy(vm, 0).length > 0) steps.push('copy');
+  if (!isLoss && outcome === 'moves' && vm && volumesToCopy(vm, 0).length > 0) steps.push('copy');
   if (pace?.bootMs === undefined) steps.push('boot');
   return [...new Set(steps)];
 }
@@ -123,7 +127,7 @@ function summaryOf(results: readonly Result[], vms: readonly VmAnswer[]): string
   return `${ending}; ${back.length} of ${vmCount(vms.length)} would ${verb} again${down === null ? '' : ` within ${rangeText(down)}`}${plus}`;
 }
 
-function assumptions({ state }: Original, question: Question): string[] {
+function assumptions({ state }: Original, question: Question, shapes: readonly Shaped[]): string[] {
   const assumed = [...ASSUMED, 'A build or boot takes from half to twice as long as in the events of that VM'];
   if (question.type !== 'dies') assumed.push('A guest shuts down within 2 s');
   if (question.type === 'updates') assumed.push('A new build differs from the running one');
@@ -142,9 +146,14 @@ function assumptions({ state }: Original, question: Question): string[] {
   if (question.type !== 'rollout' || question.request !== undefined) {
     for (const { name } of unfinishedRollouts(state)) assumed.push(`The unfinished rollout ${name} does not go on`);
   }
+  const all = question.type === 'shaped' ? [...shapes, question] : shapes;
+  for (const { host, profile } of all)
+    assumed.push(`${host} is behind the link ${profileText(profile, figuresOf(state.cluster, profile))}`);
+  if (question.type === 'shaped') assumed.push(`The shaping of ${question.host} ends after ${SHAPED_SECONDS} s`);
+  if (all.length > 0) assumed.push('Shaped links carry only the messages of n3xd, and lose whole messages');
   return [
     ...assumed,
-    'Hosts are on one switch, with default timeouts',
+    `${all.length > 0 ? 'Otherwise hosts' : 'Hosts'} are on one switch, with default timeouts`,
     'Not simulated: guests, disk speed, bandwidth, people',
   ];
 }
@@ -158,6 +167,7 @@ export function answer(
   question: Question,
   runs: number,
   isLate: (done: number) => boolean = () => false,
+  shapes: readonly Shaped[] = [],
 ): WhatifAnswer {
   const results: Result[] = [];
   const violations: WhatifAnswer['violations'] = [];
@@ -167,6 +177,7 @@ export function answer(
       const run = new Run(original, seed, () => {
         if (isLate(seed - 1)) throw late;
       });
+      for (const one of shapes) run.shape(one);
       const ending = play(run, question);
       const fates = run.fates();
       results.push({ ending, fates, tight: run.hasLostQuorum ? [] : afterwards(run.state, fates).tight });
@@ -186,7 +197,7 @@ export function answer(
     tight: tight.map(({ text, runs }) =>
       runs === results.length ? text : `${text}, in ${runs} of ${results.length} runs`,
     ),
-    assumed: assumptions(original, question),
+    assumed: assumptions(original, question, shapes),
     ...{ method: 'simulator', runs: results.length + violations.length, violations },
     ...{ index: original.state.index, atMs: original.atMs },
   };

@@ -1,6 +1,6 @@
 /** One run of a question on a twin, and what becomes of the VMs in it. */
 import type { VmFate } from '@n3x/core/api/forecast-routes';
-import type { VmAnswer } from '@n3x/core/api/whatif';
+import type { Shaped, VmAnswer } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Random, SeededRandom } from '@n3x/core/base/random';
 import { fateOf, fateWithoutQuorum } from '@n3x/core/forecast/fates';
@@ -8,6 +8,7 @@ import { matters, shouldRun } from '@n3x/core/forecast/forecast';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { leaderLimitMs, leaseTimingOf, renewEveryMs } from '@n3x/core/model/lease-timing';
+import { figuresOf, unknownProfileText } from '@n3x/core/model/link-profile';
 import { displacedBy } from '@n3x/core/model/move';
 import { isFenced, isHalted, type Vm } from '@n3x/core/model/vm';
 import type { CommandOutcome } from '@n3x/core/ports/client';
@@ -117,6 +118,14 @@ export class Run {
     const [outcome] = outcomes;
     if (outcome?.type !== 'result') throw new Unable('the simulated cluster did not take the command');
     if (!outcome.result.ok) throw new N3xError(outcome.result.error.code, outcome.result.error.message);
+  }
+
+  /** Gives a host a link profile of the cluster. Throws `N3X_NOT_FOUND` for an unknown host or profile. */
+  shape({ host, profile }: Shaped): void {
+    const [id, links] = [this.#state.hostByName(host)?.id, figuresOf(this.#state.cluster, profile)];
+    if (id === undefined) throw new N3xError('N3X_NOT_FOUND', `host ${host} does not exist`);
+    if (links === undefined && profile !== 'default') throw new N3xError('N3X_NOT_FOUND', unknownProfileText(profile));
+    this.world.network.shape(id, links);
   }
 
   /** Counts the VMs of a host as concerned, also if nothing happens to them. */

@@ -24,6 +24,8 @@ type Asked<T extends Question['type']> = Extract<Question, { type: T }>;
 
 /** How long a reboot takes, in seconds. The cluster does not record it. */
 export const REBOOT_SECONDS = [30, 90] as const;
+/** How long a host has its profile in a question about that. */
+export const SHAPED_SECONDS = 60;
 /** Longest time in ms from the turn of a host to the death that the question asks for. */
 const DEATH_WITHIN_MS = 10_000;
 
@@ -146,7 +148,27 @@ function rollout(run: Run, question: Asked<'rollout'>): Ending {
   return { text: `the rollout gets stuck${next && 'why' in next ? ` (${next.why})` : ''}`, ok: false };
 }
 
+/** The host has the profile for a while. Then the cluster recovers. */
+function shaped(run: Run, question: Asked<'shaped'>): Ending {
+  const lost = new Set<string>();
+  let hasStopped = false;
+  run.shape(question);
+  run.until(() => {
+    hasStopped ||= run.hasLostQuorum;
+    for (const { id, name } of run.world.hosts) if (run.state.host(id)?.reachable === false) lost.add(name);
+    return false;
+  }, SHAPED_SECONDS * 1000);
+  run.shape({ ...question, profile: 'default' });
+  const isWhole = () => run.world.hosts.every(({ id }) => run.state.host(id)?.reachable);
+  run.until(() => !run.hasLostQuorum && isWhole(), SHAPED_SECONDS * 1000);
+  run.settle();
+  if (hasStopped) return { text: 'the cluster loses its quorum meanwhile', ok: false };
+  if (lost.size > 0) return { text: `the leader loses ${[...lost].sort().join(', ')} meanwhile`, ok: false };
+  return run.fates().length > 0 ? { text: 'leases run out', ok: false } : GOES_ON;
+}
+
 function playOut(run: Run, question: Question): Ending {
+  if (question.type === 'shaped') return shaped(run, question);
   if (question.type === 'updates') return updates(run, question);
   if (question.type === 'rollout') return rollout(run, question);
   return question.type === 'dies' ? dies(run, question.host) : drains(run, question.host);

@@ -127,6 +127,8 @@ export interface Workload {
   readonly standby?: true;
   /** Adds channels with their receivers, and VMs whose warnings come and go. */
   readonly notifications?: true;
+  /** Whether admins shape the links of hosts. */
+  readonly shaping?: true;
   /** Adds devices, and VMs that compete for them. */
   readonly devices?: true;
   /** Adds machines that run the installer. */

@@ -13,6 +13,7 @@ import { NotificationParts } from './notifications.ts';
 import type { Workload } from './operation.ts';
 import type { Parts } from './parts.ts';
 import { SecretParts } from './secrets.ts';
+import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
 
 /** Their parts. */
@@ -34,5 +35,6 @@ export function partsOf(
   const { mirrors } = workload;
   if (mirrors) parts.push(new MirrorParts(world, state, random, mirrors, trustsLeases));
   if (workload.installs) parts.push(new InstallParts(world, state, random.fork('installs')));
+  if (workload.shaping) parts.push(new ShapingParts(world, state, random.fork('shaping')));
   return parts;
 }

@@ -1,168 +1,25 @@
 /** The workloads by name. */
-import { type VmSpec, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
 import { mirrorWorkloads } from './mirror-workloads.ts';
-import type { Operation, OperationSource, Workload } from './operation.ts';
+import type { Workload } from './operation.ts';
 import { nextInProjects } from './projects.ts';
-
-const VMS = 6;
-const TOKENS = 3;
-const FAR_MS = 4_000_000_000_000;
-
-function specOf(vcpu: number): VmSpec {
-  return vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu, memoryMib: 64 });
-}
-
-/** Two specs, so that creating an existing VM is sometimes a conflict. */
-const SPECS = [specOf(1), specOf(2)] as const;
-
-/** Specs by VM name, with rules and priorities. Three hosts hardly have room for all of them. */
-const RULED: readonly Partial<VmSpecInput>[] = [
-  { vcpu: 6, labels: { app: 'a' }, placement: { apart: ['app=b'] } },
-  { vcpu: 6, labels: { app: 'a' }, placement: { apart: ['app=a'], strategy: 'least-available' }, priority: 3 },
-  { vcpu: 2, placement: { near: ['app=a'] } },
-  { vcpu: 14, priority: 5 },
-  { vcpu: 9, labels: { app: 'b' }, placement: { limits: [{ label: 'app=b', per: 'host', max: 1 }] } },
-  { vcpu: 8, labels: { app: 'b' }, priority: -1, placement: { strategy: 'round-robin' } },
-];
-
-/** The spec of a VM with rules. The same name and vcpu give the same spec. */
-function ruledSpec(name: string, more: number): VmSpec {
-  const rules = RULED[Number(name.slice('vm-'.length)) % RULED.length];
-  const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, ...rules });
-  return { ...spec, vcpu: spec.vcpu + more };
-}
-
-/** VMs that must be near each other, if they exist. */
-const BOUND: Partial<VmSpecInput> = { labels: { pair: 'yes' }, placement: { near: ['pair=yes'] } };
-
-/** A window longer than any run. */
-const WINDOW = { windowSeconds: 86_400 };
-/** Restart policies by VM name. */
-const CARED: readonly Partial<VmSpecInput>[] = [
-  { restart: { policy: 'never' } },
-  { restart: { policy: 'on-failure', maxRestarts: 2, ...WINDOW } },
-  { restart: { maxRestarts: 1, ...WINDOW } },
-  { restart: { maxRestarts: 3, unhealthySeconds: 2, ...WINDOW } },
-  { restart: { policy: 'on-failure', unhealthySeconds: 5, maxRestarts: 1, ...WINDOW } },
-  {},
-];
-
-/** The spec of a VM with a restart policy. The same name and vcpu give the same spec. */
-function caredSpec(name: string, vcpu: number): VmSpec {
-  const care = CARED[Number(name.slice('vm-'.length)) % CARED.length];
-  return vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu, ...care });
-}
-
-/** Mostly creates VMs and leaves them alone, so that they can end on their own. */
-function careWrite(source: OperationSource): Operation {
-  const { random, sequence } = source;
-  const name = chooseVm(source);
-  const object = `vm/${name}`;
-  const kind = random.below(20);
-  if (kind < 11) {
-    const spec = caredSpec(name, 1);
-    return { type: 'write', object, command: { type: 'vmCreate', name, uid: `u${sequence}`, spec, power: 'running' } };
-  }
-  if (kind < 16) {
-    const power = random.below(4) === 0 ? 'stopped' : 'running';
-    return { type: 'write', object, command: { type: 'vmSetPower', name, power } };
-  }
-  if (kind < 19) return { type: 'write', object, command: { type: 'vmRestart', name } };
-  return { type: 'write', object, command: { type: 'vmDelete', name } };
-}
-
-/** VMs so large that a host has room for only one. The scheduler or users place them. */
-const LARGE = specOf(10);
-const LARGE_BY_HAND: VmSpec = { ...LARGE, placement: { ...LARGE.placement, strategy: 'manual' } };
-
-/** The two specs, with volumes. */
-const WITH_VOLUMES = [1, 2].map((vcpu) =>
-  vmSpecSchema.parse({
-    ...{ vcpu, memoryMib: 64, failover: vcpu === 1 ? 'restart' : 'stay' },
-    source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, keep: vcpu === 2 }] },
-  }),
-);
-
-/** The same operation, with a volume in new VMs. */
-function withVolumes(operation: Operation): Operation {
-  if (operation.type === 'read' || operation.command.type !== 'vmCreate') return operation;
-  const { command } = operation;
-  return { ...operation, command: { ...command, spec: WITH_VOLUMES[command.spec.vcpu - 1] ?? command.spec } };
-}
-
-/** VMs with one or two volumes that may move along with them. */
-const MOVED_WITH_VOLUMES = [1, 2].map((count) =>
-  vmSpecSchema.parse({
-    ...{ vcpu: 1, memoryMib: 64, ...(count === 1 ? { failover: 'restart' } : {}) },
-    source: {
-      kind: 'inline',
-      volumes: ['data', 'log'].slice(0, count).map((name) => ({ name, sizeMib: 64, keep: count === 2 })),
-    },
-  }),
-);
-
-function chooseVm({ random }: OperationSource): string {
-  return `vm-${random.below(VMS)}`;
-}
-
-function vmRead(source: OperationSource): Operation {
-  return { type: 'read', object: `vm/${chooseVm(source)}` };
-}
-
-function vmWrite(source: OperationSource, power: 'running' | 'stopped' | 'either'): Operation {
-  const { random, sequence } = source;
-  const name = chooseVm(source);
-  const object = `vm/${name}`;
-  const either = random.below(2) === 0 ? 'running' : 'stopped';
-  const wanted = power === 'either' ? either : power;
-  const kind = random.below(10);
-  if (kind < 4) {
-    const spec = SPECS[random.below(8) === 0 ? 1 : 0];
-    return { type: 'write', object, command: { type: 'vmCreate', name, uid: `u${sequence}`, spec, power: wanted } };
-  }
-  if (kind < 6) return { type: 'write', object, command: { type: 'vmSetPower', name, power: either } };
-  if (kind < 8) return { type: 'write', object, command: { type: 'vmRestart', name } };
-  return { type: 'write', object, command: { type: 'vmDelete', name } };
-}
-
-function conditional(source: OperationSource): Operation {
-  const name = chooseVm(source);
-  const object = `vm/${name}`;
-  const last = source.lastRead(object);
-  if (last?.vm === null || last === undefined) return { type: 'read', object };
-  const ifModifiedIndex = last.modifiedIndex;
-  const kind = source.random.below(4);
-  const base = { name, ifModifiedIndex };
-  const write = { type: 'write', object, expected: last.vm } as const;
-  if (kind === 0) return { ...write, command: { type: 'vmDelete', ...base } };
-  if (kind === 1) return { ...write, command: { type: 'vmRestart', ...base } };
-  return { ...write, command: { type: 'vmSetPower', ...base, power: kind === 2 ? 'running' : 'stopped' } };
-}
-
-function token({ random, sequence }: OperationSource): Operation {
-  const id = (0xabc0 + random.below(TOKENS)).toString(16).padStart(16, '0');
-  const object = `token/${id}`;
-  const kind = random.below(10);
-  if (kind < 4) {
-    const secretHash = sequence.toString(16).padStart(64, '0');
-    return { type: 'write', object, command: { type: 'tokenCreate', id, secretHash, expiresAtMs: FAR_MS } };
-  }
-  if (kind < 7) return { type: 'write', object, command: { type: 'tokenRevoke', id } };
-  return { type: 'read', object };
-}
-
-function mixed(source: OperationSource): Operation {
-  const kind = source.random.below(10);
-  if (kind < 3) return { type: 'read', object: `vm/${chooseVm(source)}` };
-  if (kind < 5) return conditional(source);
-  if (kind < 7) return token(source);
-  return vmWrite(source, 'either');
-}
-
-function tokenRead(source: OperationSource): Operation {
-  const operation = token(source);
-  return source.random.below(3) === 0 ? operation : { type: 'read', object: operation.object };
-}
+import {
+  BOUND,
+  careWrite,
+  chooseVm,
+  conditional,
+  LARGE,
+  LARGE_BY_HAND,
+  MOVED_WITH_VOLUMES,
+  mixed,
+  ruledSpec,
+  SPECS,
+  token,
+  tokenRead,
+  vmRead,
+  vmWrite,
+  withVolumes,
+} from './requests.ts';
 
 /** All workloads by name. */
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
@@ -496,5 +353,9 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'image-losses': {
     ...{ name: 'image-losses', summary: 'images without VMs, while machines fail permanently' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, images: true, voters: 3, casualties: true, next: vmRead },
+  },
+  shaping: {
+    ...{ name: 'shaping', summary: 'hosts with VMs get slow or dead links for a limited time' },
+    ...{ clients: 1, pauseMs: 1_500, membership: false, shaping: true, next: (source) => vmWrite(source, 'running') },
   },
 };

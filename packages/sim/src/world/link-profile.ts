@@ -1,9 +1,9 @@
 /** Draws the effects of a link profile on one message. */
 
 import type { Random } from '@n3x/core/base/random';
-import type { LatencyProfile, LinkProfile } from '@n3x/core/model/link-profile';
+import type { LatencyProfile, LinkFigures, LinkProfile } from '@n3x/core/model/link-profile';
 
-export { type LatencyProfile, LINK_PROFILES, type LinkProfile } from '@n3x/core/model/link-profile';
+export { type LatencyProfile, LINK_PROFILES, type LinkFigures, type LinkProfile } from '@n3x/core/model/link-profile';
 
 /** Resolution of a random delay. */
 const STEPS = 1_000_000;
@@ -41,4 +41,23 @@ export function slowed(profile: LinkProfile, by: number): LinkProfile {
     ...(curve === undefined ? {} : { curve: curve.map(([at, ms]) => [at, ms * by] as const) }),
   };
   return { ...profile, latency, bytesPerSecond: profile.bytesPerSecond / by };
+}
+
+/** A link whose messages also pass `next`, if there is one. Delays and chances add up, and the lower bandwidth counts. */
+export function chained(first: LinkProfile, next: LinkFigures | undefined): LinkProfile {
+  if (next === undefined) return first;
+  const either = (one: number, other: number) => Math.round(one + other - (one * other) / 1_000);
+  const [a, b] = [first.latency, next.latency];
+  return {
+    ...first,
+    latency: {
+      ...{ minMs: a.minMs + b.minMs, maxMs: a.maxMs + b.maxMs },
+      slowPermille: Math.max(a.slowPermille, b.slowPermille),
+      slowMs: Math.max(a.slowMs + b.minMs, b.slowMs + a.minMs),
+    },
+    bytesPerSecond: Math.min(first.bytesPerSecond, next.bytesPerSecond),
+    lossPermille: either(first.lossPermille, next.lossPermille),
+    duplicatePermille: either(first.duplicatePermille, next.duplicatePermille),
+    reorderPermille: either(first.reorderPermille, next.reorderPermille),
+  };
 }

@@ -21,7 +21,15 @@ import {
   type NetworkHandlers,
   newLink,
 } from './link.ts';
-import { drawChance, drawLatency, LINK_PROFILES, type LinkProfile, slowed } from './link-profile.ts';
+import {
+  chained,
+  drawChance,
+  drawLatency,
+  LINK_PROFILES,
+  type LinkFigures,
+  type LinkProfile,
+  slowed,
+} from './link-profile.ts';
 import { messageBytes } from './message-size.ts';
 import { type Obstacle, Reachability } from './reachability.ts';
 
@@ -89,6 +97,7 @@ export class SimNetwork {
   readonly #links = new Map<number, Link>();
   readonly #narrow = new Set<NodeId>();
   #profile: LinkProfile;
+  readonly #shapes = new Map<NodeId, LinkFigures | undefined>();
   readonly #counts = { sent: 0, delivered: 0, lost: 0, doubled: 0, shed: 0, refused: 0 };
 
   constructor(options: SimNetworkOptions) {
@@ -151,6 +160,11 @@ export class SimNetwork {
   /** Changes the profile of one direction. Undefined restores the general one. */
   setLinkProfile(from: NodeId, to: NodeId, profile: LinkProfile | undefined): void {
     this.#link(from, to).profile = profile;
+  }
+
+  /** Puts a host behind a further link, as `n3xctl host shape` does. Undefined ends that. */
+  shape(id: NodeId, links: LinkFigures | undefined): void {
+    this.#shapes.set(id, links);
   }
 
   /** Makes one direction `by` times slower. Returns a function that reverts this. */
@@ -447,7 +461,9 @@ export class SimNetwork {
   }
 
   #profileOf(link: Link): LinkProfile {
-    const profile = link.profile ?? this.#profile;
+    let profile = link.profile ?? this.#profile;
+    if (this.#shapes.size > 0)
+      profile = chained(chained(profile, this.#shapes.get(link.from)), this.#shapes.get(link.to));
     if (link.slowdowns.length === 0) return profile;
     // Only the strongest slowdown counts. Their product could block an ordered link for minutes.
     return slowed(profile, Math.max(...link.slowdowns));

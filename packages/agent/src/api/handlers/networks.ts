@@ -8,6 +8,7 @@ import { unmatchedEnd } from '@n3x/core/machine/network/rules';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { FAMILIES } from '@n3x/core/model/ip';
+import { builtInFigures, SHAPES } from '@n3x/core/model/link-profile';
 import type { Network } from '@n3x/core/model/network';
 import { VXLAN_BYTES } from '@n3x/core/model/network-limits';
 import { networkView } from '../../views/views.ts';
@@ -99,10 +100,49 @@ async function shapeVm(call: Call<'shapeVm'>): Promise<RouteResult<'shapeVm'>> {
   return await changedVm(call, name, result);
 }
 
+/** `GET /v1/link-profiles` */
+async function listLinkProfiles(call: Call<'listLinkProfiles'>): Promise<RouteResult<'listLinkProfiles'>> {
+  const { cluster, index } = await call.stateFor(call.query.consistency);
+  const items = [
+    ...SHAPES.map((name) => ({ name, links: builtInFigures(name) })),
+    ...(cluster?.linkProfiles ?? []).map(({ name, links }) => ({ name, links })),
+  ];
+  return { items, index, stale: call.query.consistency === 'stale' };
+}
+
+/** `POST /v1/link-profiles` */
+async function createLinkProfile(call: Call<'createLinkProfile'>): Promise<RouteResult<'createLinkProfile'>> {
+  const { changed, index } = await call.command({ type: 'linkProfileCreate', ...call.body });
+  return { changed, index };
+}
+
+/** `DELETE /v1/link-profiles/:name` */
+async function deleteLinkProfile(call: Call<'deleteLinkProfile'>): Promise<RouteResult<'deleteLinkProfile'>> {
+  const { changed, index } = await call.command({ type: 'linkProfileDelete', name: call.params.name });
+  return { changed, index };
+}
+
+/** `POST /v1/hosts/:name/shape` */
+async function shapeHost(call: Call<'shapeHost'>): Promise<RouteResult<'shapeHost'>> {
+  const { changed, index } = await call.command({ type: 'hostShape', name: call.params.name, ...call.body });
+  return { changed, index };
+}
+
 function answer(state: ClusterState, name: string, changed: boolean, index: number): RouteResult<'setNetwork'> {
   const network = knownObject(state, 'network', name);
   return { network: networkView(state, network), changed, index };
 }
 
 /** Handlers for networks, by operation id. */
-export const NETWORK_HANDLERS = { listNetworks, createNetwork, getNetwork, setNetwork, deleteNetwork, shapeVm };
+export const NETWORK_HANDLERS = {
+  listNetworks,
+  createNetwork,
+  getNetwork,
+  setNetwork,
+  deleteNetwork,
+  listLinkProfiles,
+  createLinkProfile,
+  deleteLinkProfile,
+  shapeHost,
+  shapeVm,
+};

@@ -397,7 +397,8 @@ export class NetworkDriver implements NetworkPort {
   }
 }
 
-async function allLinkNames(): Promise<string[]> {
+/** Names of all links of this host. It starts no program. */
+export async function allLinkNames(): Promise<string[]> {
   return (await readFile(LINKS_FILE, 'utf8')).match(/[^\s:]+(?=:)/g) ?? [];
 }
 

@@ -3,7 +3,14 @@
  * can only hold back what a link sends. So packets from a guest take a detour through a link of type ifb.
  */
 import { describeError } from '@n3x/core/base/errors';
-import { LINK_PROFILES, SHAPES, type Shape } from '@n3x/core/model/link-profile';
+import {
+  type Shape as BuiltIn,
+  LINK_PROFILES,
+  type LinkFigures,
+  type OwnProfile,
+  PROFILE_NUMBERS,
+  SHAPES,
+} from '@n3x/core/model/link-profile';
 import { allNetworks, type HostNetworks } from '@n3x/core/ports/networks';
 import { z } from 'zod';
 import type { Exec } from '../../base/exec.ts';
@@ -14,17 +21,45 @@ import { batch, run } from './programs.ts';
 const DETOUR = `${LINK_PREFIX}in`;
 const queuesSchema = z.array(z.looseObject({ kind: z.string(), handle: z.string(), dev: z.string() }));
 
+/** The first handle of the built-in profiles, and of users' profiles. */
+const [FIRST_HANDLE, FIRST_OWN_HANDLE] = [0x7420, 0x7430];
+/** Packets that may wait for a full link, as by netem's default, and the bytes of a full packet. */
+const [WAITING_PACKETS, PACKET_BYTES] = [1_000, 1_500];
+/** Most packets in a queue. They take the kernel's memory. */
+const PACKETS_MAX = 50_000;
+
+type Shape = BuiltIn | OwnProfile;
+
 /** The handle of a queue says that n3xd made it, and for which profile. */
 function handleOf(shape: Shape): string {
-  return `742${SHAPES.indexOf(shape)}:`;
+  const handle = typeof shape === 'string' ? FIRST_HANDLE + SHAPES.indexOf(shape) : FIRST_OWN_HANDLE + shape.number;
+  return `${handle.toString(16)}:`;
+}
+
+function isOwn({ kind, handle }: { kind: string; handle: string }): boolean {
+  const number = Number.parseInt(handle, 16);
+  return kind === 'netem' && number >= FIRST_HANDLE && number < FIRST_OWN_HANDLE + PROFILE_NUMBERS;
+}
+
+function queueOf(shape: Shape): string {
+  return `handle ${handleOf(shape)} ${netemOf(typeof shape === 'string' ? LINK_PROFILES[shape] : shape.links)}`;
+}
+
+/** Why a program could not shape a link. */
+export function shapingFailure(error: unknown): string {
+  const text = describeError(error);
+  return /kind is unknown|Unknown device type/.test(text) ? 'its kernel lacks the module sch_netem or ifb' : text;
 }
 
 /** The settings of netem for a profile. It has nothing for the rare long delays. */
-function netemOf(shape: Shape): string {
-  const { latency, bytesPerSecond, lossPermille, duplicatePermille, reorderPermille } = LINK_PROFILES[shape];
+export function netemOf(links: LinkFigures): string {
+  const { latency, bytesPerSecond, lossPermille, duplicatePermille, reorderPermille } = links;
+  // Delayed packets count against the limit, so a long and fast link would lose them.
+  const inFlight = Math.ceil((bytesPerSecond * latency.maxMs) / 1000 / PACKET_BYTES);
   const chances = { loss: lossPermille, duplicate: duplicatePermille, reorder: reorderPermille };
   return [
-    `netem delay ${(latency.minMs + latency.maxMs) / 2}ms ${(latency.maxMs - latency.minMs) / 2}ms`,
+    `netem limit ${Math.min(WAITING_PACKETS + inFlight, PACKETS_MAX)}`,
+    `delay ${(latency.minMs + latency.maxMs) / 2}ms ${(latency.maxMs - latency.minMs) / 2}ms`,
     ...Object.entries(chances).flatMap(([name, permille]) => (permille === 0 ? [] : [`${name} ${permille / 10}%`])),
     `rate ${bytesPerSecond * 8}bit`,
   ].join(' ');
@@ -58,12 +93,12 @@ function tapsOf(found: FoundLinks, all: HostNetworks, maker: Maker): Tap[] {
 async function shape(exec: Exec, found: FoundLinks, taps: readonly Tap[], { mark }: Maker): Promise<void> {
   const queues = queuesSchema.parse(JSON.parse((await run(exec, ['tc', '-json', 'qdisc', 'show'])) || '[]'));
   const queue = (link: string, wanted: Shape | undefined): string[] => {
-    const has = SHAPES.find((one) => queues.some(({ dev, handle }) => dev === link && handle === handleOf(one)));
-    if (has === wanted) return [];
+    const has = queues.find((one) => one.dev === link && isOwn(one))?.handle;
+    if (has === (wanted && handleOf(wanted))) return [];
     // Not `replace` alone: many kernels refuse a second netem if either duplicates packets.
     return [
       ...(has === undefined ? [] : [`qdisc delete dev ${link} root`]),
-      ...(wanted === undefined ? [] : [`qdisc replace dev ${link} root handle ${handleOf(wanted)} ${netemOf(wanted)}`]),
+      ...(wanted === undefined ? [] : [`qdisc replace dev ${link} root ${queueOf(wanted)}`]),
     ];
   };
   for (const { name, detour, to, from } of taps) {
@@ -121,10 +156,6 @@ export async function keepShapes(
     );
     return undefined;
   } catch (error) {
-    const text = describeError(error);
-    const why = /kind is unknown|Unknown device type/.test(text)
-      ? 'its kernel lacks the module sch_netem or ifb'
-      : text;
-    return `links of VMs are not shaped: ${why}`;
+    return `links of VMs are not shaped: ${shapingFailure(error)}`;
   }
 }

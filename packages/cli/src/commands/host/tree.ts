@@ -2,6 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { HOST_ROLES } from '../../arguments/choices.ts';
+import { shapeArgument } from '../../arguments/shape.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { addAnnotate } from '../annotate-verb.ts';
 import { atOption } from '../moment.ts';
@@ -61,6 +62,7 @@ export function addHosts(program: Command, terminal: Terminal): void {
   addMaintenance(add);
   addPower(add);
   addPowerSwitch(host, terminal);
+  addShape(host, terminal);
   addDevices(add);
   addOrphans(add, terminal);
 }
@@ -235,4 +237,22 @@ function addOrphans(add: AddVerb, terminal: Terminal): void {
     .option('--force', 'also delete leftovers that n3x may not have made')
     .option(...YES);
   acceptFlag(clean, '--confirm', 'force');
+}
+
+function addShape(host: Command, terminal: Terminal): void {
+  const add = verbsOf(host, terminal);
+  add({
+    name: 'shape',
+    description: 'give the traffic between a host and the other hosts a link profile, for a limited time',
+    destructive: true,
+    work: { until: 'the host has confirmed it', waits: true },
+    examples: ['n3xctl host shape n3 satellite --for 5m', 'n3xctl host shape n3 default'],
+    notes: `It ends by itself, also without a quorum or n3xd. ssh and the traffic with other machines stay as they are.
+It asks first if VMs may be frozen. "n3xctl whatif shape" tries it on a copy of the cluster.`,
+    load: async () => (await import('./shape.ts')).shape,
+  })
+    .argument('<host>', 'name of the host')
+    .addArgument(shapeArgument('ends the shaping'))
+    .option('--for <duration>', 'when it ends, from 5s to 24h (default: 10m)')
+    .option(...YES);
 }

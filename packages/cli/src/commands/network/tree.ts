@@ -92,6 +92,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   })
     .argument(...NETWORK)
     .addArgument(shapeArgument('ends the shaping'));
+  addProfiles(verbsOf(noun.command('profile').description('describe slow or bad links, to try them out'), terminal));
   add({
     name: 'check',
     description: 'check whether all hosts reach each other over a network',
@@ -156,4 +157,42 @@ internet, an address, a subnet, any or none.`,
   })
     .argument(...NETWORK)
     .addArgument(new Argument('<mode>', 'open allows them, closed forbids them').choices(['open', 'closed']));
+}
+
+function addProfiles(add: AddVerb): void {
+  const profile = ['<profile>', 'name of the link profile'] as const;
+  add({
+    name: 'list',
+    description: 'list the link profiles',
+    examples: ['n3xctl network profile list'],
+    load: async () => (await import('./profiles.ts')).list,
+  });
+  add({
+    name: 'show',
+    description: 'show the figures of a link profile',
+    examples: ['n3xctl network profile show edge -o json'],
+    notes: 'Save the JSON as edge.json, and "n3x-sim run --profile edge.json" uses the same figures.',
+    load: async () => (await import('./profiles.ts')).show,
+  }).argument(...profile);
+  add({
+    name: 'create',
+    description: 'create a link profile for networks, VMs, hosts and forecasts',
+    examples: ['n3xctl network profile create edge --delay 40ms --jitter 10ms --rate 20mbit --loss 0.5%'],
+    notes: 'All figures are for each direction.',
+    load: async () => (await import('./profiles.ts')).create,
+  })
+    .argument('<name>', 'name of the new link profile')
+    .option('--delay <duration>', 'mean delay, up to 2s')
+    .option('--jitter <duration>', 'how much shorter or longer a delay may be')
+    .option('--rate <rate>', 'bandwidth in kbit, mbit or gbit (default: 1gbit)')
+    .option('--loss <percent>', 'packets that are lost')
+    .option('--duplicate <percent>', 'packets that arrive twice')
+    .option('--reorder <percent>', 'packets that arrive out of order');
+  add({
+    name: 'delete',
+    description: 'delete a link profile that nothing uses',
+    destructive: true,
+    examples: ['n3xctl network profile delete edge'],
+    load: async () => (await import('./profiles.ts')).remove,
+  }).argument(...profile);
 }

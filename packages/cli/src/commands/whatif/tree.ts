@@ -2,13 +2,14 @@
 import { Argument, type Command, Option } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
 import { withRules } from '../rollout/tree.ts';
-import { verbsOf } from '../verb.ts';
+import { repeated, verbsOf } from '../verb.ts';
 import { withVmFlags } from '../vm/spec-flags.ts';
 
 function withSimulation(command: Command): Command {
   return command
     .option('--runs <n>', 'how many runs to simulate (default: 50)')
     .option('--time <duration>', 'stop simulating after this time (default: 10s)')
+    .addOption(repeated('--shape <host=profile>', 'assume that this host has a link profile'))
     .option('--check', 'exit with 12 unless every VM runs again and nothing gets stuck');
 }
 
@@ -28,7 +29,9 @@ export function addWhatif(program: Command, terminal: Terminal): void {
   )
     .argument('<host>', 'name of the host')
     .addArgument(new Argument('<event>', 'what happens to it').choices(['dies', 'drains']))
-    .addOption(new Option('--quick', 'ask only the scheduler, which gives no times').conflicts(['runs', 'time']));
+    .addOption(
+      new Option('--quick', 'ask only the scheduler, which gives no times').conflicts(['runs', 'time', 'shape']),
+    );
   const vm = add({
     name: 'vm',
     description: 'show what would happen if a VM or set were updated now',
@@ -56,6 +59,17 @@ The file has the body of POST /v1/rollouts as YAML or JSON, for example "flake: 
     .argument('[host...]', '"with HOST lost": this host dies during the rollout')
     .option('--live', 'assume that no host needs a reboot');
   withRules(withSimulation(rollout));
+  withSimulation(
+    add({
+      name: 'shape',
+      description: 'show what would happen if a host had a link profile for a minute',
+      examples: ['n3xctl whatif shape n3 satellite'],
+      notes: 'With --check, it also fails if a host is lost or a VM is frozen for a moment.',
+      load: async () => (await import('./verbs.ts')).shape,
+    }),
+  )
+    .argument('<host>', 'name of the host')
+    .argument('<profile>', 'name of the link profile');
   add({
     name: 'last',
     description: 'compare the last real failure of a host with its forecast',

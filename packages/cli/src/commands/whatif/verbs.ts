@@ -1,7 +1,9 @@
 /** The questions of `whatif`. None of them changes anything. */
 import type { HostEvent } from '@n3x/core/api/forecast-routes';
-import { type Question, RUNS_MAX, type WhatifAnswer, type WhatifRequest } from '@n3x/core/api/whatif';
+import { type Question, RUNS_MAX, type Shaped, type WhatifAnswer, type WhatifRequest } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
+import { unknownProfileText } from '@n3x/core/model/link-profile';
+import { nameSchema } from '@n3x/core/model/names';
 import { parseDuration } from '../../arguments/duration.ts';
 import { parseWholeNumber } from '../../arguments/number.ts';
 import { type RolloutFlags, rolloutRequest } from '../../arguments/rollout-request.ts';
@@ -21,17 +23,25 @@ import { simulate } from './simulator.ts';
 interface Flags {
   readonly runs?: string;
   readonly time?: string;
+  readonly shape?: readonly string[];
   readonly check?: true;
 }
 
-type Limits = Pick<WhatifRequest, 'runs' | 'timeMs'>;
+type Limits = Pick<WhatifRequest, 'runs' | 'timeMs' | 'shapes'>;
 
 const TIME_MAX_MS = 3_600_000;
 
-function limitsOf(runs = '50', time = '10s'): Limits {
+function shapedOf(text: string): Shaped {
+  const [host = '', profile = '', ...rest] = text.split('=');
+  if (rest.length === 0 && [host, profile].every((name) => nameSchema.safeParse(name).success))
+    return { host, profile };
+  throw new UsageError(`--shape: "${text}" is not HOST=PROFILE, such as n3=satellite`);
+}
+
+function limitsOf(runs = '50', time = '10s', shape?: readonly string[]): Limits {
   const timeMs = parseDuration('--time', time);
   if (timeMs <= 0 || timeMs > TIME_MAX_MS) throw new UsageError(`--time: "${time}" is out of range: 1ms to 1h`);
-  return { runs: parseWholeNumber('--runs', runs, 1, RUNS_MAX), timeMs };
+  return { runs: parseWholeNumber('--runs', runs, 1, RUNS_MAX), timeMs, ...(shape && { shapes: shape.map(shapedOf) }) };
 }
 
 /** Throws if there is no such host, with the nearest name. */
@@ -60,12 +70,19 @@ async function fromScheduler(context: Context, name: string, event: HostEvent): 
 
 /** The simulator's answer. Without one, the scheduler answers questions about hosts. */
 async function ask(context: Context, question: Question, limits: Limits): Promise<WhatifAnswer & { note?: string }> {
+  const shaped = [...(limits.shapes ?? []), ...(question.type === 'shaped' ? [question] : [])].map((one) => one.host);
+  for (const [at, name] of shaped.entries()) {
+    if (shaped.indexOf(name) < at) throw new UsageError(`--shape: host ${name} has two profiles: name it once`);
+    await checkHost(context, name);
+  }
   const reply = await simulate(context, { question, ...limits });
   if ('answer' in reply) return reply.answer;
   if ('refused' in reply)
     throw new N3xError(reply.refused.code, `the cluster would refuse this: ${reply.refused.message}`);
   const note = `the simulator cannot answer: ${reply.unable}`;
-  if (!('host' in question)) throw reply.code === undefined ? new Error(note) : new N3xError(reply.code, note);
+  // The scheduler knows no links.
+  if (!('host' in question) || question.type === 'shaped' || shaped.length > 0)
+    throw reply.code === undefined ? new Error(note) : new N3xError(reply.code, note);
   context.warn([note]);
   return { ...(await fromScheduler(context, question.host, question.type)), note };
 }
@@ -83,17 +100,29 @@ async function show(context: Context, condition: string, answer: WhatifAnswer, c
 export async function host(context: Context, args: readonly string[], flags: Flags & { quick?: true }): Promise<void> {
   const [name = '', word] = args;
   const type = word === 'dies' ? word : 'drains';
-  const limits = limitsOf(flags.runs, flags.time);
+  const limits = limitsOf(flags.runs, flags.time, flags.shape);
   await checkHost(context, name);
   const answer = await (flags.quick ? fromScheduler(context, name, type) : ask(context, { type, host: name }, limits));
   await show(context, `${name} ${type}`, answer, flags.check);
 }
 
+/** `whatif shape HOST PROFILE`. */
+export async function shape(
+  context: Context,
+  [name = '', profile = '']: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  const limits = limitsOf(flags.runs, flags.time, flags.shape);
+  if (!nameSchema.safeParse(profile).success) throw new UsageError(unknownProfileText(profile));
+  const answer = await ask(context, { type: 'shaped', host: name, profile }, limits);
+  await show(context, `${name} is shaped as ${profile}`, answer, flags.check);
+}
+
 /** `whatif vm NAME updates`. */
 export async function vm(context: Context, args: readonly string[], flags: Flags & VmUpdateOptions): Promise<void> {
   const [name = ''] = args;
-  const { runs, time, check, maxUnavailable: _most, onFailure: _then, ...changes } = flags;
-  const [limits, ofSet] = [limitsOf(runs, time), setLimits(flags)];
+  const { runs, time, check, shape, maxUnavailable: _most, onFailure: _then, ...changes } = flags;
+  const [limits, ofSet] = [limitsOf(runs, time, shape), setLimits(flags)];
   const found = await findEither(context, name, context.requestDeadline());
   if ('vm' in found && Object.keys(ofSet).length > 0) throw notASet(name);
   const present = 'vm' in found ? found.vm.spec : found.set.template;
@@ -112,8 +141,8 @@ export async function rollout(
   args: readonly string[],
   flags: Flags & RolloutFlags & { live?: true },
 ): Promise<void> {
-  const { runs, time, check, live = false, ...rules } = flags;
-  const limits = limitsOf(runs, time);
+  const { runs, time, check, shape, live = false, ...rules } = flags;
+  const limits = limitsOf(runs, time, shape);
   const [file, ...words] = args[0] === 'with' ? [undefined, ...args] : args;
   const lost = /^with (\S+) lost$/.exec(words.join(' '))?.[1];
   if (lost === undefined && words.length > 0)

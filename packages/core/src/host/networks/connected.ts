@@ -2,6 +2,7 @@
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host.ts';
 import { type Family, parseAddress } from '../../model/ip.ts';
+import { findProfile, type OwnProfile, type Shape } from '../../model/link-profile.ts';
 import type { Network } from '../../model/network.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { AllocatedAddress } from '../../model/vm-address.ts';
@@ -54,4 +55,10 @@ export function leaseOf({ seenAddresses }: Vm, { position }: AllocatedAddress): 
 export function publishedAddress(state: ClusterState, vm: Vm): string | undefined {
   const given = connected(state, vm)[0]?.given;
   return given && (given.ipv4?.address ?? leaseOf(vm, given));
+}
+
+/** The profile of this name, as the field that the port takes. */
+export function shapeField(state: ClusterState, name: string | undefined): { shape?: Shape | OwnProfile } {
+  const shape = findProfile(state.cluster, name);
+  return shape === undefined ? {} : { shape };
 }

@@ -17,7 +17,7 @@ import {
 } from '../../ports/networks.ts';
 import type { VolumeHold } from '../volumes/gate.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
-import { addressOf, connected, leaseOf, publishedAddress } from './connected.ts';
+import { addressOf, connected, leaseOf, publishedAddress, shapeField } from './connected.ts';
 import { lansOf } from './lans.ts';
 import { namesOf } from './names.ts';
 
@@ -49,7 +49,7 @@ function guestsOf(state: ClusterState, hostId: number) {
         addresses: [ips.map(({ address }) => address), leaseOf(vm, given) ?? []].flat(),
         ...outsideOf(vm, on),
         ...(incoming.includes(vm) && { isIncoming: true }),
-        ...(vm.shape === undefined ? {} : { shape: vm.shape }),
+        ...shapeField(state, vm.shape),
       });
       for (const { gateway, prefix } of ips) if (gateway !== undefined) known.add(`${gateway}/${prefix}`);
       guests.set(on.name, links);
@@ -149,7 +149,7 @@ export function hostNetworks(state: ClusterState, hostId: number): HostNetworks 
       guests: guests.get(name) ?? [],
       dns: spec.dns ?? [],
       ...(rules === undefined ? {} : { allowed: allowedBy(network, all, rules) }),
-      ...(spec.shape === undefined ? {} : { shape: spec.shape }),
+      ...shapeField(state, spec.shape),
     };
     if (nameServer === undefined) {
       const now = prefixed((family) => spec[family]?.gateway);

@@ -6,7 +6,7 @@ import { FAMILIES } from '../../model/ip.ts';
 import { enforcedRules, type Network } from '../../model/network.ts';
 import { fits, type GuestSelector, isEverybody } from '../../model/network-rule.ts';
 import type { GuestLink, HostLan } from '../../ports/networks.ts';
-import { addressOf, connected } from './connected.ts';
+import { addressOf, connected, shapeField } from './connected.ts';
 
 /** A guest can choose its address here, but not its MAC. So rules go by MACs. */
 function rulesOf(state: ClusterState, { name, spec }: Network): Pick<HostLan, 'allowed' | 'members'> {
@@ -39,7 +39,7 @@ export function lansOf(
     return {
       ...{ name, createdIndex, bridge, guests, hosts: shared ? [...hosts, shared] : hosts },
       ...rulesOf(state, network),
-      ...(spec.shape === undefined ? {} : { shape: spec.shape }),
+      ...shapeField(state, spec.shape),
     };
   });
 }

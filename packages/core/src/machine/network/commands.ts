@@ -1,9 +1,9 @@
 /** Commands about networks. */
 
 import { z } from 'zod';
-import { SHAPES } from '../../model/link-profile.ts';
 import { nameSchema } from '../../model/names.ts';
 import { networkChangesSchema, networkSpecSchema } from '../../model/network.ts';
+import { linkFiguresSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/shaping.ts';
 import { seenAddressSchema } from '../../model/vm-address.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { INTERFACES_MAX } from '../../model/vm-source.ts';
@@ -27,7 +27,27 @@ export const NETWORK_COMMANDS = [
   /** Every host gets an address on the network, and addresses of former hosts become free. Only with `link`. */
   z.strictObject({ type: z.literal('networkHosts'), name: nameSchema, createdIndex: z.int().min(1) }),
   /** Gives the links of a VM a profile. With null they follow their networks again. */
-  z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: z.enum(SHAPES).nullable() }),
+  z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: nameSchema.nullable() }),
+  /** Changes nothing if the profile exists with the same figures. */
+  z.strictObject({ type: z.literal('linkProfileCreate'), name: nameSchema, links: linkFiguresSchema }),
+  /** Refused while it is in use. */
+  z.strictObject({ type: z.literal('linkProfileDelete'), name: nameSchema }),
+  /** Gives the traffic between a host and the other hosts a profile for a time. Null ends that early. */
+  z.strictObject({
+    type: z.literal('hostShape'),
+    name: nameSchema,
+    shape: nameSchema.nullable(),
+    seconds: shapeSecondsSchema,
+    acceptFreeze: z.boolean(),
+  }),
+  /** A host says whether it carries out the order of this index. After a no, it never will. */
+  z.strictObject({
+    type: z.literal('hostShaped'),
+    hostId: z.int().min(1),
+    index: z.int().min(1),
+    isOn: z.boolean(),
+    failure: z.string().max(SHAPE_FAILURE_MAX).optional(),
+  }),
   /** The host of a VM has seen its addresses on networks with a bridge. Void if the VM has left that host since. */
   z.strictObject({
     type: z.literal('vmAddressesSeen'),

@@ -3,9 +3,11 @@
 import { kind } from '../kind.ts';
 import { applyVmAddressesSeen } from './bridged.ts';
 import { NETWORK_COMMANDS } from './commands.ts';
+import { applyHostShape, applyHostShaped } from './host-shape.ts';
 import { applyNetworkHosts } from './hosts.ts';
 import { checkNetworks } from './invariants.ts';
 import { applyNetworkCreate, applyNetworkDelete, applyNetworkHoldEnd, applyNetworkSet } from './network.ts';
+import { applyLinkProfileCreate, applyLinkProfileDelete } from './profiles.ts';
 import { applyVmShape } from './shape.ts';
 
 /** Networks. */
@@ -18,6 +20,10 @@ export const NETWORK = kind({
     networkHoldEnd: { since: 2, needs: 'server', apply: applyNetworkHoldEnd },
     networkHosts: { since: 3, needs: 'server', apply: applyNetworkHosts },
     vmShape: { since: 3, needs: 'operate', apply: applyVmShape },
+    linkProfileCreate: { since: 6, needs: 'govern', apply: applyLinkProfileCreate },
+    linkProfileDelete: { since: 6, needs: 'govern', apply: applyLinkProfileDelete },
+    hostShape: { since: 6, needs: 'govern', apply: applyHostShape },
+    hostShaped: { since: 6, needs: 'host', apply: applyHostShaped },
     vmAddressesSeen: { since: 6, needs: 'host', apply: applyVmAddressesSeen },
   },
   invariants: { all: checkNetworks },

@@ -33,6 +33,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { bridgeRefusal } from './bridged.ts';
 import type { NetworkCommand } from './commands.ts';
+import { profileRefusal } from './profiles.ts';
 import { changedRules, ruleRefusal } from './rules.ts';
 
 /** Subnets that are not for networks: own host, link-local, multicast and broadcast. */
@@ -140,6 +141,8 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     const message = `network ${name} cannot be created: there are ${NETWORK_LIMIT}, the most there may be`;
     return no(ERROR_CODES.refused, message, { kind: 'network', name });
   }
+  const unknown = profileRefusal(tx.state, spec.shape);
+  if (unknown !== undefined) return unknown;
   const clash = overlapping(tx.state, spec);
   if (clash !== undefined) {
     const { other, subnet } = clash;
@@ -255,7 +258,10 @@ function changeRefusal(
 export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkCommand<'networkSet'>): Verdict {
   const network = tx.state.table('network').get(name);
   if (network === undefined) return unknownNetwork(name);
-  const refusal = changeRefusal(tx.state, network, changes) ?? ruleRefusal(tx.state, network, changes);
+  const refusal =
+    changeRefusal(tx.state, network, changes) ??
+    ruleRefusal(tx.state, network, changes) ??
+    profileRefusal(tx.state, changes.shape);
   if (refusal !== undefined) return refusal;
   const spec = changedSpec(network.spec, changes, knownGateways(tx.state, network));
   if (same(network.spec, spec)) return unchanged();

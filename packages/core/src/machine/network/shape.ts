@@ -4,6 +4,7 @@ import { isConnected } from '../../model/vm-address.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { NetworkCommand } from './commands.ts';
+import { profileRefusal } from './profiles.ts';
 
 /** `vmShape`. The profile is no part of the spec, so the VM keeps its revision and keeps running. */
 export function applyVmShape(tx: Transaction, { name, shape }: NetworkCommand<'vmShape'>): Verdict {
@@ -11,6 +12,8 @@ export function applyVmShape(tx: Transaction, { name, shape }: NetworkCommand<'v
   if (vm === undefined) return notFound('VM', name, '`n3xctl vm list` shows all VMs');
   const { shape: before = null, ...rest } = vm;
   if (before === shape) return unchanged();
+  const refusal = profileRefusal(tx.state, shape);
+  if (refusal !== undefined) return refusal;
   if (vm.allocation.addresses?.some(isConnected) !== true) {
     const message = `VM ${name} has no link that n3x can shape: it needs a network with --vxlan, --vlan or --bridge`;
     return no(ERROR_CODES.refused, message, { kind: 'vm', name });

@@ -8,6 +8,7 @@ import { DEVICE_MISSING } from '../../model/device-uses.ts';
 import type { Host } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import type { Image } from '../../model/image.ts';
+import { hostShapeText } from '../../model/shaping-text.ts';
 import { type Vm, type VmPhase, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { VmVolume } from '../../model/volume.ts';
@@ -50,7 +51,7 @@ function absenceOf(host: Host): [WarningCode, string] | undefined {
 }
 
 function* hostWarnings(host: Host): Generator<Warning> {
-  const { drain, facts, reachableSinceMs: sinceMs } = host;
+  const { drain, facts, shape, reachableSinceMs: sinceMs } = host;
   const absence = absenceOf(host);
   if (absence !== undefined) yield { ...warning(host, 'state', ...absence), sinceMs };
   if (drain?.outcome === 'stuck' || drain?.outcome === 'expired') {
@@ -61,6 +62,12 @@ function* hostWarnings(host: Host): Generator<Warning> {
     yield warning(host, 'fence', 'FenceFailing', `its dead-man's switch fails: ${facts.fence.message}`);
   }
   if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
+  if (shape !== undefined) {
+    // A separate topic, so that a channel also tells of a failure that comes later.
+    const [topic, code] =
+      shape.step === 'failed' ? (['unshaped', 'ShapingFailed'] as const) : (['shape', 'HostShaped'] as const);
+    yield { ...warning(host, topic, code, hostShapeText(host.name, shape)), sinceMs: shape.sinceMs };
+  }
   for (const { name, failure, isFull } of facts?.pools ?? []) {
     const full = `its pool ${name} has less free space than its reserve: delete snapshots, or move VMs away`;
     if (isFull) yield warning(host, `room/${name}`, 'PoolFull', full);

@@ -1,0 +1,130 @@
+/**
+ * The shaping port. nftables sends the packets of other hosts on a detour through two links of type ifb, which have the
+ * queues. So the host's own links keep theirs. The addresses have a timeout, so the kernel ends the detour.
+ */
+import { assert } from '@n3x/core/base/assert';
+import { describeError } from '@n3x/core/base/errors';
+import { SHAPING_MIN_MS, type ShapingAction, type ShapingInput, type ShapingPort } from '@n3x/core/ports/shaping';
+import { z } from 'zod';
+import { type Exec, exec as realExec } from '../../base/exec.ts';
+import { linksSchema, WITHOUT_ADDRESS } from './links.ts';
+import { allLinkNames } from './network-driver.ts';
+import { batch, call, run } from './programs.ts';
+import { netemOf, shapingFailure } from './shaping.ts';
+
+const TABLE = 'n3x_shaping';
+const WAYS = [
+  { hook: 'ingress', peer: 'saddr', detour: 'n3x-shape-in' },
+  { hook: 'egress', peer: 'daddr', detour: 'n3x-shape-out' },
+] as const;
+/** A packet skips the hook when it returns from its detour. So all other chains must come first. */
+const LAST = 2 ** 31 - 1;
+
+const routesSchema = z.array(z.looseObject({ dev: z.string() }));
+const setSchema = z.looseObject({ table: z.string(), name: z.string(), elem: z.array(z.unknown()).optional() });
+const rulesetSchema = z.looseObject({ nftables: z.array(z.looseObject({ set: setSchema.optional() })) });
+
+type Begin = Extract<ShapingAction, { type: 'begin' }>;
+
+/** The link to each address. It leaves out addresses without a route, and local ones. */
+async function routesTo(exec: Exec, peers: readonly string[]): Promise<Map<string, string>> {
+  const routes = new Map<string, string>();
+  for (const peer of peers) {
+    const { code, stdout } = await call(exec, ['ip', '-json', 'route', 'get', peer]);
+    const [route] = code === 0 ? routesSchema.parse(JSON.parse(stdout)) : [];
+    if (route !== undefined && route.dev !== 'lo') routes.set(peer, route.dev);
+  }
+  return routes;
+}
+
+/** The names of the sets end with the index of the order. */
+function tableOf({ index, forMs }: Begin, routes: ReadonlyMap<string, string>): string {
+  assert(forMs >= SHAPING_MIN_MS, 'a timeout of 0 would never end');
+  const timeout = `${Math.floor(forMs / 1000)}s${forMs % 1000}ms`;
+  const families = [
+    { ip: 'ip', type: 'ipv4_addr', peers: [...routes.keys()].filter((peer) => !peer.includes(':')) },
+    { ip: 'ip6', type: 'ipv6_addr', peers: [...routes.keys()].filter((peer) => peer.includes(':')) },
+  ].filter(({ peers }) => peers.length > 0);
+  const sets = families.map(
+    ({ ip, type, peers }) =>
+      `set ${ip}_${index} { type ${type}; timeout ${timeout}; elements = { ${peers.join(', ')} }; }`,
+  );
+  const chains = [...new Set(routes.values())].flatMap((device, at) =>
+    WAYS.flatMap(({ hook, peer, detour }) => [
+      `chain ${hook}_${at} {`,
+      `type filter hook ${hook} device "${device}" priority ${LAST};`,
+      // An admin may come through another host.
+      'tcp sport 22 accept',
+      'tcp dport 22 accept',
+      ...families.map(({ ip }) => `${ip} ${peer} @${ip}_${index} fwd to "${detour}"`),
+      '}',
+    ]),
+  );
+  return [`table netdev ${TABLE} {`, ...sets, ...chains, '}', ''].join('\n');
+}
+
+function isDetour(name: string): boolean {
+  return WAYS.some(({ detour }) => detour === name);
+}
+
+async function detours(exec: Exec): Promise<string[]> {
+  const links = linksSchema.parse(JSON.parse(await run(exec, ['ip', '-json', 'link', 'show', 'type', 'ifb'])));
+  return links.map(({ ifname = '' }) => ifname).filter(isDetour);
+}
+
+async function end(exec: Exec): Promise<void> {
+  // The table goes first: without its detours, it would drop the packets.
+  await run(exec, ['nft', `add table netdev ${TABLE}; delete table netdev ${TABLE}`]);
+  await batch(
+    exec,
+    ['ip'],
+    (await detours(exec)).map((name) => `link delete dev ${name}`),
+  );
+}
+
+async function begin(exec: Exec, action: Begin): Promise<void> {
+  const routes = await routesTo(exec, action.peers);
+  if (routes.size === 0) throw new Error('it finds no route to an IP address of a host on another machine');
+  await end(exec);
+  const links = WAYS.flatMap(({ detour }) => [
+    `link add name ${detour} type ifb`,
+    `link set dev ${detour}${WITHOUT_ADDRESS}`,
+    `link set dev ${detour} up`,
+  ]);
+  await batch(exec, ['ip'], links);
+  await batch(
+    exec,
+    ['tc'],
+    WAYS.map(({ detour }) => `qdisc replace dev ${detour} root ${netemOf(action.links)}`),
+  );
+  // One transaction starts the shaping and its time limit.
+  await run(exec, ['nft', '-f', '-'], tableOf(action, routes)).catch((cause) => {
+    throw new Error(`it needs Linux 6.1 and the module nft_fwd_netdev: ${describeError(cause)}`, { cause });
+  });
+}
+
+/** Carries out an action. Gives the index of the order that is in effect afterwards, or rejects. */
+export async function shapeHost(exec: Exec, action: ShapingAction): Promise<number | undefined> {
+  if (action.type === 'begin') await begin(exec, action);
+  if (action.type === 'end') await end(exec);
+  if ((await detours(exec)).length < WAYS.length) return undefined;
+  const { nftables } = rulesetSchema.parse(JSON.parse(await run(exec, ['nft', '--json', 'list', 'ruleset', 'netdev'])));
+  const found = nftables.find(({ set }) => set?.table === TABLE && (set.elem ?? []).length > 0)?.set;
+  return found && Number(found.name.split('_')[1]);
+}
+
+/** Ends the shaping of a host that leaves its cluster. */
+export async function removeShaping(): Promise<void> {
+  if ((await allLinkNames()).some(isDetour)) await end(realExec);
+}
+
+/** The port. */
+export function shapingPort(onDone: (input: ShapingInput) => void): ShapingPort {
+  return {
+    perform: (token, action) =>
+      void shapeHost(realExec, action).then(
+        (index) => onDone({ type: 'shapingDone', token, index, failure: undefined }),
+        (error) => onDone({ type: 'shapingDone', token, index: undefined, failure: shapingFailure(error) }),
+      ),
+  };
+}

@@ -1,0 +1,60 @@
+/** Shapes the traffic between a host and the other hosts. */
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { hostShapeText } from '@n3x/core/model/shaping-text';
+import { parseSeconds } from '../../arguments/duration.ts';
+import { shapeOf } from '../../arguments/shape.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { formatSpan } from '../../output/age.ts';
+import { agree } from '../../output/consent.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { printable } from '../../output/table.ts';
+import { follow } from '../../wait/poll.ts';
+
+/** Default time limit in ms of the wait. A host that its shaping cuts off cannot confirm it. */
+const CONFIRM_MS = 30_000;
+
+/** Flags of `host shape`. */
+export interface ShapeFlags {
+  readonly for?: string;
+  readonly yes?: true;
+  readonly wait?: boolean;
+}
+
+/** Resolves with the profile that the host has then, or null. */
+function confirmed(context: Context, name: string, index: number): Promise<string | null> {
+  const deadline = context.deadline(CONFIRM_MS);
+  const what = `host ${name} to confirm it (a bad link may keep it from that until its time is over)`;
+  const standing = () => ({ what, show: `n3xctl host show ${name} --stale` });
+  return follow(context, deadline, standing, async () => {
+    const request = { deadline, params: { name }, signal: context.terminal.interrupted };
+    const { shape } = await context.call('getHost', request);
+    if (shape?.step === 'failed' && shape.index <= index)
+      throw new CommandFailure(ERROR_CODES.driver, `host ${name}: ${printable(hostShapeText(name, shape))}`);
+    if (shape?.step === 'asked' || shape?.step === 'ending') return undefined;
+    return shape?.step === 'active' ? shape.profile : null;
+  });
+}
+
+/** `host shape NAME PROFILE`. */
+export async function shape(context: Context, [name = '', word]: readonly string[], flags: ShapeFlags): Promise<void> {
+  context.refuseStale();
+  const [profile, seconds] = [shapeOf(word), parseSeconds('--for', flags.for ?? '10m')];
+  if (profile === null && flags.for !== undefined)
+    throw new UsageError('"default" ends the shaping now: leave out --for');
+  if (seconds < 5 || seconds > 86_400) throw new UsageError(`--for: "${flags.for}" is out of range: 5s to 24h`);
+  const span = formatSpan(seconds * 1000);
+  const send = (acceptFreeze: boolean) =>
+    context.call('shapeHost', { params: { name }, body: { shape: profile, seconds, acceptFreeze } });
+  const answer = await send(flags.yes === true).catch(async (error: unknown) => {
+    const risk = error instanceof N3xError ? error.details?.['risk'] : undefined;
+    if (typeof risk !== 'string') throw error;
+    await agree(context, `For ${span}, ${printable(risk)}.`, name, false);
+    return await send(true);
+  });
+  const now = flags.wait ? await confirmed(context, name, answer.index) : profile;
+  const unshaped = profile === null ? 'not shaped' : 'the shaping is over already';
+  const outcome = now === null ? unshaped : `shaped as ${now} for ${span}`;
+  const text = () => `host ${name}: ${outcome}${flags.wait || !answer.changed ? '' : ', once it has followed'}\n`;
+  await context.show(answer, { names: [name], text });
+}

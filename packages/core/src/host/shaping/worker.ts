@@ -1,0 +1,92 @@
+/** Carries out the order to shape this host, at most once. The port keeps the time limit. See docs/decisions/shaping.md. */
+import type { ClusterState } from '../../machine/state/state.ts';
+import { clip } from '../../machine/state/transaction.ts';
+import { parseAddress } from '../../model/ip.ts';
+import { figuresOf } from '../../model/link-profile.ts';
+import { type HostShape, SHAPE_FAILURE_MAX } from '../../model/shaping.ts';
+import type { DriverInput } from '../../ports/driver-input.ts';
+import { SHAPING_MIN_MS, type ShapingAction } from '../../ports/shaping.ts';
+import { type Schedule, type Turn, Worker } from '../worker.ts';
+
+/** Time in ms between two looks at a shaped host. */
+const LOOK_MS = 2_000;
+const MISSED = 'the host was away or has restarted, so it may never have been shaped';
+const REMOVED = 'something on the host has removed it early, such as a reload of the firewall';
+
+/** What this daemon knows of an order. */
+interface Order {
+  readonly index: number;
+  readonly untilMs: number;
+  readonly wasConfirmed: boolean;
+  /** `over`: it has no effect any more. `gone`: nothing is left of it. */
+  stage: 'new' | 'on' | 'over' | 'gone';
+  lookedMs: number;
+  failure?: string | undefined;
+}
+
+/** All IP addresses at which other hosts may be. */
+function peersOf(state: ClusterState, hostId: number): string[] {
+  const all = [...state.hosts()].flatMap(({ id, addresses }) => (id === hostId ? [] : addresses));
+  const texts = new Set(all.map((address) => address.split('/')[2] ?? ''));
+  return [...texts].filter((text) => parseAddress(text) !== undefined && !/^(127\.|::1$|fe80:)/.test(text));
+}
+
+/** The shaping of one host. */
+export class ShapingWorker extends Worker<'shaping', ShapingAction> {
+  protected override readonly schedule: Schedule = { pollTicks: 2 };
+  /** When it last saw a current state. */
+  #ranMs: number | undefined;
+  #order: Order | undefined;
+
+  override handle(input: DriverInput, nowMs: number): void {
+    if (input.type !== 'shapingDone') return;
+    const [action, order] = [this.ended(input.token), this.#order];
+    if (action === undefined || order === undefined) return;
+    order.lookedMs = nowMs;
+    order.failure ??= input.failure;
+    if (action.type === 'end') order.stage = 'gone';
+    else if (input.index === order.index) order.stage = 'on';
+    else {
+      if (nowMs < order.untilMs - LOOK_MS) order.failure ??= REMOVED;
+      if (order.stage === 'new' && !order.wasConfirmed) order.failure ??= MISSED;
+      order.stage = 'over';
+    }
+  }
+
+  protected reconcile({ state, nowMs }: Turn): void {
+    if (this.running.size > 0 || this.host.ports.shaping === undefined) return;
+    const shape = state.host(this.host.id)?.shape;
+    // The time counts from the last state without the order. A new daemon has seen none, so it has no time to give.
+    const fromMs = this.#ranMs ?? Number.NEGATIVE_INFINITY;
+    this.#ranMs = nowMs;
+    if (shape === undefined || shape.step === 'failed') return;
+    if (this.#order?.index !== shape.index) {
+      const [untilMs, wasConfirmed] = [fromMs + shape.seconds * 1000, shape.step === 'active'];
+      this.#order = { index: shape.index, untilMs, wasConfirmed, stage: 'new', lookedMs: nowMs };
+    }
+    this.#report(shape, this.#order);
+    const action = this.#next(state, shape, this.#order, nowMs);
+    if (action !== undefined) this.begin(this.host.ports.shaping, action);
+  }
+
+  #report({ index, step }: HostShape, { stage, failure }: Order): void {
+    const isOn = stage === 'on' && step === 'asked';
+    if (!isOn && stage !== 'gone') return;
+    const why = failure === undefined ? {} : { failure: clip(failure, SHAPE_FAILURE_MAX) };
+    this.host.offer(`hostShaped/${index}`, { type: 'hostShaped', hostId: this.host.id, index, isOn, ...why });
+  }
+
+  #next(
+    state: ClusterState,
+    { index, step, profile }: HostShape,
+    order: Order,
+    nowMs: number,
+  ): ShapingAction | undefined {
+    if (order.stage === 'gone') return undefined;
+    if (order.stage === 'over' || step === 'ending') return { type: 'end' };
+    if (order.stage === 'on') return nowMs - order.lookedMs < LOOK_MS ? undefined : { type: 'look' };
+    const [links, forMs] = [figuresOf(state.cluster, profile), Math.floor(order.untilMs - nowMs)];
+    if (links === undefined || forMs < SHAPING_MIN_MS) return { type: 'look' };
+    return { type: 'begin', index, links, peers: peersOf(state, this.host.id), forMs };
+  }
+}

@@ -1,0 +1,72 @@
+/** The link profiles of users. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import {
+  findProfile,
+  LINK_PROFILES,
+  PROFILE_NUMBERS,
+  profileText,
+  unknownProfileText,
+} from '../../model/link-profile.ts';
+import { PROFILES_MAX } from '../../model/shaping.ts';
+import type { Entry } from '../kind.ts';
+import { listed } from '../rollout/guard.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import type { NetworkCommand } from './commands.ts';
+
+/** The refusal of a name that no profile has. Undefined without a name. */
+export function profileRefusal({ cluster }: ClusterState, name: string | null | undefined): Verdict | undefined {
+  if (typeof name !== 'string' || findProfile(cluster, name) !== undefined) return undefined;
+  if (name === 'default') return no(ERROR_CODES.invalid, 'shape: default shapes nothing: leave it out, or send null');
+  return no(ERROR_CODES.invalid, unknownProfileText(name), { name });
+}
+
+/** `linkProfileCreate`. */
+export function applyLinkProfileCreate(
+  tx: Transaction,
+  { name, links }: NetworkCommand<'linkProfileCreate'>,
+  { cluster }: Entry,
+): Verdict {
+  const { linkProfiles = [] } = cluster;
+  if (Object.hasOwn(LINK_PROFILES, name))
+    return no(ERROR_CODES.conflict, `link profile ${name} is built in: choose another name`, { name });
+  const known = linkProfiles.find((one) => one.name === name);
+  if (known !== undefined) {
+    const message = `link profile ${name} exists with other figures: delete it first, or choose another name`;
+    return same(known.links, links) ? unchanged() : no(ERROR_CODES.conflict, message, { name });
+  }
+  if (linkProfiles.length >= PROFILES_MAX)
+    return no(ERROR_CODES.refused, `a cluster has at most ${PROFILES_MAX} link profiles: delete one first`);
+  // Not the lowest free number: a host that was away may still have queues of a deleted profile.
+  let number = tx.index % PROFILE_NUMBERS;
+  while (linkProfiles.some((one) => one.number === number)) number = (number + 1) % PROFILE_NUMBERS;
+  tx.put({ ...cluster, linkProfiles: [...linkProfiles, { name, links, number }] });
+  tx.event({ kind: 'cluster', name: cluster.name }, 'LinkProfileCreated', profileText(name, links));
+  return done();
+}
+
+/** `linkProfileDelete`. */
+export function applyLinkProfileDelete(
+  tx: Transaction,
+  { name }: NetworkCommand<'linkProfileDelete'>,
+  { cluster }: Entry,
+): Verdict {
+  const { state } = tx;
+  if (Object.hasOwn(LINK_PROFILES, name))
+    return no(ERROR_CODES.refused, `link profile ${name} is built in: you can delete only your own`, { name });
+  if (findProfile(cluster, name) === undefined) return no(ERROR_CODES.notFound, unknownProfileText(name), { name });
+  const users = [
+    ...[...state.hosts()].filter(({ shape }) => shape?.profile === name),
+    ...[...state.table('network').all()].filter(({ spec }) => spec.shape === name),
+    ...[...state.vms()].filter(({ shape }) => shape === name),
+  ].map((one) => `${one.kind} ${one.name}`);
+  if (users.length > 0) {
+    const message = `link profile ${name} is in use by ${listed(users.sort())}: first shape each as default`;
+    return no(ERROR_CODES.refused, message, { name });
+  }
+  tx.put({ ...cluster, linkProfiles: cluster.linkProfiles?.filter((one) => one.name !== name) });
+  tx.event({ kind: 'cluster', name: cluster.name }, 'LinkProfileDeleted', name);
+  return done();
+}

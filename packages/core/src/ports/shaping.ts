@@ -1,0 +1,33 @@
+/** Shapes the traffic between this host and the other hosts, in both directions. */
+import type { LinkFigures } from '../model/link-profile.ts';
+
+/** The shortest `forMs`. */
+export const SHAPING_MIN_MS = 1_000;
+
+/** What the port does. */
+export type ShapingAction =
+  /** Replaces any shaping. It ends after `forMs` of a monotonic clock, also without n3xd, and with a reboot. */
+  | {
+      readonly type: 'begin';
+      readonly index: number;
+      readonly links: LinkFigures;
+      /** IP addresses of the other hosts. */
+      readonly peers: readonly string[];
+      readonly forMs: number;
+    }
+  /** `look` changes nothing. `end` removes all that `begin` has made. */
+  | { readonly type: 'look' | 'end' };
+
+/** The end of an action. */
+export interface ShapingInput {
+  readonly type: 'shapingDone';
+  readonly token: number;
+  /** The `index` of the shaping that is in effect now. */
+  readonly index: number | undefined;
+  readonly failure: string | undefined;
+}
+
+/** What a host must implement. It gets one action at a time. */
+export interface ShapingPort {
+  perform(token: number, action: ShapingAction): void;
+}

@@ -1,0 +1,53 @@
+/** Shaping between hosts ends automatically, and nobody has to guess that it is there. */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type ObservedHost, Violation } from '../world/observer.ts';
+
+/** Names of the rules. */
+export const SHAPING_ENDS = 'shaping-ends';
+/** See {@link SHAPING_ENDS}. */
+export const SHAPING_SHOWN = 'shaping-shown';
+
+/** The rules about shaped hosts. */
+export class ShapingRules {
+  readonly counts = { shapingsBegun: 0, shapingsExpired: 0, shapingsExpiredAlone: 0 };
+  readonly #state: () => ClusterState | undefined;
+  /** When each order first took effect, by its host's clock. */
+  readonly #begunMs = new Map<number, number>();
+  readonly #shaped = new Set<number>();
+
+  constructor(state: () => ClusterState | undefined) {
+    this.#state = state;
+  }
+
+  /** A kernel shapes from `nowMs` on for `forMs`, for an order of so many seconds. */
+  began(host: ObservedHost, order: { index: number; seconds: number }, nowMs: number, forMs: number): void {
+    const firstMs = this.#begunMs.get(order.index) ?? nowMs;
+    this.#begunMs.set(order.index, firstMs);
+    this.#shaped.add(host.id);
+    this.counts.shapingsBegun++;
+    const totalMs = Math.floor(nowMs - firstMs + forMs);
+    if (totalMs > order.seconds * 1000)
+      throw new Violation(
+        SHAPING_ENDS,
+        `${host.name} is shaped until ${totalMs} ms after an order of ${order.seconds} s began`,
+      );
+  }
+
+  /** A kernel shapes no more. */
+  ended(host: ObservedHost): void {
+    this.#shaped.delete(host.id);
+  }
+
+  applied(): void {
+    for (const id of this.#shaped) {
+      const host = this.#state()?.host(id);
+      if (host !== undefined && (host.shape === undefined || host.shape.step === 'failed'))
+        throw new Violation(SHAPING_SHOWN, `${host.name} is shaped, and the cluster does not say so`);
+    }
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    const left = [...state.hosts()].find(({ shape, reachable }) => reachable && shape && shape.step !== 'failed');
+    return left && `${left.name} still counts as shaped`;
+  }
+}

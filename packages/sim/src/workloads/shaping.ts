@@ -1,0 +1,109 @@
+/** The parts of a run with shaped hosts: their kernels, the rules, and admins who cut hosts off. */
+import type { Random } from '@n3x/core/base/random';
+import type { LoopInput } from '@n3x/core/loop/input';
+import type { NetworkCommand } from '@n3x/core/machine/network/commands';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { builtInFigures, SHAPES } from '@n3x/core/model/link-profile';
+import type { ShapingAction, ShapingPort } from '@n3x/core/ports/shaping';
+import { ShapingRules } from '../checkers/shaping.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { WorldObserver } from '../world/observer.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+type Asked = NetworkCommand<'hostShape' | 'linkProfileCreate'>;
+
+const DEAD = { name: 'dead', links: { ...builtInFigures('default'), lossPermille: 1_000 } };
+
+function choose(state: ClusterState, pick: Pick): Asked[] {
+  if (state.cluster?.linkProfiles === undefined) return [{ type: 'linkProfileCreate', ...DEAD }];
+  const name = pick([...state.hosts()])?.name ?? '';
+  const shape = pick([...SHAPES, DEAD.name, DEAD.name, null, null]) ?? null;
+  return [{ type: 'hostShape', name, shape, seconds: pick([5, 8]) ?? 5, acceptFreeze: true }];
+}
+
+/** The parts. */
+export class ShapingParts implements Parts {
+  readonly rules: ShapingRules;
+  readonly observer: WorldObserver = {
+    stopped: ({ id }, kind) => {
+      const host = this.#world().hostById(id);
+      if (kind === 'power' && host !== undefined) this.#end(host);
+    },
+  };
+  readonly #world: () => World;
+  readonly #random: Random;
+  /** What the kernel of each host carries out. It outlives the daemon. */
+  readonly #kernels = new Map<number, { readonly index: number }>();
+  #users: Asker<Asked> | undefined;
+
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
+    this.#world = world;
+    this.#random = random;
+    this.rules = new ShapingRules(state);
+  }
+
+  around(planted: Tampering): Tampering {
+    return {
+      ...planted,
+      ports: (host, ports, deliver) => {
+        const own = { ...ports, shaping: this.#port(host.id, deliver) };
+        return planted.ports?.(host, own, deliver) ?? own;
+      },
+    };
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    return this.rules.whyNotSettled(state);
+  }
+
+  start(trace: Trace): void {
+    this.#users = new Asker(this.#world(), this.#random.fork('users'), trace, {
+      ...{ name: 'shape', pauseMs: 700 },
+      choose: (state, _through, pick) => choose(state, pick),
+      text: (one) => (one.type === 'hostShape' ? `shapes ${one.name} as ${one.shape ?? 'default'}` : 'adds a profile'),
+    });
+    this.#users.start();
+  }
+
+  finish(): void {
+    this.#users?.finish();
+  }
+
+  #port(id: number, deliver: (input: LoopInput) => void): ShapingPort {
+    return {
+      perform: (token, action) => {
+        const host = this.#world().hostById(id);
+        if (host === undefined) return;
+        const failure = action.type === 'begin' && this.#random.below(8) === 0 ? 'tc: out of memory' : undefined;
+        if (action.type === 'end') this.#end(host);
+        if (action.type === 'begin' && failure === undefined) this.#begin(host, action);
+        const done = { type: 'shapingDone', token, index: this.#kernels.get(id)?.index, failure } as const;
+        this.#world().timeline.after(1 + this.#random.below(300), () => deliver(done));
+      },
+    };
+  }
+
+  #begin(host: SimulatedHost, action: Extract<ShapingAction, { type: 'begin' }>): void {
+    const world = this.#world();
+    const seconds = host.loop?.state.host(host.id)?.shape?.seconds ?? 0;
+    this.rules.began(host, { index: action.index, seconds }, host.clock.nowMs, action.forMs);
+    this.#kernels.set(host.id, action);
+    world.network.shape(host.id, action.links);
+    world.timeline.after(host.clock.trueMs(action.forMs), () => {
+      if (this.#kernels.get(host.id) !== action) return;
+      this.rules.counts.shapingsExpired++;
+      if (!host.isUp || world.leader === undefined) this.rules.counts.shapingsExpiredAlone++;
+      this.#end(host);
+    });
+  }
+
+  #end(host: SimulatedHost): void {
+    this.#kernels.delete(host.id);
+    this.#world().network.shape(host.id, undefined);
+    this.rules.ended(host);
+  }
+}
