@@ -94,8 +94,11 @@ await t.test('an agent goes only when its pods may', async (t) => {
   await guardedPod(kubectl, 'lab-agent-1');
   t.match(await tried('k3s scale lab --agents 1'), { code: 2, stderr: /--yes/ });
   t.match(await tried('k3s scale lab --servers 5'), { code: 7, stderr: /no place for 5/ });
-  t.match(await tried('k3s scale lab --agents 1 --yes --timeout 60s'), { stderr: /disruption budget/ });
-  t.match((await nodes())[1], ['lab-agent-1', /^Ready$/]);
+  t.match(await tried('k3s scale lab --agents 0 --yes --timeout 60s'), { stderr: /disruption budget/ });
+  t.match(await nodes(), [
+    ['lab-agent-0', /^Ready$/],
+    ['lab-agent-1', /^Ready$/],
+  ]);
   await kubectl('delete pdb db');
   t.match(await ctl('k3s scale lab --agents 1 --yes'), '1 of 1 agents');
   t.same([(await nodes()).length, await kubectl('get pods -o name')], [4, '']);
@@ -145,6 +148,7 @@ await t.test('an upgrade takes one step forward', async (t) => {
   t.match(await tried('k3s upgrade lab --to 1.37'), { code: 2, stderr: /from 1.35 to 1.36 first/ });
   t.match(await ctl('k3s upgrade lab --to 1.36'), 'at version 1.36');
   t.match(await tried('k3s upgrade lab --to 1.35'), { code: 2, stderr: /cannot go back/ });
+  t.match(await tried('vm rollback lab-server'), { code: 2, stderr: /has k3s 1.35/ });
   t.equal(await ctl('vm exec lab-server-0 -n -- ls /var/lib/rancher/k3s/server/db/snapshots'), 'before-1-36\n');
   t.match(await tried('k3s upgrade lab --to 1.37'), { stderr: /nixpkgs has no k3s 1.37/ });
   t.match(await ctl('k3s upgrade lab --to 1.36'), 'at version 1.36');
@@ -153,6 +157,12 @@ await t.test('an upgrade takes one step forward', async (t) => {
     ['v1.36.0+k3s1', 'v1.36.0+k3s1'],
   );
   t.match(await kubectl('get configmap kept'), 'kept');
+});
+
+await t.test('new servers join the same etcd, under the names of former ones', async (t) => {
+  t.match(await ctl('k3s scale lab --servers 3'), '3 of 3 servers');
+  t.same(await etcd(), { id, voters: SERVERS });
+  await ctl('k3s scale lab --servers 1 --yes');
 });
 
 await t.test('a cluster that has lost all its data is not founded again', async (t) => {

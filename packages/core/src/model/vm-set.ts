@@ -93,6 +93,16 @@ export function memberName(set: string, ordinal: number): string {
   return `${set}-${ordinal}`;
 }
 
+/** The revision that a rollback means: `to`, or else the last other one that was ready, an older one first. */
+export function rollbackTarget(
+  { revisions, current }: Pick<VmSet, 'revisions' | 'current'>,
+  to?: number,
+): TemplateRevision | undefined {
+  if (to !== undefined) return revisions.find(({ number }) => number === to);
+  const ready = revisions.filter(({ outcome, number }) => outcome === 'ready' && number !== current);
+  return ready.findLast(({ number }) => number < current) ?? ready.at(-1);
+}
+
 /** The revision with a number. */
 export function templateRevision(set: VmSet, number: number): TemplateRevision | undefined {
   return set.revisions.find((revision) => revision.number === number);

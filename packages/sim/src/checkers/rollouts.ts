@@ -12,6 +12,7 @@ import { isFenced } from '@n3x/core/model/vm';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { PLANNED_WORK } from './single-faults.ts';
+import { lacksOthers } from './upkeep.ts';
 
 /** Names of the rules. */
 export const ROLLOUT_LIMIT = 'S6 rollout-limit';
@@ -66,11 +67,10 @@ export class RolloutRules implements WorldObserver {
     this.#downSinceMs.set(host.id, this.#view.nowMs());
   }
 
-  system(host: ObservedHost, event: 'began' | 'over', token: number): void {
-    if (event === 'over') {
-      this.#changing.delete(token);
-      return;
-    }
+  system(host: ObservedHost, event: 'armed' | 'began' | 'over', token: number): void {
+    if (event === 'armed') needSpareAfterHook(this.#view.host(host.id), token);
+    if (event === 'over') this.#changing.delete(token);
+    if (event !== 'began') return;
     this.#changing.set(token, host);
     needLongerLease(this.#view.host(host.id), token);
     needFirstHook(this.#view.host(host.id), token);
@@ -231,6 +231,17 @@ function needFirstHook(host: SimulatedHost | undefined, token: number): void {
   const all = [...(host.loop?.state.table('rollouthost').all() ?? [])];
   if (all.some((one) => one.token === token && one.back === true)) return;
   throw new Violation(ROLLOUT_HOOKS, `${host.name} changes, and no hook has taken it out of service`);
+}
+
+/** A hook takes time. So a machine with one begins no reboot that, by its own state, a set cannot spare any more. */
+function needSpareAfterHook(host: SimulatedHost | undefined, token: number): void {
+  const state = host?.loop?.state;
+  if (host?.system.hooks.exist !== true || state === undefined || !inForce(state, 6)) return;
+  const one = [...state.table('rollouthost').all()].find((one) => one.token === token);
+  if (one?.way !== 'reboot' || one.mayStop || [...state.hosts()].length === 1) return;
+  const needed = [...state.vmsOnHost(host.id)].find((vm) => lacksOthers(state, vm));
+  if (needed)
+    throw new Violation(ROLLOUT_HOOKS, `${host.name} begins to reboot with ${needed.name}, which its set needs`);
 }
 
 /** A live switch may interrupt the network, so it begins only under a longer lease if a guest depends on one. */

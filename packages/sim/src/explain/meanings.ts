@@ -348,7 +348,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
   },
   'S6 rollout-hooks': {
     promise: 'A host changes only after its first hook, and counts as well only after its second.',
-    broken: 'A hook had failed or not ended. Look at the reports of that host.',
+    broken: 'A hook had failed or not ended, or a set lost a member during it. Look at the reports of that host.',
     shows: ['entries', 'applies'],
   },
   'S6 rollout-pause': {

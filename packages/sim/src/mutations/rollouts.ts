@@ -12,6 +12,11 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ file: 'host/system/hooks', find: '!turn.before.ok && back !== true', replace: 'false' }],
   },
   {
+    ...{ name: 'sets-forgotten-after-hook', summary: 'a host reboots although a set lost a member during its hook' },
+    ...{ ...HOOKS, workload: 'upkeep-hooks', profile: 'calm' },
+    rewrites: [{ file: 'host/system/hooks', find: 'rebootHold(state, one, host)', replace: 'undefined' }],
+  },
+  {
     ...{ name: 'turn-ends-before-hook', summary: 'a host reports its end before its second hook has run', ...HOOKS },
     rewrites: [{ file: 'host/system/hooks', find: 'turn.after?.ok === true', replace: 'turn.after?.ok !== false' }],
   },

@@ -22,7 +22,7 @@ export function rollers(
   trace: Trace,
   { sharedLocks, upkeep, hooks }: Workload,
 ): Asker<Command> {
-  if (upkeep) return maintainers(world, random, trace);
+  if (upkeep) return maintainers(world, random, trace, hooks);
   return new Asker(world, random, trace, {
     ...{ name: 'roller', pauseMs: 2_500 },
     choose: (state, _through, pick) => {

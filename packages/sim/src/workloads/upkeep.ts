@@ -14,10 +14,13 @@ const SETS = ['web', 'db'] as const;
 const template = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, readyTimeoutSeconds: 8 });
 
 /** The users who maintain the hosts. */
-export function maintainers(world: World, random: Random, trace: Trace): Asker<Command> {
+export function maintainers(world: World, random: Random, trace: Trace, hasHooks = false): Asker<Command> {
   return new Asker(world, random, trace, {
     ...{ name: 'maintainer', pauseMs: 1_500 },
     choose: (state, _through, pick) => {
+      if (hasHooks) for (const { system } of world.hosts) system.hooks.exist = true;
+      const isHookRunning = world.hosts.some(({ system }) => system.hooks.service === 'leaving');
+      if (isHookRunning) return [{ type: 'vmRestart', name: pick([...state.vms()])?.name ?? 'web-0' }];
       const missing = SETS.filter((name) => state.table('vmset').get(name) === undefined);
       if (missing.length > 0) return missing.map((name) => newSet(name, random));
       const open = [...state.table('rollout').all()].find((rollout) => !isFinished(rollout));

@@ -177,6 +177,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'upkeep', summary: 'sets of VMs under drains, rebalancing and new kernels, some of which run no guest' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, rollouts: true, upkeep: true, next: vmRead },
   },
+  'upkeep-hooks': {
+    ...{ name: 'upkeep-hooks', summary: 'like upkeep, with hooks during which members of sets restart' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, rollouts: true, upkeep: true, hooks: true, next: vmRead },
+  },
   'upkeep-one-voter': {
     ...{ name: 'upkeep-one-voter', summary: 'like upkeep, with a single voter as in a cluster of two' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, rollouts: true, upkeep: true, voters: 1, next: vmRead },

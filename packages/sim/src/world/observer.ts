@@ -97,7 +97,7 @@ export interface WorldObserver {
   /** The daemon of this machine changes or uses something that another member of a cluster left on its disks. */
   touched?(host: ObservedHost, what: string, owner: Mark): void;
   /** A change of this machine's NixOS system begins to affect it, or is over. */
-  system?(host: ObservedHost, event: 'began' | 'over', token: number): void;
+  system?(host: ObservedHost, event: 'armed' | 'began' | 'over', token: number): void;
   /** The machine gets or loses the cluster's address. */
   address?(host: ObservedHost, has: boolean): void;
   /** A client's command was answered. */
@@ -224,7 +224,7 @@ export class Observers implements Required<WorldObserver> {
     for (const observer of this.#address) observer.address(host, has);
   }
 
-  system(host: ObservedHost, event: 'began' | 'over', token: number): void {
+  system(host: ObservedHost, event: 'armed' | 'began' | 'over', token: number): void {
     for (const observer of this.#system) observer.system(host, event, token);
   }
 

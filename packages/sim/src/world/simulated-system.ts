@@ -70,7 +70,7 @@ export interface SystemEffects {
   /** Cuts the machine off, or connects it again. */
   network(works: boolean): void;
   /** A change begins to affect the machine, or is over. */
-  changed(event: 'began' | 'over', token: number): void;
+  changed(event: 'armed' | 'began' | 'over', token: number): void;
 }
 
 /** Receives what the port of a daemon reports. */
@@ -240,6 +240,7 @@ export class SimulatedSystem {
         else {
           this.#record = { change: action.change, decision: 'open', message: '' };
           this.#arm(action.change);
+          this.#effects.changed('armed', action.change.token);
           later([1, 20], done);
         }
         return;

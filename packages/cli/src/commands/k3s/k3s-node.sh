@@ -135,7 +135,10 @@ heartbeat() { as_node --request-timeout=4s -n kube-node-lease get lease "$node" 
 # A node that an admin has cordoned stays so.
 after() {
   # A node that was broken before its turn must not hold up every rollout.
-  [ -e $served ] || { [ -e $cordoned ] && works; } || return 0
+  if [ ! -e $served ]; then
+    [ -e $cordoned ] || return 0
+    works || { echo "n3x-k3s: $node is not ready, so it stays cordoned: fix it, and run n3x-k3s after" >&2 && return; }
+  fi
   echo "n3x-k3s: waiting until $node is ready" >&2
   # After a live switch the record is still Ready, so only a new heartbeat shows that the kubelet runs.
   until systemctl --quiet is-active k3s && first=$(heartbeat); do sleep 2; done

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
 import type { VmSpec } from '@n3x/core/model/vm';
-import { REPLICAS_MAX } from '@n3x/core/model/vm-set';
+import { REPLICAS_MAX, rollbackTarget } from '@n3x/core/model/vm-set';
 import { parseWholeNumber } from '../../arguments/number.ts';
 import { nameInProject, vmNameIn } from '../../arguments/project-name.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -106,10 +106,25 @@ export function withK3s(template: VmSpec, name: string, role: Role, minor: numbe
   };
 }
 
+function roleOf({ name, template }: Pick<SetView, 'name' | 'template'>): Role | undefined {
+  return ROLES.find((one) => name === namesOf(template.labels[roleLabel(one)] ?? '').set(one));
+}
+
+/** Throws `UsageError` if a rollback of a set would change its version of k3s. */
+export function checkRollback(set: SetView, to: number | undefined): void {
+  const [role, back] = [roleOf(set), rollbackTarget(set, to)];
+  const version = back?.template.labels[VERSION_LABEL];
+  if (role === undefined || version === undefined || version === set.template.labels[VERSION_LABEL]) return;
+  const upgrade = `n3xctl k3s upgrade ${set.template.labels[roleLabel(role)]}`;
+  throw new UsageError(
+    `revision ${back?.number} of ${set.name} has k3s ${version}: only \`${upgrade}\` changes the version safely`,
+  );
+}
+
 /** A changed template of a set. If that is part of k3s, it keeps the labels, tokens and module that flags would replace. */
 export function keepingK3s(set: Pick<SetView, 'name' | 'template'>, asked: VmSpec): VmSpec {
   const { labels, secrets = [] } = set.template;
-  const role = ROLES.find((one) => set.name === namesOf(labels[roleLabel(one)] ?? '').set(one));
+  const role = roleOf(set);
   if (role === undefined) return asked;
   const name = labels[roleLabel(role)] ?? '';
   const tokens = ROLES.map((one) => nameInProject(namesOf(name).secret(one)));

@@ -1,4 +1,4 @@
-/** `k3s scale`. Nodes go one by one: first their pods, then their record with its vote, and last their VM. */
+/** `k3s scale`. The pods leave first. Then the nodes go one by one: first the record with its vote, and then the VM. */
 
 import type { SetView } from '@n3x/core/api/set-routes';
 import { firstFew } from '@n3x/core/base/first-few';
@@ -30,21 +30,32 @@ async function needRoom(k3s: K3s, { name, template, replicas }: SetView, count: 
     throw k3s.refusal(`nothing was changed, because ${name} has no place for ${count} VMs: ${homeless.summary}`);
 }
 
-async function takeOut(k3s: K3s, server: K3sNode, node: K3sNode): Promise<void> {
-  const record = (await k3s.records(server)).get(node.name);
+/** Drains the nodes together, so that no pod moves to one that goes next. After a failure, all stay in service. */
+async function drain(k3s: K3s, nodes: readonly K3sNode[]): Promise<void> {
+  const server = await k3s.server();
+  const records = await k3s.records(server);
+  const names = nodes.map(({ name }) => name);
   // Only a kubelet that runs can end its pods.
-  if (record?.isReady === false) k3s.context.tell(`${node.name} is not ready, so it is not drained`);
-  if (record?.isReady) {
-    k3s.context.tell(`draining ${node.name}`);
-    const seconds = Math.ceil(Math.min(DRAIN_MS, k3s.deadline.remainingMs() / 2) / 1000) + 1;
-    const flags = ['--ignore-daemonsets', '--delete-emptydir-data', `--timeout=${seconds}s`];
-    await k3s.run(server, ['kubectl', 'drain', node.name, ...flags]).catch(async (error: unknown) => {
-      if (!record.isCordoned) await k3s.run(server, ['kubectl', 'uncordon', node.name]);
-      else k3s.context.tell(`${node.name} stays cordoned until \`kubectl uncordon ${node.name}\``);
-      throw error;
-    });
+  for (const name of names)
+    if (records.get(name)?.isReady === false) k3s.context.tell(`${name} is not ready, so it is not drained`);
+  const ready = names.filter((name) => records.get(name)?.isReady);
+  if (ready.length === 0) return;
+  try {
+    await k3s.run(server, ['kubectl', 'cordon', ...ready]);
+    for (const name of ready) {
+      k3s.context.tell(`draining ${name}`);
+      const seconds = Math.ceil(Math.min(DRAIN_MS, k3s.deadline.remainingMs() / 2) / 1000) + 1;
+      const flags = ['--ignore-daemonsets', '--delete-emptydir-data', `--timeout=${seconds}s`];
+      await k3s.run(server, ['kubectl', 'drain', name, ...flags]);
+    }
+  } catch (error) {
+    for (const name of ready) {
+      const undo = async () => !records.get(name)?.isCordoned && (await k3s.run(server, ['kubectl', 'uncordon', name]));
+      if ((await undo().catch(() => false)) === false)
+        k3s.context.tell(`${name} stays cordoned until \`kubectl uncordon ${name}\``);
+    }
+    throw error;
   }
-  await k3s.run(server, ['forget', node.name]);
 }
 
 async function resize(k3s: K3s, role: Role, replicas: number): Promise<void> {
@@ -87,8 +98,9 @@ export async function scale(context: Context, args: readonly string[], flags: Sc
     // The pods of the others need a place.
     if (going.length > 0) await k3s.settled(role);
   }
+  if (going.length > 0) await drain(k3s, going);
   for (const node of going) {
-    await takeOut(k3s, await k3s.server(), node);
+    await k3s.run(await k3s.server(), ['forget', node.name]);
     await resize(k3s, node.role, ordinalOf(node));
     // etcd may have lost its leader with that server.
     await k3s.until(async () => ((await k3s.readyServer())?.name === undefined ? 'a ready server' : undefined));

@@ -27,6 +27,7 @@ export async function rollback(
   const found = await findEither(context, name, deadlines.request);
   const request = { deadline: deadlines.request, params: { name }, body };
   if ('set' in found) {
+    (await import('../k3s/parts.ts')).checkRollback(found.set, body.to);
     return await showSet(context, await context.call('rollbackSet', request), until, 'rollback');
   }
   await showVm(context, await context.call('rollbackVm', { ...request }), until, 'rollback');

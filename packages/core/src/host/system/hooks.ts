@@ -5,6 +5,7 @@
 
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { whyNeeded } from '../../machine/rollout/guard.ts';
+import { rebootHold } from '../../machine/rollout/vms.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { ObservedSystem, ObservedTurn, SystemAction, SystemChange } from '../../ports/system.ts';
@@ -14,18 +15,20 @@ type Ended = Extract<RolloutReport, { type: 'ended' }>;
 /** What must happen before a change is armed: an action, or why the turn ends. Undefined when the change may begin. */
 export function beforeChange(
   state: ClusterState,
-  { hostId, back }: RolloutHost,
+  one: RolloutHost,
   change: SystemChange,
   { hasHooks, turn }: ObservedSystem,
 ): SystemAction | string | undefined {
+  const { hostId, back, mayStop } = one;
   if (hasHooks !== true) return undefined;
   if (turn?.before === undefined) return { type: 'hook', hook: 'before', turn: change };
   // A broken hook must not hold a host on the system that has brought it.
   if (!turn.before.ok && back !== true) return turn.before.message;
   // The hook may have taken minutes, and the cluster gave the turn before it.
   const host = state.host(hostId);
-  const isNeeded = turn.after !== undefined || (host !== undefined && whyNeeded(state, host, []) !== undefined);
-  return isNeeded ? 'another voter went away while the hook ran, so the host was not changed' : undefined;
+  const need = host && (whyNeeded(state, host, []) ?? (mayStop ? undefined : rebootHold(state, one, host)));
+  if (need === undefined && turn.after === undefined) return undefined;
+  return 'another voter or a member of a set went away while the hook ran, so the host was not changed';
 }
 
 /** What must happen before the end of a turn is reported, and then the report with the outcome of the hook. */

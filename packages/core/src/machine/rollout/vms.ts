@@ -7,6 +7,7 @@ import type { Rollout } from '../../model/rollout.ts';
 import { hasNewSystem, isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout-host.ts';
 import { isHalted, type Vm } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
+import { isAvailable } from '../set/progress.ts';
 import { isServing, type SetHold, setHold } from '../set/spare.ts';
 import type { ClusterState } from '../state/state.ts';
 import { hasOtherMembers, hostOf, listed } from './guard.ts';
@@ -64,6 +65,7 @@ export function isSettling(one: RolloutHost): boolean {
 /** Why the host may not reboot with the VMs that it has now; undefined when it may. */
 export function rebootHold(state: ClusterState, one: RolloutHost, host: Host): SetHold | undefined {
   if (one.way !== 'reboot' || !hasOtherMembers(state, host)) return undefined;
-  const hold = setHold(state, [...state.vmsOnHost(host.id)]);
+  // Its own VMs still count once it has its turn, because it asks again after its hook.
+  const hold = setHold(state, [...state.vmsOnHost(host.id)], undefined, isAvailable);
   return one.mayStop === true && hold?.improves === false ? undefined : hold;
 }

@@ -5,7 +5,14 @@ import { neededImages, newUses, specImages } from '../../model/image-uses.ts';
 import { REVISIONS_MAX } from '../../model/revision.ts';
 import type { Vm, VmSpec } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/vm-set.ts';
+import {
+  isMember,
+  memberName,
+  rollbackTarget,
+  type TemplateRevision,
+  templateRevision,
+  type VmSet,
+} from '../../model/vm-set.ts';
 import { firstPins } from '../cluster/sources.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -191,8 +198,7 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   const ready = set.revisions.filter(({ outcome, number }) => outcome === 'ready' && number !== set.current);
-  const below = ready.filter(({ number }) => number < set.current);
-  const back = command.to === undefined ? (below.at(-1) ?? ready.at(-1)) : templateRevision(set, command.to);
+  const back = rollbackTarget(set, command.to);
   if (back?.number === set.current) return unchanged();
   if (back === undefined || back.outcome !== 'ready') {
     const kept = ready.map(({ number }) => number).join(', ');

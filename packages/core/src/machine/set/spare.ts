@@ -77,17 +77,19 @@ function holdOf(state: ClusterState, set: VmSet, going: readonly string[], isDue
 /**
  * Why `vms` may not stop together; undefined when they may. A VM that is not ready anyway may always stop. `isDue`:
  * whether another member counts as unavailable although it is ready, by default because its move has begun.
+ * `isUp`: whether one of `vms` is ready.
  */
 export function setHold(
   state: ClusterState,
   vms: readonly Vm[],
   isDue: (vm: Vm) => boolean = ({ moving }) => moving !== undefined,
+  isUp = isServing,
 ): SetHold | undefined {
   if (!inForce(state, 6)) return undefined;
   const going = new Map<VmSet, string[]>();
   for (const vm of vms) {
     const set = setOf(state, vm);
-    if (set !== undefined && isServing(state, vm)) going.set(set, [...(going.get(set) ?? []), vm.name]);
+    if (set !== undefined && isUp(state, vm)) going.set(set, [...(going.get(set) ?? []), vm.name]);
   }
   // The text is stored, so it must not depend on the order of an index.
   const sets = [...going].sort(([a], [b]) => (a.name < b.name ? -1 : 1));
