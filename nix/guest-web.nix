@@ -106,6 +106,8 @@ in
 
     services.nginx = {
       enable = true;
+      # The guest's root may be in memory, and only the journal limits its size.
+      commonHttpConfig = "access_log syslog:server=unix:/dev/log,nohostname;";
       # With its default, nginx does not start if a domain is long.
       serverNamesHashBucketSize = lib.mkDefault 512;
       resolver.addresses = lib.mkIf config.services.resolved.enable (lib.mkDefault [ "127.0.0.53" ]);
@@ -133,7 +135,8 @@ in
             recommendedProxySettings = lib.mkDefault true;
           };
           # A member on a dead host refuses nothing. After this time, nginx tries the next one.
-          extraConfig = "proxy_connect_timeout 3s;";
+          # A download by a slow client must not fill the root either.
+          extraConfig = "proxy_connect_timeout 3s; proxy_max_temp_file_size 0;";
         }
       );
     };

@@ -24,13 +24,13 @@ async function inside(t: Test): Promise<void> {
     return JSON.parse(await client.must(process.execPath, '-e', script));
   };
   let round = 0;
-  const keep = async (members: readonly TestGuest[], guests = [a.link, b.link]) => {
+  const keep = async (members: readonly TestGuest[], guests = [a.link, b.link], elsewhere: typeof guests = []) => {
     const addresses = members.flatMap(({ link }) => link.addresses);
     const mark = `round${++round}.lan`;
     host.keep({
       ...{ networks: [{ ...LAN, guests: [client.link, ...guests] }], local: host.address, peers: [], ports: [] },
       names: [
-        ...guests.map((one) => ({ name: `${one.vm}.lan`, addresses: one.addresses })),
+        ...[...guests, ...elsewhere].map((one) => ({ name: `${one.vm}.lan`, addresses: one.addresses })),
         { name: 'web.lan', addresses },
         { name: mark, addresses: ['10.7.0.99'] },
       ],
@@ -82,6 +82,9 @@ async function inside(t: Test): Promise<void> {
     await a.must('ip', 'link', 'set', 'eth0', 'address', mac);
     await keep([b], [b.link, { ...a.link, vm: 'next', mac }]);
     t.match(await lease(), 'lease of 10.7.0.2 obtained', 'the next guest still gets that address');
+    t.same(await ask("resolve4('next')"), ['10.7.0.2']);
+    await keep([b], [b.link], [{ ...a.link, vm: 'far' }]);
+    t.notSame(await ask("resolve4('next')"), ['10.7.0.2'], 'its short name does not lead to the next owner');
   });
 }
 

@@ -13,7 +13,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'sets-forgotten-after-hook', summary: 'a host reboots although a set lost a member during its hook' },
-    ...{ ...HOOKS, workload: 'upkeep-hooks', profile: 'calm' },
+    ...{ ...HOOKS, workload: 'upkeep-hooks', profile: 'calm', budget: 200 },
     rewrites: [{ file: 'host/system/hooks', find: 'rebootHold(state, one, host)', replace: 'undefined' }],
   },
   {

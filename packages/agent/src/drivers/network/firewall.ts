@@ -62,15 +62,18 @@ export class Firewall {
     // `nft flush table` leaves the chains, but not the rule in them.
     const has = async (family: string) =>
       (await call(exec, ['nft', '--terse', 'list', 'chain', family, TABLE, chain])).stdout.includes('return');
-    if (!(await has('bridge')) || !(await has('inet'))) {
+    if ((await has('bridge')) && (await has('inet'))) {
+      // A new n3xd leaves the flows of current tables alone.
+      this.#clusterPorts = wanted.clusterPorts ?? [];
+    } else {
       const clear = clearing(chains, text);
       // This fails if the table has another form, for example from another version of n3xd.
       const isDone = clear !== undefined && (await call(exec, load, clear + removal('inet') + text)).code === 0;
       if (!isDone) await run(exec, load, removal('bridge') + removal('inet') + text);
       await this.#forgetFlows(isDone ? this.#ports : undefined, wanted);
+      await this.#redirectFlows(wanted, !isDone);
     }
     this.#ports = wanted.ports;
-    await this.#redirectFlows(wanted);
     const [port] = taken;
     if (port === undefined) return (await hindrance(exec, chains, wanted))?.message;
     const guest = allNetworks(all)
@@ -117,13 +120,13 @@ export class Firewall {
   }
 
   /** The same for the ports of the cluster's address. Flows to the remaining members of a set stay with them. */
-  async #redirectFlows({ clusterPorts = [] }: HostNetworks): Promise<void> {
+  async #redirectFlows({ clusterPorts = [] }: HostNetworks, wereTablesLost = false): Promise<void> {
     const byFlow = (ports: readonly ClusterPort[]) =>
       new Map(ports.filter(({ protocol }) => protocol === 'udp').map((one) => [`${one.address}:${one.port}`, one]));
     const [before, after] = [byFlow(this.#clusterPorts), byFlow(clusterPorts)];
     this.#clusterPorts = clusterPorts;
     for (const [key, one] of new Map([...after, ...before])) {
-      if (isDeepStrictEqual(before.get(key), after.get(key))) continue;
+      if (!wereTablesLost && isDeepStrictEqual(before.get(key), after.get(key))) continue;
       const flow = ['--orig-dst', one.address, '--orig-port-dst', String(one.port)];
       const gone = one.targets.filter((old) => !after.get(key)?.targets.some((now) => isDeepStrictEqual(old, now)));
       // A flow that began without the tables leads to the cluster's address itself.

@@ -8,12 +8,12 @@ import { type Exec, signalProcess } from '../../base/exec.ts';
 import { readIfThere } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';
 import { isFree } from './free-ports.ts';
-import { type NamePlaces, nameFiles } from './names.ts';
+import { type NameFiles, type NamePlaces, nameFiles } from './names.ts';
 
 const START_TIMEOUT_MS = 10_000;
 const NAME_PORT = 53;
-/** The server starts afresh when so many guests have left. */
-const FORMER_MAX = 1_024;
+/** The server starts afresh when so many guests have left. It has room for 1,000 leases. */
+const FORMER_MAX = 256;
 
 /** The server in one directory. */
 export class NameServer {
@@ -46,7 +46,7 @@ export class NameServer {
     // Its user must be able to read them.
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     const isOther = await this.#write('config', files);
-    const isStale = await this.#noteFormer(files.reservations);
+    const isStale = await this.#noteFormer(files);
     const hasNews = [await this.#write('hosts', files), await this.#write('reservations', files)].includes(true);
     const pid = await this.#pid();
     if (pid !== undefined && !isOther && !isStale) {
@@ -72,14 +72,22 @@ export class NameServer {
    * Notes the reservations that have ended since the server's start. It remembers their leases, and would refuse such
    * an address to the next guest. Returns whether it needs a restart for that, during which lookups fail.
    */
-  async #noteFormer(reservations: string): Promise<boolean> {
+  async #noteFormer({ reservations, hosts }: NameFiles): Promise<boolean> {
     const known = (await textOf(this.#places.reservations)) + (await textOf(join(this.#directory, 'former')));
     const current = new Set(reservations.split('\n'));
     const former = [...new Set(known.split('\n'))].filter((line) => !current.has(line));
     await this.#write('former', { former: former.join('\n') });
     const macAndAddress = (line: string) => line.split(',', 2);
     const used = new Set([...current].flatMap(macAndAddress));
-    return former.length > FORMER_MAX || former.flatMap(macAndAddress).some((one) => used.has(one));
+    // A lease keeps its short name, which must not lead to another VM.
+    const misleads = (line: string) => {
+      const [, address, name] = line.split(',');
+      const owners = hosts.split('\n').filter((one) => one.startsWith(`${address} `));
+      return name !== undefined && owners.length > 0 && !owners.some((one) => one.split(/[ .]/).includes(name));
+    };
+    return (
+      former.length > FORMER_MAX || former.some(misleads) || former.flatMap(macAndAddress).some((one) => used.has(one))
+    );
   }
 
   /** Ends the server. */

@@ -23,8 +23,9 @@ const queuesSchema = z.array(z.looseObject({ kind: z.string(), handle: z.string(
 
 /** The first handle of the built-in profiles, and of users' profiles. */
 const [FIRST_HANDLE, FIRST_OWN_HANDLE] = [0x7420, 0x7430];
-/** Packets that may wait for a full link, as by netem's default, and the bytes of a full packet. */
-const [WAITING_PACKETS, PACKET_BYTES] = [1_000, 1_500];
+/** The packets of one second may wait for a full link, within these limits. The upper limit is netem's default. */
+const [WAITING_MIN, WAITING_MAX] = [100, 1_000];
+const PACKET_BYTES = 1_500;
 /** Most packets in a queue. They take the kernel's memory. */
 const PACKETS_MAX = 50_000;
 
@@ -56,9 +57,10 @@ export function netemOf(links: LinkFigures): string {
   const { latency, bytesPerSecond, lossPermille, duplicatePermille, reorderPermille } = links;
   // Delayed packets count against the limit, so a long and fast link would lose them.
   const inFlight = Math.ceil((bytesPerSecond * latency.maxMs) / 1000 / PACKET_BYTES);
+  const waiting = Math.min(Math.max(Math.ceil(bytesPerSecond / PACKET_BYTES), WAITING_MIN), WAITING_MAX);
   const chances = { loss: lossPermille, duplicate: duplicatePermille, reorder: reorderPermille };
   return [
-    `netem limit ${Math.min(WAITING_PACKETS + inFlight, PACKETS_MAX)}`,
+    `netem limit ${Math.min(waiting + inFlight, PACKETS_MAX)}`,
     `delay ${(latency.minMs + latency.maxMs) / 2}ms ${(latency.maxMs - latency.minMs) / 2}ms`,
     ...Object.entries(chances).flatMap(([name, permille]) => (permille === 0 ? [] : [`${name} ${permille / 10}%`])),
     `rate ${bytesPerSecond * 8}bit`,
