@@ -469,11 +469,14 @@ export class SimulatedDriver {
       this.#goOnWriting(vm, vm.process, volumes);
     }
     this.#machine.onProcess(uid, true);
-    const isBad = vm.runner.endsWith('/boot') || !this.bootsGuests;
-    this.#later(vm, this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs), () => {
-      if (isBad) return;
-      vm.ready = true;
-    });
+    const isBad = vm.runner.endsWith('/boot');
+    const bootMs = this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs);
+    const boot = (): void => {
+      // A real host reboots to leave such a system, which starts the guest again. A simulated host only switches.
+      if (!this.bootsGuests) this.#later(vm, bootMs + LOOK_MS, boot);
+      else if (!isBad) vm.ready = true;
+    };
+    this.#later(vm, bootMs, boot);
     planMishaps(vm, {
       ...{ profile: this.#profile, random: this.#random, care: this.#care, kills: this.#kills, bootMs: this.#bootMs },
       later: (delayMs, happen) => this.#later(vm, delayMs, happen),
