@@ -138,7 +138,14 @@ in
           # A download by a slow client must not fill the root either.
           extraConfig = "proxy_connect_timeout 3s; proxy_max_temp_file_size 0;";
         }
-      );
+      ) // {
+        # Otherwise the first service would get the requests for all other names.
+        "_" = {
+          default = lib.mkDefault true;
+          rejectSSL = lib.mkDefault true;
+          locations."/".return = lib.mkDefault "404";
+        };
+      };
     };
 
     security.acme.certs = lib.mkIf usesDns (

@@ -394,12 +394,12 @@ in
     {
       environment.etc."systemd/network/00-n3x.network".text = ''
         [Match]
-        Name=n3-* n3x-shape-*
+        Name=n3-* n3shape-*
         [Link]
         Unmanaged=yes
       '';
-      networking.dhcpcd.denyInterfaces = [ "n3-*" "n3x-shape-*" ];
-      networking.networkmanager.unmanaged = [ "interface-name:n3-*" "interface-name:n3x-shape-*" ];
+      networking.dhcpcd.denyInterfaces = [ "n3-*" "n3shape-*" ];
+      networking.networkmanager.unmanaged = [ "interface-name:n3-*" "interface-name:n3shape-*" ];
     }
 
     # Guests ask their host for names and addresses. n3xd marks the packets for ports of the cluster's address.

@@ -32,10 +32,11 @@ resource "n3x_volume" "data" {
   size_mib = 10240
 }
 
+# To log in, add ssh_keys to each source.
 resource "n3x_vm" "db" {
   name = "db"
   spec {
-    memory_mib = 2048
+    memory_mib = 1024
     secrets    = [n3x_secret.password.name]
     source {
       kind = "inline"

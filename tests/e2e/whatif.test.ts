@@ -43,7 +43,7 @@ await t.test('a link profile of the cluster works in forecasts and in n3x-sim', 
   const { stdout } = await witness.ctl(['whatif', 'shape', victim.name, 'edge', ...ONCE], PATIENT);
   t.match(stdout, /is shaped as edge, the cluster goes on.*edge \(30 to 50 ms, 20 Mb\/s, 0.5 % loss\)/s);
   const typo = ['whatif', 'host', victim.name, 'dies', '--shape', `${witness.name}=egde`, ...ONCE];
-  t.match(await witness.call(typo, PATIENT), { code: 3, stderr: /link profile egde does not exist/ });
+  t.match(await witness.call(typo, PATIENT), { code: 2, stderr: /link profile egde does not exist/ });
   const file = (await witness.ctl(['network', 'profile', 'show', 'edge', '-o', 'json'])).stdout;
   const links = { latency: { minMs: 30, maxMs: 50 }, bytesPerSecond: 2_500_000, lossPermille: 5 };
   t.match(parseProfile(file, 'edge.json'), { links });

@@ -73,13 +73,20 @@ await t.test('what tofu cannot create again is not replaced', async (t) => {
   for (const noun of ['image', 'secret']) t.match(await ctl(`${noun} list -q`), /^only$/m);
 });
 
-await t.test('a plan says why the new VM of a replacement may be refused', async (t) => {
+await t.test('a typo in a replacement deletes nothing', async (t) => {
   await applied(vm('taken'));
   const tofu = await applied(vm('typo'));
   await tofu.write('main.tf', HEAD + vm('typo', '', 'interfaces {\n type = "tap"\n network = "lna"\n}'));
-  t.match(await tofu.ok('plan'), /Warning: .*network lna does not exist/);
+  t.match(errorsIn(await tofu.run('apply')), [/network lna does not exist/]);
+  await tofu.write('main.tf', HEAD + vm('typo', 'project = "shop"'));
+  t.match(errorsIn(await tofu.run('apply')), [/project shop does not exist/]);
+  await tofu.write('main.tf', HEAD + vm('typo').replace('spec {', 'spec {\n secrets = ["nope"]'));
+  t.match(errorsIn(await tofu.run('apply -replace=n3x_vm.it')), [/secret nope does not exist/]);
+  t.match(await ctl('vm list -q'), /^typo$/m);
   await tofu.write('main.tf', HEAD + vm('taken'));
   t.match(await tofu.ok('plan'), /Warning: .*vm taken exists already/);
+  await tofu.write('main.tf', HEAD + resource('project', 'shop') + vm('typo', 'project = n3x_project.it.name'));
+  t.match(await tofu.ok('apply'), '2 added, 0 changed, 1 destroyed', 'the same run may create what is needed');
 });
 
 await t.test('an error shows no password of a URL', async (t) => {

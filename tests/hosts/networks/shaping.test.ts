@@ -36,7 +36,7 @@ await lab.form();
 await t.test('a failure is told until it is cleared', async (t) => {
   t.match(await ctl('host shape n2 lossy'), { code: 1, stderr: /lacks the module sch_netem/ });
   t.match((await ctl('cluster status')).stdout, /n2.*profile lossy has failed/);
-  t.notMatch(await traces(n2), /n3x.shap/);
+  t.notMatch(await traces(n2), /n3(x_)?shap/);
   t.match(await ctl('host shape n2 default'), { stdout: 'host n2: not shaped' });
 });
 
@@ -50,7 +50,7 @@ await t.test('it outlasts a restart of n3xd, and ends on request or with a reloa
   t.match((await ctl('host show n3')).stdout, /Shape: .*removed it early/);
   t.match((await ctl('host show n2')).stdout, /Shape: .*satellite for 10m.*ends that/);
   await ctl('host shape n2 default');
-  t.notMatch(await traces(n2), /n3x.shap/);
+  t.notMatch(await traces(n2), /n3(x_)?shap/);
 });
 
 await t.test('the quorum comes back by itself, and so does the link of a host without n3xd', async (t) => {
@@ -67,5 +67,5 @@ await t.test('the quorum comes back by itself, and so does the link of a host wi
   await soon('n3 has its link', () => reaches(n3));
   await n3.daemon('start');
   await soon('n3 has reported', async () => (await stepOf(n3)) !== 'asked');
-  t.notMatch(await traces(n3), /n3x.shap/);
+  t.notMatch(await traces(n3), /n3(x_)?shap/);
 });

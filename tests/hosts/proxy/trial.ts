@@ -47,7 +47,7 @@ let made: Promise<string> | undefined;
 const byHttp = () => (made ??= system('http', 'services.n3x.web.domains."shop.test" = "shop.lan.n3x.internal:3000";'));
 
 await t.test('a proxy starts before its set, and follows its members', { timeout }, async (t) => {
-  await scene.restart(await byHttp());
+  const proxy = await scene.restart(await byHttp());
   await answers(SHOP, '502 Bad Gateway');
   t.same(await scene.counts(), each(1));
   const [first, second] = MEMBERS;
@@ -55,6 +55,8 @@ await t.test('a proxy starts before its set, and follows its members', { timeout
   await scene.name(first);
   await answers(SHOP, first);
   t.equal(await scene.get(SHOP.replace('https', 'http'), '--location'), `${first} ${SHOP}`);
+  t.match(await scene.get('http://other.test/'), '404 Not Found');
+  await t.rejects(scene.get('https://other.test/', '--insecure'), /unrecognized name/);
   await scene.name(first, second);
   await answers(SHOP, second);
   t.equal((await four()).size, 2, 'both get clients');
@@ -64,6 +66,7 @@ await t.test('a proxy starts before its set, and follows its members', { timeout
   await answers(SHOP, '502 Bad Gateway');
   await scene.name(second);
   await answers(SHOP, second);
+  t.match(await proxy.must(['journalctl', '-t', 'nginx']), 'GET /a%2Fb');
 });
 
 await t.test('ten restarts order no second certificate', { timeout }, async (t) => {

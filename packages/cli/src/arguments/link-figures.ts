@@ -25,11 +25,11 @@ const BITS: Scale = {
 function stepsOf(flags: FigureFlags, flag: keyof FigureFlags, { units, limits, expected }: Scale): number | undefined {
   const text = flags[flag];
   if (text === undefined) return undefined;
-  const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?(\D+)$/.exec(text.toLowerCase()) ?? [];
+  const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?(\D+)$/.exec(text.replace(/b\/s$/, 'bit').toLowerCase()) ?? [];
   const exact = text === '0' ? 0 : Number(number) * Number(units[unit]);
   const steps = Math.round(exact);
   if (Math.abs(exact - steps) < 1e-5 && steps >= limits[0] && steps <= limits[1]) return steps;
-  throw new UsageError(`--${flag}: "${text}" is not ${expected}`);
+  throw new UsageError(`--${flag}: "${text}" is not ${expected}${/^[\d.]+$/.test(text) ? ': add the unit' : ''}`);
 }
 
 /** Reads the flags. Throws `UsageError`. */

@@ -1,6 +1,7 @@
 /** Plans a change. The planned state is the configuration itself, so an apply can always keep to it. */
 import { isDeepStrictEqual } from 'node:util';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { checkNeeds } from './needs.ts';
 import { hasNamesake } from './read.ts';
 import { type ResourceType, settingsIn, stateKey } from './resource-types.ts';
 import { fullName, type Named, type Task } from './resources/resource.ts';
@@ -61,6 +62,7 @@ async function checkReplacement(type: ResourceType, task: Task, config: Values):
     const wayOut = 'apply the change of delete_data alone first, after `tofu untaint` if it is tainted';
     throw new N3xError(ERROR_CODES.refused, `this replacement would still delete the data of ${task.id}: ${wayOut}`);
   }
+  await checkNeeds(type, task, config);
   await type.checkDelete?.(task);
 }
 
@@ -85,6 +87,7 @@ export async function plan(type: ResourceType, task: Task, config: Values | unde
   }
   if (state['id'] === undefined) {
     await checkCreation(type, task, config);
+    cluster.coming.add(stateKey(type, config));
     return { planned: { ...withComputed(type, config, () => UNKNOWN), clusterId }, replacing: [] };
   }
   const kept = withComputed(type, config, (key) => state[key]);

@@ -38,7 +38,7 @@ export const RESOURCE_TYPES: ReadonlyMap<string, ResourceType> = new Map([
 ]);
 
 /** The key of a state or a configuration in `Cluster.states`. */
-export function stateKey({ kind }: ResourceType, { project = DEFAULT_PROJECT, name }: Values): string {
+export function stateKey({ kind }: Pick<ResourceType, 'kind'>, { project = DEFAULT_PROJECT, name }: Values): string {
   return [kind, project, name].map(String).join(' ');
 }
 

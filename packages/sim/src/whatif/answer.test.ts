@@ -135,7 +135,7 @@ t.test('a link profile slows a drain, and a dead link costs a host its VMs', asy
   t.match(shaped('constrained'), { ok: true, summary: 'the cluster goes on; no VM is interrupted' });
   t.match(shaped('dead'), { ok: false, summary: /^the leader loses n3/, vms: [{ from: 'n3', outcome: 'moves' }] });
   t.match(shaped('dead', [{ host: 'n2', profile: 'dead' }]), { ok: false, summary: /loses its quorum meanwhile/ });
-  t.throws(() => shaped('typo'), { code: 'N3X_NOT_FOUND' });
+  t.throws(() => shaped('typo'), { code: 'N3X_INVALID' });
   const downMs = (profile: string) =>
     answer(own, { type: 'drains', host: 'n3' }, 1, undefined, [{ host: 'n3', profile }]).vms[0]?.downMs?.[0] ?? 0;
   t.ok(downMs('satellite') > downMs('default'));

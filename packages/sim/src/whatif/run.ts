@@ -124,7 +124,7 @@ export class Run {
   shape({ host, profile }: Shaped): void {
     const [id, links] = [this.#state.hostByName(host)?.id, figuresOf(this.#state.cluster, profile)];
     if (id === undefined) throw new N3xError('N3X_NOT_FOUND', `host ${host} does not exist`);
-    if (links === undefined && profile !== 'default') throw new N3xError('N3X_NOT_FOUND', unknownProfileText(profile));
+    if (links === undefined && profile !== 'default') throw new N3xError('N3X_INVALID', unknownProfileText(profile));
     this.world.network.shape(id, links);
   }
 

@@ -14,8 +14,8 @@ import { netemOf, shapingFailure } from './shaping.ts';
 
 const TABLE = 'n3x_shaping';
 const WAYS = [
-  { hook: 'ingress', peer: 'saddr', detour: 'n3x-shape-in' },
-  { hook: 'egress', peer: 'daddr', detour: 'n3x-shape-out' },
+  { hook: 'ingress', peer: 'saddr', detour: 'n3shape-in' },
+  { hook: 'egress', peer: 'daddr', detour: 'n3shape-out' },
 ] as const;
 /** A packet skips the hook when it returns from its detour. So all other chains must come first. */
 const LAST = 2 ** 31 - 1;

@@ -229,6 +229,6 @@ export function onItsWay({ vm }: K3sNode): string {
   if (vm.status.reason === 'NoHostFits')
     throw new CommandFailure(ERROR_CODES.refused, `${text} has no place: add a host`);
   if (vm.phase !== 'failed' && vm.power === 'running') return text;
-  const hint = `see \`n3xctl vm show ${vm.name}\`, and then run this again`;
-  throw new CommandFailure(ERROR_CODES.driver, `${text} does not run`, { hint });
+  const hint = `see \`n3xctl vm show ${vm.name}\`, and then run this again. To create a cluster with other flags, first run \`n3xctl k3s delete\``;
+  throw new CommandFailure(ERROR_CODES.driver, `${vm.name} does not run: ${stateText(vm)}`, { hint });
 }

@@ -114,8 +114,10 @@ async function check(k3s: K3s, declared: Declaration[], exists: boolean): Promis
   const plan = await context.call('planCollection', { params: { name: namesOf(name).collection }, body: { objects } });
   for (const { action, fields, notes, placements, ...object } of plan.objects) {
     if (exists && (action === 'change' || action === 'refuse')) {
-      const other = fields[0] === undefined ? 'other settings' : `another ${fields[0].path} in ${object.name}`;
-      const message = `k3s ${name} exists already, with ${other}: use \`n3xctl k3s scale\`, \`upgrade\` or \`repair\`. If it has never come up, delete it first`;
+      const [field] = fields;
+      const values = typeof field?.old === 'number' ? `${field.old} and not ${field.new}` : 'different';
+      const other = field === undefined ? 'has other settings' : `${field.path} of ${object.name} is ${values}`;
+      const message = `k3s ${name} exists already, and ${other}: use \`n3xctl k3s scale\`, \`k3s upgrade\` or \`vm update\`. If it has never come up, delete it first`;
       throw new N3xError(ERROR_CODES.conflict, message);
     }
     if (action === 'refuse')

@@ -1,5 +1,6 @@
 /** `k3s delete`. It deletes whatever is left, so it can follow a broken `create` or `delete`. */
 
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
 import { FRESH, K3s, type K3sFlags, unknownK3s } from './cluster.ts';
@@ -35,7 +36,12 @@ export async function remove(
   if (flags.wait === false && sets.length > 0)
     return await show('its VMs are going; then run this again for its network and tokens');
   await k3s.until(async () => (await findSets()).map((set) => `set ${set.name} (${set.waitsFor})`)[0]);
-  for (const secret of secrets) await context.call('deleteSecret', { params: { name: secret } });
-  if (network !== undefined) await context.call('deleteNetwork', { params: { name: network.name } });
+  try {
+    for (const secret of secrets) await context.call('deleteSecret', { params: { name: secret } });
+    if (network !== undefined) await context.call('deleteNetwork', { params: { name: network.name } });
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.refused) throw error;
+    throw k3s.refusal(`its VMs are deleted, but ${error.message}. Then run this again`);
+  }
   await show('deleted');
 }

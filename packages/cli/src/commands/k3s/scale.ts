@@ -26,8 +26,11 @@ async function needRoom(k3s: K3s, { name, template, replicas }: SetView, count: 
   const source = template.source.kind === 'inline' ? { ...template.source, forwards: [] } : template.source;
   const body = { name: `${name}-new`, template: { ...template, source }, replicas: count - replicas };
   const homeless = (await k3s.context.call('planSet', { body })).members.find(({ choice }) => choice === null);
-  if (homeless !== undefined)
-    throw k3s.refusal(`nothing was changed, because ${name} has no place for ${count} VMs: ${homeless.summary}`);
+  if (homeless === undefined) return;
+  const { items: hosts } = await k3s.context.call('listHosts');
+  const isApart = template.placement.limits?.some(({ per, max }) => per === 'host' && max === 1);
+  const why = isApart && hosts.length < count ? 'each needs its own host, so add hosts first' : homeless.summary;
+  throw k3s.refusal(`nothing was changed, because ${name} has no place for ${count} VMs: ${why}`);
 }
 
 /** Drains the nodes together, so that no pod moves to one that goes next. After a failure, all stay in service. */

@@ -79,6 +79,7 @@ export async function status(context: Context, args: readonly string[], flags: K
   );
   const odd = nodes.find(({ state }) => state !== 'ready');
   if (odd === undefined) return;
+  if (odd.phase === 'failed') return context.tell(`\`n3xctl vm show ${odd.name}\` says why it has failed`);
   const log = odd.state === 'silent' ? '' : `, and read \`n3xctl vm exec ${odd.name} -- journalctl -u k3s\``;
   context.tell(`if that lasts, run \`n3xctl k3s repair ${k3s.name}\`${log}`);
 }

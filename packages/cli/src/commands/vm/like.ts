@@ -1,6 +1,7 @@
 /** `vm create --like`: the settings of another VM or set, without its data. */
 
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { clonedSpec } from '@n3x/core/model/clone-spec';
 import { placementSchema } from '@n3x/core/model/placement';
@@ -64,7 +65,11 @@ export async function requestLike(
   if (other === name) throw new UsageError(`--like: ${name} cannot be a copy of itself: choose another name`);
   if (flags.volume?.some((text) => text !== 'none' && parseVolume(text).from !== undefined))
     throw new UsageError('--like cannot go with from= in --volume: use --no-start, and then `n3xctl volume attach`');
-  const found = await findEither(context, other, context.requestDeadline());
+  const found = await findEither(context, other, context.requestDeadline()).catch((error) => {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
+    const wayOut = 'see `n3xctl vm list` and `vm sets`, and write PROJECT.NAME for another project';
+    throw new N3xError(error.code, `--like: there is no VM or set ${other}: ${wayOut}`);
+  });
   const { spec, leftOut } = sharedPart('vm' in found ? found.vm.spec : found.set.template);
   const [copy, changes] = withOwnDisks(withOwnRules(spec, 'vm' in found ? found.vm.memberOf?.set : other, name), flags);
   const changed = await checkedSpec(changedSpec(copy, other, changes, context.pathBase));

@@ -30,6 +30,8 @@ export class Cluster {
   readonly secrets = this.#shared(() => this.context.call('listSecrets'));
   /** The states that tofu has loaded and not yet destroyed, by kind and name. */
   readonly states = new Map<string, Values>();
+  /** The objects that this run has planned to create, by the same keys. */
+  readonly coming = new Set<string>();
   #changes = 0;
   #forgottenAtMs = performance.now();
   #id: Promise<string> | undefined;

@@ -12,8 +12,8 @@ import { isPassing } from '../../wait/poll.ts';
 import type { Cluster } from './cluster.ts';
 import { existsAlready, type Preview, type Task } from './resource.ts';
 
-/** Time in ms in which more changes can join the first one. */
-const GATHER_MS = 5;
+/** Time in ms in which another change can join the last one. tofu's -parallelism limits their number. */
+const GATHER_MS = 15;
 /** Most plans for one change, while deletions or other runs change the collection too. */
 const ATTEMPTS_MAX = 20;
 /** The first and the longest time in ms between two of them. */
@@ -80,7 +80,7 @@ async function settle(cluster: Cluster, changes: readonly Change[]): Promise<voi
 async function drain(cluster: Cluster, queue: Change[]): Promise<void> {
   QUEUES.set(cluster, queue);
   while (queue.length > 0) {
-    await pause(GATHER_MS);
+    for (let seen = 0; seen < queue.length; await pause(GATHER_MS)) seen = queue.length;
     const byProject = Map.groupBy(queue.splice(0), ({ object }) => projectOf(object.name));
     for (const changes of byProject.values()) await settle(cluster, changes);
   }

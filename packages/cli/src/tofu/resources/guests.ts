@@ -4,7 +4,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { hasOwnDisks, type Power, vmVolumes } from '@n3x/core/model/vm';
 import { z } from 'zod';
 import { waitForCollection } from '../../wait/collection-wait.ts';
-import { IN_PROJECT, type Task, type Written } from './resource.ts';
+import { IN_PROJECT, type Resource, type Task, type Written } from './resource.ts';
 
 /** Attributes beside the declaration. */
 export const OF_GUESTS = { ...IN_PROJECT, deleteData: z.boolean().optional() };
@@ -13,6 +13,15 @@ export const OF_GUESTS = { ...IN_PROJECT, deleteData: z.boolean().optional() };
 export function fixedParts(spec: string): string[] {
   const addresses = ['network', 'ipv4', 'ipv6'].flatMap((field) => [`interfaces.*.${field}`, `networks.*.${field}`]);
   return ['name', 'project', ...addresses.map((path) => `${spec}.source.${path}`)];
+}
+
+/** Where the spec at `spec` names other objects. */
+export function neededParts(spec: string): NonNullable<Resource['needs']> {
+  return {
+    [`${spec}.source.interfaces.*.network`]: 'network',
+    [`${spec}.source.networks.*.network`]: 'network',
+    [`${spec}.secrets.*`]: 'secret',
+  };
 }
 
 /** The wait of `n3xctl apply --wait`. A change of only `delete_data` needs none, so it also works for a broken guest. */

@@ -61,6 +61,8 @@ export interface Resource<T extends Named = Named> {
   readonly schema: z.ZodType<T> & { readonly shape: z.core.$ZodShape };
   /** Paths like `a.*.b` whose change replaces the object. */
   readonly fixed: readonly string[];
+  /** Such paths that name other objects, with their kinds. */
+  readonly needs?: Readonly<Record<string, 'network' | 'secret'>>;
   /** Attributes that the cluster decides. An update keeps them, unless they are `renewed`. */
   readonly outputs?: {
     readonly schemas: z.core.$ZodShape;

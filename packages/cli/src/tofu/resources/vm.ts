@@ -7,7 +7,7 @@ import { mapVolumes, type Volume } from '@n3x/core/model/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { DECLARED, declared, findInProject } from './declared.ts';
-import { checkDelete, deleteGuests, fixedParts, OF_GUESTS, waitForGuests } from './guests.ts';
+import { checkDelete, deleteGuests, fixedParts, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';
 import type { Resource, Task } from './resource.ts';
 
 const schema = DECLARED.vm.omit({ kind: true }).extend(OF_GUESTS);
@@ -66,6 +66,7 @@ export const VM: Resource<Settings> = {
   kind: 'vm',
   schema,
   fixed: fixedParts('spec'),
+  needs: neededParts('spec'),
   outputs: {
     schemas: { addresses: z.array(z.string()) },
     async read(task) {
