@@ -39,7 +39,11 @@ export const SECTIONS = {
     hidden: /in times of/,
   },
   apply: { title: 'Applying a file', about: 'The largest collection of stopped VMs. Medians of five.' },
-  tofu: { title: 'OpenTofu', about: 'New, stopped VMs over the remote API, as whole commands. Medians of three.' },
+  tofu: {
+    title: 'OpenTofu',
+    about:
+      'New, stopped VMs over the remote API, as whole commands. Medians of three. tofu starts its provider four times, and creates ten VMs at a time.',
+  },
   list: {
     title: 'n3xctl',
     about: 'The installed n3xctl, in a cluster with 10,000 VMs. Medians of seven.',
