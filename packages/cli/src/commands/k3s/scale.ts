@@ -33,7 +33,7 @@ async function needRoom(k3s: K3s, { name, template, replicas }: SetView, count: 
   throw k3s.refusal(`nothing was changed, because ${name} has no place for ${count} VMs: ${why}`);
 }
 
-/** Drains the nodes together, so that no pod moves to one that goes next. After a failure, all stay in service. */
+/** Drains the nodes together, so that no pod moves twice. After a failure, all stay in service. */
 async function drain(k3s: K3s, nodes: readonly K3sNode[]): Promise<void> {
   const server = await k3s.server();
   const records = await k3s.records(server);
