@@ -21,7 +21,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
   ],
   'DRBD and Ceph': ['drbd-engine.ts', 'engine.ts'],
   'iproute2, nftables, dnsmasq and socat': [
-    'shaping.ts',
+    'network/shaping.ts',
     'network-driver.ts',
     'other-firewalls.ts',
     'name-server.ts',
@@ -62,7 +62,7 @@ const IN_CODE = [
   String.raw`${MESSAGE}\??\.${METHOD}\(`,
   String.raw`\.(?:test|exec)\((?:[\w?]+\.)*${MESSAGE}(?!\.type)`,
   String.raw`(?:\.${METHOD}\(|[!=]== |\bcase )['\x60][^'\x60]*${WORDS}`,
-  String.raw`(?:[=(!|&?] ?|^\s+)/(?![/*])(?:[^/\\]|\\.)*${WORDS}(?:[^/\\]|\\.)*/[a-z]*(?:[.;,)]|$)`,
+  String.raw`(?:[=(!|&?] ?|return |^\s+)/(?![/*])(?:[^/\\]|\\.)*${WORDS}(?:[^/\\]|\\.)*/[a-z]*(?:[.;,)]|$)`,
 ].map((source) => new RegExp(source));
 /** Words in a pattern of `case`, in a comparison, or for grep. */
 const IN_SCRIPT = [

@@ -16,6 +16,7 @@ import { arbitraryMove } from './test-arbitrary-moves.ts';
 import { arbitraryRollout } from './test-arbitrary-rollouts.ts';
 import { arbitrarySecretCommand } from './test-arbitrary-secrets.ts';
 import { arbitrarySetCommand } from './test-arbitrary-sets.ts';
+import { arbitraryShaping } from './test-arbitrary-shaping.ts';
 import { arbitraryUserCommand } from './test-arbitrary-users.ts';
 import { arbitraryRecreation, arbitraryVolumeMove, arbitraryVolumes, volumeCommand } from './test-arbitrary-volumes.ts';
 
@@ -478,6 +479,7 @@ export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
           { weight: 1, arbitrary: arbitraryPlan(vmName, spec) },
           { weight: 6, arbitrary: arbitraryMove },
           { weight: 3, arbitrary: network },
+          { weight: 1, arbitrary: arbitraryShaping },
           { weight: 4, arbitrary: arbitraryRollout },
           { weight: 5, arbitrary: arbitrarySetCommand },
           { weight: 3, arbitrary: volumeCommand },

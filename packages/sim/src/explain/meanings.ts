@@ -351,6 +351,16 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'A hook had failed or not ended, or a set lost a member during it. Look at the reports of that host.',
     shows: ['entries', 'applies'],
   },
+  'shaping-ends': {
+    promise: 'An order shapes a host for no longer than its time.',
+    broken: 'A host began the order again, or with too much time. Look at the restarts of its daemon.',
+    shows: ['entries', 'applies'],
+  },
+  'shaping-shown': {
+    promise: 'The cluster shows that a host is shaped, for as long as it is.',
+    broken: 'The order left the state before its host had ended it. Look at the last entries about that host.',
+    shows: ['entries', 'applies'],
+  },
   'S6 rollout-pause': {
     promise: 'When a host fails in a rollout, no further host begins until a user has decided.',
     broken: 'Another host was given its turn after a failure. Look at the order of the two entries.',
