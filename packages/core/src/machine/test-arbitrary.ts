@@ -453,22 +453,8 @@ export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc
       .record({
         make: fc.oneof(
-          {
-            weight: 3,
-            arbitrary: create.map(
-              (command): ((state: ClusterState) => Command) =>
-                () =>
-                  command,
-            ),
-          },
-          {
-            weight: 4,
-            arbitrary: always.map(
-              (command): ((state: ClusterState) => Command) =>
-                () =>
-                  command,
-            ),
-          },
+          { weight: 3, arbitrary: create.map((command) => (): Command => command) },
+          { weight: 4, arbitrary: always.map((command) => (): Command => command) },
           { weight: 1, arbitrary: project.map((command) => (): Command => command) },
           { weight: 2, arbitrary: fc.oneof(token, join, report).map((command) => (): Command => command) },
           { weight: 5, arbitrary: informed },
