@@ -136,6 +136,14 @@ await t.test('a rollout that reboots all hosts leaves two servers ready', async 
   }
   t.same(await ended, { n1: 'updated', n2: 'updated', n3: 'updated' });
   t.same([...counts].sort(), [2, 3]);
+  // The last reboot may have ended etcd's leader. The next leader can then leave reads unanswered for 15 s.
+  for (const name of SERVERS) {
+    await until(
+      `${name} is ready`,
+      60_000,
+      async () => (await ctl(`vm exec ${name} -n -- n3x-k3s state`)) === 'ready\n',
+    );
+  }
   t.same(await etcd(), { id, voters: SERVERS });
 });
 
