@@ -43,8 +43,10 @@ export interface AddressNewsOptions {
   readonly log: Log;
   /** Whether this peer id belongs to another member. */
   isMember(peerId: string): boolean;
-  /** Members by peer id, with their addresses according to the cluster's state. */
-  members(): Iterable<readonly [peerId: string, addresses: readonly string[]]>;
+  /** The addresses of a member according to the cluster's state. */
+  stated(peerId: string): readonly string[] | undefined;
+  /** The members that need news about these hosts. */
+  listeners(about: readonly string[]): readonly string[];
   /** A member's addresses have changed. */
   onNews(peerId: string): void;
 }
@@ -82,9 +84,8 @@ export class AddressNews {
 
   /** Drops news that the cluster's state already has, and news about former members. */
   forgetOld(): void {
-    const members = new Map(this.#options.members());
     for (const [peerId, { addresses }] of this.#known) {
-      const stated = members.get(peerId);
+      const stated = this.#options.stated(peerId);
       if (stated === undefined || same(stated, addresses)) this.#known.delete(peerId);
     }
   }
@@ -107,8 +108,8 @@ export class AddressNews {
     onNews(peerId);
   }
 
-  #tellAll(except?: string): void {
-    for (const [peerId] of this.#options.members()) if (peerId !== except) void this.#tell(peerId);
+  #tellAll(about = [this.#options.node.peerId], except?: string): void {
+    for (const peerId of this.#options.listeners(about)) if (peerId !== except) void this.#tell(peerId);
   }
 
   async #tell(peerId: string): Promise<void> {
@@ -174,7 +175,7 @@ export class AddressNews {
       this.#options.log('warn', 'transport.addressesRefused', { peerId: from });
       return;
     }
-    let passOn = false;
+    const moved: string[] = [];
     let corrected = false;
     for (const news of parsed.data.hosts) {
       if (news.peerId === this.#options.node.peerId) {
@@ -187,18 +188,18 @@ export class AddressNews {
         this.#known.set(news.peerId, news);
         this.#options.log('info', 'transport.addressesChanged', { ...news, from });
         this.#options.onNews(news.peerId);
-        passOn = true;
+        moved.push(news.peerId);
       }
     }
     this.forgetOld();
     if (corrected) this.#tellAll();
-    else if (passOn) this.#tellAll(from);
+    else if (moved.length > 0) this.#tellAll(moved, from);
   }
 
   #isNew(news: HostNews): boolean {
     const known = this.#known.get(news.peerId);
     if (known !== undefined) return news.change > known.change;
-    const stated = new Map(this.#options.members()).get(news.peerId);
+    const stated = this.#options.stated(news.peerId);
     return stated === undefined || !same(stated, news.addresses);
   }
 }

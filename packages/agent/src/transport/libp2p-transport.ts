@@ -1,6 +1,6 @@
 /** The daemon's transport: messages of Raft and snapshots over libp2p streams, only between members. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { PeerAddress, TransportPort } from '@n3x/core/ports/transport';
+import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { encodePeerMessage, WIRE_VERSION } from '@n3x/core/wire/codec';
 import type { Hello } from '@n3x/core/wire/hello';
@@ -11,6 +11,9 @@ import type { Log, PeerNode } from './node.ts';
 import { PeerAcceptor } from './peer-acceptor.ts';
 import { PEER_PROTOCOL, PeerLink, type PeerLinkStats } from './peer-link.ts';
 import { DEFAULT_TUNING, type TransportTuning } from './tuning.ts';
+
+/** A link between an agent and its relay takes part in one of so many checks. Otherwise pings would be most of its traffic. */
+const SPARSE_CHECKS = 10;
 
 /** Options of a transport. */
 export interface Libp2pTransportOptions {
@@ -47,6 +50,9 @@ export class Libp2pTransport implements TransportPort {
   readonly #acceptor: PeerAcceptor;
   readonly #links = new Map<NodeId, PeerLink>();
   readonly #byPeerId = new Map<string, PeerAddress>();
+  #byId = new Map<NodeId, PeerAddress>();
+  #dialling: Dialling | undefined;
+  #checked = 0;
   readonly #news: AddressNews;
   readonly #keys: KeyNews;
   #endConnectionNews: (() => void) | undefined;
@@ -70,13 +76,21 @@ export class Libp2pTransport implements TransportPort {
       memberOf: (peerId) => this.#byPeerId.get(peerId),
       supersedes: (clusterId) => options.supersedes?.(clusterId) ?? false,
       onMessage: (from, message, peerId) => options.onMessage(from, message, peerId),
+      onStream: (id) => this.#link(id),
     });
     this.#keys = new KeyNews(options.node, options.log, (peers) => this.#connectTo(peers));
     this.#news = new AddressNews({
       node: options.node,
       log: options.log,
       isMember: (peerId) => this.#byPeerId.has(peerId),
-      members: () => [...this.#byPeerId].map(([peerId, { addresses }]) => [peerId, addresses] as const),
+      stated: (peerId) => this.#byPeerId.get(peerId)?.addresses,
+      // The log tells agents about other agents.
+      listeners: (about) => {
+        const isForAll = about.some(
+          (peerId) => peerId === options.node.peerId || this.#dials(this.memberOf(peerId)?.id ?? 0),
+        );
+        return [...this.#links].flatMap(([id, link]) => (isForAll || this.#dials(id) ? link.peer.peerId : []));
+      },
       onNews: (peerId) => this.#moved(peerId),
     });
   }
@@ -117,29 +131,43 @@ export class Libp2pTransport implements TransportPort {
     link.send(payload);
   }
 
-  setPeers(peers: readonly PeerAddress[]): void {
+  setPeers(peers: readonly PeerAddress[], dialling?: Dialling): void {
     if (!this.#running) throw new N3xError(ERROR_CODES.internal, 'the transport is not started');
+    this.#dialling = dialling;
     this.#connectTo(this.#keys.latest(peers));
   }
 
   #connectTo(peers: readonly PeerAddress[]): void {
     const { node, hostId } = this.#options;
     const others = new Map(peers.filter((peer) => peer.id !== hostId).map((peer) => [peer.id, peer]));
-    for (const [id, link] of this.#links) {
-      if (others.get(id)?.peerId === link.peer.peerId) continue;
-      this.#links.delete(id);
-      link.close();
+    for (const [id, { peerId }] of this.#byId) {
+      if (others.get(id)?.peerId === peerId) continue;
+      this.#byId.delete(id);
+      this.#link(id);
       this.#acceptor.drop(id);
     }
+    this.#byId = others;
     this.#byPeerId.clear();
     for (const peer of others.values()) this.#byPeerId.set(peer.peerId, peer);
     node.setMembers(new Set(this.#byPeerId.keys()));
     this.#news.forgetOld();
     for (const peer of others.values()) {
-      const link = this.#links.get(peer.id);
-      if (link === undefined) this.#links.set(peer.id, this.#newLink(peer));
-      else link.setAddresses(this.#addressesOf(peer));
+      this.#link(peer.id);
+      this.#links.get(peer.id)?.setAddresses(this.#addressesOf(peer));
     }
+  }
+
+  #dials(id: NodeId): boolean {
+    return this.#dialling?.only.has(id) ?? true;
+  }
+
+  /** Opens or closes the link to a host, as it is needed now. */
+  #link(id: NodeId): void {
+    const [peer, link] = [this.#byId.get(id), this.#links.get(id)];
+    if (peer === undefined || !(this.#dials(id) || (this.#dialling?.answers && this.#acceptor.has(id)))) {
+      this.#links.delete(id);
+      link?.close();
+    } else if (link === undefined) this.#links.set(id, this.#newLink({ ...peer, addresses: this.#addressesOf(peer) }));
   }
 
   /** Tells the other members this host's new addresses, even without a quorum. */
@@ -166,7 +194,8 @@ export class Libp2pTransport implements TransportPort {
 
   /** The peer with this id, if there is one. */
   peer(id: NodeId): PeerAddress | undefined {
-    return this.#links.get(id)?.peer;
+    const peer = this.#byId.get(id);
+    return peer && { ...peer, addresses: this.#addressesOf(peer) };
   }
 
   /** Holds back messages until {@link resume}, because the loop has too many waiting inputs. */
@@ -195,6 +224,7 @@ export class Libp2pTransport implements TransportPort {
     this.#endConnectionNews?.();
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
+    this.#byId.clear();
     this.#byPeerId.clear();
     this.#acceptor.close();
     await this.#keys.stop();
@@ -238,6 +268,11 @@ export class Libp2pTransport implements TransportPort {
     const now = performance.now();
     const late = Math.max(0, now - this.#lastCheck - this.#tuning.checkMs * 1.5);
     this.#lastCheck = now;
-    for (const link of this.#links.values()) link.check(now, late);
+    this.#checked++;
+    for (const [id, link] of this.#links) {
+      const isSparse = this.#dialling?.answers === false || !this.#dials(id);
+      link.check(now, late, !isSparse || (this.#checked + id) % SPARSE_CHECKS === 0);
+    }
+    if (this.#dialling !== undefined && this.#checked % SPARSE_CHECKS === 0) this.#options.node.closeUnused();
   }
 }

@@ -93,6 +93,9 @@ export class PeerNode {
   readonly #listeners = new Set<Listener>();
   readonly #served = new Map<string, readonly [StreamTaker, StreamHandlerOptions]>();
   readonly #watchers = new Set<(peerId: string) => void>();
+  /** By peer id. libp2p's own list takes longer with every connection. */
+  readonly #connections = new Map<string, Connection[]>();
+  #unused = new Set<Connection>();
   /** Its addresses while it changes its key. */
   #kept: string[] | undefined;
   #stopped = false;
@@ -138,10 +141,18 @@ export class PeerNode {
     libp2p.addEventListener('transport:listening', (event) => this.#listeners.add(event.detail));
     libp2p.addEventListener('transport:close', (event) => this.#listeners.delete(event.detail));
     libp2p.addEventListener('connection:open', ({ detail }) => {
+      const peerId = detail.remotePeer.toString();
+      this.#connections.set(peerId, [...this.connections(peerId), detail]);
       this.#gate.opened(detail);
-      for (const watcher of this.#watchers) watcher(detail.remotePeer.toString());
+      for (const watcher of this.#watchers) watcher(peerId);
     });
-    libp2p.addEventListener('connection:close', (event) => this.#gate.closed(event.detail));
+    libp2p.addEventListener('connection:close', ({ detail }) => {
+      const peerId = detail.remotePeer.toString();
+      const others = this.connections(peerId).filter((one) => one !== detail);
+      if (others.length > 0) this.#connections.set(peerId, others);
+      else this.#connections.delete(peerId);
+      this.#gate.closed(detail);
+    });
     for (const [protocol, [taker, limits]] of this.#served) await libp2p.handle(protocol, taker, limits);
     await libp2p.start();
   }
@@ -282,10 +293,17 @@ export class PeerNode {
 
   /** Connections with `peerId`, the newest first. After an address change, older ones may be dead without any sign. */
   connections(peerId: string): Connection[] {
-    return this.#libp2p
-      .getConnections()
-      .filter((connection) => connection.remotePeer.toString() === peerId && connection.status === 'open')
+    return (this.#connections.get(peerId) ?? [])
+      .filter((connection) => connection.status === 'open')
       .sort((a, b) => b.timeline.open - a.timeline.open);
+  }
+
+  /** Closes the connections with members that have no stream now, and had none at the last call. */
+  closeUnused(): void {
+    const all = [...this.#connections].flatMap(([peerId, connections]) => (this.isMember(peerId) ? connections : []));
+    const unused = all.filter(({ streams }) => streams.length === 0);
+    for (const one of unused) if (this.#unused.has(one)) one.abort(new Error('this connection is not in use'));
+    this.#unused = new Set(unused);
   }
 
   /** Calls `listener` for each new connection, whichever side opened it. Returns a function that ends this. */

@@ -22,6 +22,8 @@ export interface PeerAcceptorOptions {
   /** Whether this host's cluster is a recovered version of the one with that id. */
   supersedes(clusterId: string): boolean;
   onMessage(from: NodeId, message: PeerMessage, peerId: string): void;
+  /** The stream of a member has begun or ended. */
+  onStream(id: NodeId): void;
 }
 
 /** Minimum time in ms between two log lines about the same peer and reason. */
@@ -66,11 +68,19 @@ export class PeerAcceptor {
       onDrain: () => undefined,
       onEnd: (problem) => {
         clearTimeout(timer);
-        if (member !== undefined && this.#streams.get(member.id) === frames) this.#streams.delete(member.id);
+        if (member !== undefined && this.#streams.get(member.id) === frames) {
+          this.#streams.delete(member.id);
+          this.#options.onStream(member.id);
+        }
         if (problem instanceof WireError) this.#refusedBecause(peerId, member?.id, problem.reason, problem.message);
       },
     });
     const timer = setTimeout(() => frames.abort(new Error('no hello in time')), tuning.openMs);
+  }
+
+  /** Whether a member has a stream to this host. */
+  has(id: NodeId): boolean {
+    return this.#streams.has(id);
   }
 
   /** Ends the stream of a former member. */
@@ -113,6 +123,7 @@ export class PeerAcceptor {
     this.#streams.get(member.id)?.abort(new Error('the peer opened a newer stream'));
     this.#streams.set(member.id, frames);
     if (this.#paused) frames.pause();
+    this.#options.onStream(member.id);
     return member;
   }
 

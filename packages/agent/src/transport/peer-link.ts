@@ -138,11 +138,11 @@ export class PeerLink {
    * Checks whether the connection is alive. `nowMs` is monotonic, and `lateMs` is the time for which this host itself
    * was asleep.
    */
-  check(nowMs: number, lateMs: number): void {
+  check(nowMs: number, lateMs: number, mayPing: boolean): void {
     if (!this.#connected) return;
     const { node, peer, tuning } = this.#options;
     if (this.#answerDueMs === undefined) {
-      if (this.#unconfirmed) this.#ask(nowMs + tuning.deadMs);
+      if (this.#unconfirmed && mayPing) this.#ask(nowMs + tuning.deadMs);
       return;
     }
     this.#answerDueMs += lateMs;

@@ -230,9 +230,10 @@ function planLearners(look: Look): Decision[] {
   if (!look.isSafe({ from: voters, to: voters }, isThere, isThere)) return [];
   const gone = learners.find((id) => (state.host(id)?.membership ?? 'leaving') === 'leaving');
   if (gone !== undefined) return [confChange([{ type: 'remove', node: gone }])];
+  const group = new Set([...voters, ...learners]);
   for (const { id, membership } of state.hosts()) {
     if (membership === 'leaving' || membership === 'lost') continue;
-    if (voters.includes(id) || learners.includes(id)) continue;
+    if (group.has(id)) continue;
     // A host whose join was interrupted is not added to the group.
     if (!view.connected.has(id)) continue;
     return [confChange([{ type: 'addLearner', node: id }])];

@@ -4,13 +4,7 @@ import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
 import type { HostTrouble } from '../model/host-trouble.ts';
-import type { NodeId } from '../raft/types.ts';
 import { type ControlOptions, type Decision, heard, type LeaderView } from './decision.ts';
-
-function inGroup(view: LeaderView, id: NodeId): boolean {
-  const { voters, votersOutgoing, learners, learnersNext } = view.confState;
-  return [voters, votersOutgoing, learners, learnersNext].some((list) => list.includes(id));
-}
 
 /** Whether a host is reachable, or its trouble, as far as the leader can tell; otherwise undefined. */
 function judge(
@@ -19,8 +13,6 @@ function judge(
   nowMs: number,
   options: ControlOptions,
 ): boolean | HostTrouble | undefined {
-  // The leader exchanges no messages with hosts outside the group.
-  if (!inGroup(view, host.id)) return undefined;
   const behind = view.peers.get(host.id)?.behind;
   if (heard(view, host.id, options.lostAfterMs, nowMs)) {
     if (behind !== undefined) return behind === 'unknown' ? undefined : behind;
@@ -40,7 +32,11 @@ export function planReachability(
   options: ControlOptions,
 ): Decision[] {
   const decisions: Decision[] = [];
+  const { voters, votersOutgoing, learners, learnersNext } = view.confState;
+  const group = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]);
   for (const host of state.hosts()) {
+    // The leader exchanges no messages with hosts outside the group.
+    if (!group.has(host.id)) continue;
     const verdict = judge(host, view, nowMs, options);
     const reachable = verdict === true;
     const trouble = typeof verdict === 'string' && inForce(state, 6) ? verdict : undefined;

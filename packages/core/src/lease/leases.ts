@@ -30,6 +30,8 @@ import { type LeaseDecision, LeaseKeeper } from './lease-keeper.ts';
 import { needsLease, plannedWork } from './planned-work.ts';
 import { RestartLease, type RestartLeaseState } from './restart-lease.ts';
 
+type LeasePorts = Pick<Ports, 'fence' | 'journal'> & { readonly transport: Pick<Ports['transport'], 'send'> };
+
 /** What leases need to know of this host's part in the Raft group. */
 export interface Leadership {
   readonly isLeader: boolean;
@@ -58,7 +60,7 @@ export interface LeaseRun {
 /** The leases of one run of a host's daemon. */
 export class Leases {
   readonly #hostId: NodeId;
-  readonly #ports: Pick<Ports, 'transport' | 'fence' | 'journal'>;
+  readonly #ports: LeasePorts;
   readonly #own: HostLease;
   readonly #keeper = new LeaseKeeper();
   readonly #restart: RestartLease;
@@ -69,12 +71,7 @@ export class Leases {
   #work: RestartCause | undefined;
 
   /** `fencedUntilMs` is the option of the same name in `LoopOptions`. */
-  constructor(
-    hostId: NodeId,
-    bootId: string,
-    ports: Pick<Ports, 'transport' | 'fence' | 'journal'>,
-    fencedUntilMs?: number,
-  ) {
+  constructor(hostId: NodeId, bootId: string, ports: LeasePorts, fencedUntilMs?: number) {
     this.#hostId = hostId;
     this.#ports = ports;
     this.#own = new HostLease(bootId, fencedUntilMs);
@@ -123,6 +120,11 @@ export class Leases {
   /** Call this when the applied state has changed. */
   stateChanged(): void {
     this.#isStateNew = true;
+  }
+
+  /** Makes the next renewal due. */
+  hurry(): void {
+    this.#own.hurry();
   }
 
   /** Handles a request or an answer from another host. */

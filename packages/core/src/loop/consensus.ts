@@ -24,7 +24,7 @@ import {
   type ReadState,
   type SnapshotMeta,
 } from '../raft/types.ts';
-import type { LeaseMessage, MembersMessage, PeerMessage } from '../wire/peer-message.ts';
+import type { LeaseMessage, MembersMessage, PeerMessage, RelayMessage } from '../wire/peer-message.ts';
 import { AppliedWrites } from './applied-writes.ts';
 import { CommitNotices } from './commit-notices.ts';
 import { Compaction } from './compaction.ts';
@@ -51,10 +51,12 @@ export interface ConsensusHost {
   leadershipChanged(leader: NodeId, isLeader: boolean): void;
   /** Whether a peer was heard from recently. */
   isHeard(peer: NodeId): boolean;
+  /** For each agent that has this host as its relay, the index after which it needs the log. */
+  relayNeeds(): readonly LogIndex[];
 }
 
 /** Peer messages for the consensus. */
-export type ConsensusMessage = Exclude<PeerMessage, MembersMessage | LeaseMessage>;
+export type ConsensusMessage = Exclude<PeerMessage, MembersMessage | LeaseMessage | RelayMessage>;
 
 /** Number of client proposal batches that a leader keeps in progress. While one commits, the next is on its way. */
 const BATCHES_UNDER_WAY = 2;
@@ -172,6 +174,12 @@ export class Consensus {
     return from > to ? [] : this.#mirror.entries(from, to + 1, Number.POSITIVE_INFINITY);
   }
 
+  /** The applied entries after `index`, at least one. Undefined if they are compacted. */
+  appliedAfter(index: LogIndex, maxBytes: number): readonly Entry[] | undefined {
+    if (index + 1 < this.#mirror.firstIndex()) return undefined;
+    return this.#mirror.entries(index + 1, this.#applied.index + 1, maxBytes);
+  }
+
   /** Sets the clock for leases; see `HostLoop.clock`. */
   clock(nowMs: number): void {
     if (this.#options.reads === 'lease') this.#node.setClock(nowMs / this.#options.tickMs);
@@ -205,7 +213,7 @@ export class Consensus {
       case 'snapshotChunk': {
         const { ack, complete } = this.#receiver.receive(from, message);
         if (ack !== null) this.#ports.transport.send(from, ack);
-        if (complete !== null) this.#snapshotArrived(complete);
+        if (complete !== null) this.#snapshotArrived(complete, message.isRelayed === true);
         return;
       }
       case 'snapshotAck':
@@ -403,16 +411,12 @@ export class Consensus {
     this.#sender.start(to, term, this.#applied, this.#host.records(), this.#nowMs);
   }
 
-  #snapshotArrived(received: ReceivedSnapshot): void {
+  #snapshotArrived(received: ReceivedSnapshot, isRelayed: boolean): void {
     this.#ports.journal.log('info', 'snapshot.arrived', { from: received.from, index: received.snapshot.index });
     this.#arrived = received;
-    this.#node.step({
-      type: 'MsgSnap',
-      from: received.from,
-      to: this.#options.hostId,
-      term: received.term,
-      snapshot: received.snapshot,
-    });
+    const { from, term, snapshot } = received;
+    if (isRelayed) this.#node.learnSnapshot(term, snapshot);
+    else this.#node.step({ type: 'MsgSnap', from, to: this.#options.hostId, term, snapshot });
   }
 
   /** Drops old entries when it is time. */
@@ -436,6 +440,7 @@ export class Consensus {
       const has = state === 'snapshot' ? Math.max(match, pendingSnapshot) : match;
       if (has + 1 >= first) least = Math.min(least, has);
     }
+    for (const sent of this.#host.relayNeeds()) if (sent + 1 >= first) least = Math.min(least, sent);
     return least;
   }
 }

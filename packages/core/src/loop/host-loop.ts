@@ -21,7 +21,8 @@ import type { ReadOutcome } from '../ports/client.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { StoredState } from '../ports/storage.ts';
 import type { RaftStatus } from '../raft/status.ts';
-import type { ConfState, NodeId, SnapshotMeta } from '../raft/types.ts';
+import type { NodeId, SnapshotMeta } from '../raft/types.ts';
+import type { LeaseRenewMessage } from '../wire/peer-message.ts';
 import { Alone } from './alone.ts';
 import { NOTICE_MS } from './commit-notices.ts';
 import { requestPrefix, screenOwn } from './confinement.ts';
@@ -38,8 +39,10 @@ import { type ExpiryView, PendingCommands, PendingReads } from './pending.ts';
 import { isPlausible } from './plausible.ts';
 import { propose } from './propose.ts';
 import { QuorumView } from './quorum-view.ts';
+import { Relays } from './relay/relays.ts';
 import { Replica } from './replica.ts';
 import { type Arrived, Screening } from './screening.ts';
+import type { LoopStatus } from './status.ts';
 import { type AnyWorker, createWorkers } from './workers.ts';
 
 /** Time in ms to wait for proof that this host is leader. After that, the hosts that need it ask again. */
@@ -47,18 +50,7 @@ const PROOF_MS = 5_000;
 /** Most commands of the loop itself that may be in progress. */
 const OWN_PROPOSALS_LIMIT = 2048;
 
-/** The state of a loop for display. */
-export interface LoopStatus {
-  readonly role: 'follower' | 'preCandidate' | 'candidate' | 'leader';
-  readonly leaderId: NodeId;
-  readonly term: number;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  readonly confState: ConfState;
-  /** Whether this host knows a leader with a quorum. */
-  readonly hasQuorum: boolean;
-  readonly pendingRequests: number;
-}
+export type { LoopStatus };
 
 /**
  * The loop of one host. `handle` and `flush` throw only errors that make it impossible to continue: a broken invariant,
@@ -84,6 +76,7 @@ export class HostLoop {
   readonly #introductions: Introductions;
   readonly #screening: Screening;
   readonly #alone: Alone;
+  readonly #relays: Relays;
   #nowMs = 0;
   #wallMs = 0;
   #readSequence = 1;
@@ -110,7 +103,8 @@ export class HostLoop {
     const workers = createWorkers({ id: options.hostId, ports, offer });
     this.#workers = workers.all;
     this.#vms = workers.find(VmWorker);
-    this.#leases = new Leases(options.hostId, options.bootId, ports, options.fencedUntilMs);
+    const send: Ports['transport']['send'] = (to, message) => this.#relays.send(to, message);
+    this.#leases = new Leases(options.hostId, options.bootId, { ...ports, transport: { send } }, options.fencedUntilMs);
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
     this.#leaderLoss = new LeaderLoss(ports.random.fork('leader loss'));
@@ -121,10 +115,8 @@ export class HostLoop {
       batchApplied: (meta) => this.#batchApplied(meta),
       restore: ({ snapshot, records }) => this.#restore(snapshot, records),
       records: () => this.state.records(),
-      readConfirmed: (read) => {
-        this.#reads.confirmed(read.context, read.index);
-        this.#reads.applied(this.#consensus.applied.index);
-      },
+      readConfirmed: (read) => this.#readConfirmed(read.context, read.index),
+      relayNeeds: () => this.#relays.needs(),
       leadershipChanged: (leader, isLeader) => this.#leadershipChanged(leader, isLeader),
       isHeard: (peer) =>
         this.#nowMs - (this.#heard.at(peer) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs,
@@ -132,6 +124,28 @@ export class HostLoop {
     const [replica, consensus, introductions] = [this.#replica, this.#consensus, this.#introductions];
     this.#screening = new Screening({ replica, consensus, introductions, journal });
     this.#alone = new Alone(consensus, replica);
+    this.#relays = new Relays(
+      {
+        ...{
+          hostId: options.hostId,
+          consensus,
+          journal,
+          transport: ports.transport,
+          random: ports.random.fork('relay'),
+        },
+        state: () => this.state,
+        read: (done) => this.#read(this.#nowMs + PROOF_MS, done),
+        readConfirmed: (context, index) => this.#readConfirmed(context, index),
+        leaderChanged: (leader) => this.#leadershipChanged(leader, false),
+        renewLease: () => this.#leases.hurry(),
+        heard: (id, applied) => {
+          this.#heard.heard(id, this.#nowMs);
+          this.#control.reported(this.state, id, applied, this.#nowMs);
+        },
+        renewal: (id, message) => this.#renewal(id, message),
+      },
+      introductions,
+    );
     this.#introductions.update(this.state);
   }
 
@@ -191,6 +205,11 @@ export class HostLoop {
     return this.#consensus.node.status();
   }
 
+  /** On the leader: how far each agent behind a relay has applied the log. */
+  get relayed(): ReadonlyMap<NodeId, number> {
+    return this.#control.relayed.applied;
+  }
+
   /** State of the restart lease that the input `restarting` asks for. */
   get restartLease(): RestartLeaseState {
     return this.#leases.restart;
@@ -217,8 +236,9 @@ export class HostLoop {
         return;
       case 'peer':
         this.#control.stream(input.id, input.connected);
+        this.#relays.stream(input.id, input.connected);
         if (input.connected) {
-          this.#introductions.introduce(this.state, input.id);
+          this.#introductions.greet(this.state, input.id);
           this.#leaderLoss.opened(input.id);
         } else {
           this.#heard.lost(input.id);
@@ -264,6 +284,7 @@ export class HostLoop {
 
   /** Does everything that follows from the inputs so far: proposals, writes, messages, answers and actions. */
   flush(): void {
+    this.#relays.run(this.#leader);
     if (this.#consensus.isLeader)
       this.#control.run(this.state, this.#consensus, { nowMs: this.#nowMs, wallMs: this.#wallMs });
     const current = this.#current === 'yes';
@@ -298,6 +319,7 @@ export class HostLoop {
     this.#propose();
     this.#askReads();
     this.#consensus.flush();
+    this.#relays.flush();
     this.#publish();
   }
 
@@ -308,6 +330,7 @@ export class HostLoop {
     if (step !== undefined) this.#consensus.leaderLost(step);
     this.#handOver.tick(this.#consensus, nowMs);
     this.#consensus.tick(nowMs);
+    this.#relays.tick(nowMs, this.#leader);
     this.#judgeQuorum();
     this.#alone.tick(this.#current === 'yes', nowMs);
     const { proposalRetryMs, noQuorumGraceMs } = this.#options;
@@ -335,7 +358,8 @@ export class HostLoop {
       this.#ports.journal.log('warn', 'loop.implausible', { from, type: arrived.message.type });
       return;
     }
-    const message = this.#screening.pass(arrived, this.#nowMs);
+    const passed = this.#screening.pass(arrived, this.#nowMs);
+    const message = passed && this.#relays.receive(from, passed);
     if (message === undefined) return;
     // A host whose answers are all dropped gets no lease. It must not count as reachable, or it would get VMs.
     this.#heard.heard(from, this.#nowMs);
@@ -343,28 +367,33 @@ export class HostLoop {
       this.#introductions.told(this.state, from, message, this.#nowMs);
       return;
     }
-    if (message.type === 'leaseRenew') {
-      this.#control.keepingUp.told(from, message.isDiskSlow === true);
-      // It could not use a grant, but each one would keep its VMs from starting elsewhere.
-      if (this.#control.keepingUp.isBehind(from)) return;
-    }
-    if (message.type === 'leaseRenew' || message.type === 'leaseGrant') {
-      this.#leases.received(from, message);
-      return;
-    }
     if (message.type === 'raft' && message.message.type === 'MsgPreVote' && message.message.index < this.state.index) {
       // A candidate hears from no leader. It may not know the leader as a member yet.
       this.#introductions.introduce(this.state, from);
     }
-    this.#consensus.receive(from, message);
+    if (message.type === 'leaseRenew') this.#renewal(from, message);
+    else if (message.type === 'leaseGrant') this.#leases.received(from, message);
+    else this.#consensus.receive(from, message);
+  }
+
+  #renewal(from: NodeId, message: LeaseRenewMessage): void {
+    this.#control.keepingUp.told(from, message.isDiskSlow === true);
+    // It could not use a grant, but each one would keep its VMs from starting elsewhere.
+    if (this.#control.keepingUp.isBehind(from)) return;
+    this.#leases.received(from, message);
+  }
+
+  #readConfirmed(context: string, index: number): void {
+    this.#reads.confirmed(context, index);
+    this.#reads.applied(this.#consensus.applied.index);
   }
 
   get #leader(): NodeId {
-    return this.#quorum.leader(this.#consensus, this.#nowMs);
+    return this.#relays.following?.leader ?? this.#quorum.leader(this.#consensus, this.#nowMs);
   }
 
   #judgeQuorum(): void {
-    this.#quorum.judge(this.#consensus, this.#nowMs);
+    this.#quorum.judge(this.#consensus, this.#leader, this.#nowMs);
     if (!this.#quorum.isThere) this.#current = 'no';
     else if (this.#current === 'no') {
       this.#current = 'asked';
@@ -395,7 +424,7 @@ export class HostLoop {
   #propose(): void {
     if (!this.#quorum.isThere) return;
     propose({
-      consensus: this.#consensus,
+      consensus: this.#relays.following ?? this.#consensus,
       own: this.#own,
       commands: this.#commands,
       encode: (requestId, command, principal, permit) =>
@@ -410,7 +439,7 @@ export class HostLoop {
     if (!this.#reads.ready || !this.#quorum.isThere) return;
     const context = `${this.#options.hostId}.${this.#options.bootId}.${this.#readSequence++}`;
     this.#reads.ask(context, this.#nowMs);
-    this.#consensus.readIndex(context);
+    (this.#relays.following ?? this.#consensus).readIndex(context);
   }
 
   #batchApplied(meta: SnapshotMeta): void {

@@ -15,7 +15,7 @@ import type { PeerMessage } from '../wire/peer-message.ts';
 export function restsOnClock(input: LoopInput, leasedReads: boolean): boolean {
   if (input.type === 'tick' || input.type === 'restarting') return true;
   if (input.type !== 'received') return false;
-  if (input.message.type === 'leaseRenew') return true;
+  if (input.message.type === 'leaseRenew' || input.message.type === 'reports') return true;
   if (!leasedReads || input.message.type !== 'raft') return false;
   const { type } = input.message.message;
   return type === 'MsgHeartbeat' || type === 'MsgReadIndex';

@@ -9,7 +9,7 @@ t.test('an introduction with an index that is too high gives way to a later one 
   const { state } = cluster;
   const conf = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   const transport = { send: () => undefined, setPeers: () => undefined };
-  const introductions = new Introductions({ hostId: 1, bootstrapPeers: [] }, transport, () => conf);
+  const introductions = new Introductions({ hostId: 1, bootstrapPeers: [], directHosts: 16 }, transport, () => conf);
   const tell = (from: number, index: number, leaders: number[]) =>
     introductions.told(state, from, { type: 'members', index, members: [], leaders }, 0);
   tell(2, 1_000_000, [2, 3]);

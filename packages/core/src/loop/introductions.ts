@@ -1,14 +1,17 @@
 /**
  * Decides which peers this host talks to: the members in its state, and members that others have introduced while the
- * state is older. In the same way it decides which of them may lead.
+ * state is older. In the same way it decides which of them may lead, and which follow a relay.
  */
+
+import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isGuarded } from '../machine/user/guarded.ts';
 import type { TransportPort } from '../ports/transport.ts';
 import type { ConfState, NodeId } from '../raft/types.ts';
-import type { MembersMessage } from '../wire/peer-message.ts';
+import type { MembersMessage, PeerAddress } from '../wire/peer-message.ts';
 import type { LoopOptions } from './options.ts';
 import { type Introduced, mayLead, membersOf, peersOf } from './peers.ts';
+import { DIRECT, type Topology, topologyOf } from './relay/topology.ts';
 
 /**
  * How long an introduction is valid, in ms, unless the state catches up earlier. Longer than a snapshot takes to
@@ -20,10 +23,13 @@ const ASK_MS = 1_000;
 
 /** The peers of one host. */
 export class Introductions {
-  readonly #options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers'>;
+  readonly #options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers' | 'directHosts'>;
   readonly #transport: TransportPort;
   readonly #conf: () => ConfState;
-  #key = '';
+  /** The last peers and leaders, and the last topology. */
+  #known: { readonly peers: readonly PeerAddress[]; readonly leaders: string | undefined } | undefined;
+  #topology: Topology = DIRECT;
+  #dialled: readonly NodeId[] | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   /** The input from which the peers were last computed. */
   #from: readonly unknown[] = [];
@@ -32,13 +38,49 @@ export class Introductions {
   #introducedAtMs = 0;
 
   constructor(
-    options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers'>,
+    options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers' | 'directHosts'>,
     transport: TransportPort,
     conf: () => ConfState,
   ) {
     this.#conf = conf;
     this.#options = options;
     this.#transport = transport;
+  }
+
+  /** Who follows a relay, as of the last {@link update}. A change replaces the object. */
+  get topology(): Topology {
+    return this.#topology;
+  }
+
+  /** In a large cluster: the relays that an agent connects to, or the agents that a server connects to. */
+  dial(ids: readonly NodeId[]): void {
+    const before = this.#dialled;
+    this.#dialled = ids;
+    if (!same(before, ids)) this.#setPeers();
+  }
+
+  #setPeers(): void {
+    const peers = this.#known?.peers ?? [];
+    const { relayed, relays } = this.#topology;
+    const answers = !relayed.has(this.#options.hostId);
+    const direct = answers ? peers.map(({ id }) => id).filter((id) => !relayed.has(id)) : [];
+    const only = new Set([...direct, ...(this.#dialled ?? relays)]);
+    this.#transport.setPeers(peers, relayed.size === 0 ? undefined : { only, answers });
+  }
+
+  /** Updates the topology, and returns whether it has changed. For this host itself, a later introduction decides. */
+  #arrange(state: ClusterState): boolean {
+    const { hostId, directHosts } = this.#options;
+    const [before, ahead] = [this.#topology, this.#ahead(state)];
+    let next = topologyOf(state, this.#conf(), directHosts);
+    if (ahead?.isRelayed) next = { relayed: new Set([hostId]), relays: ahead.members.map(({ id }) => id) };
+    else if (ahead !== null && next.relayed.has(hostId)) {
+      next = { ...next, relayed: new Set([...next.relayed].filter((id) => id !== hostId)) };
+    }
+    if (same(next.relays, before.relays) && same([...next.relayed], [...before.relayed])) return false;
+    if (next.relayed.has(hostId) !== before.relayed.has(hostId)) this.#dialled = undefined;
+    this.#topology = next;
+    return true;
   }
 
   /** Whether a peer may act as leader or candidate, by the state or by a later introduction. */
@@ -90,26 +132,43 @@ export class Introductions {
     const { hostId, bootstrapPeers } = this.#options;
     const conf = this.#conf();
     if (this.#introduced !== null && !mayLead(state, conf, this.#introduced.from)) this.#introduced = null;
-    const from = [state, state.hostsVersion, conf, isGuarded(state), this.#ahead(state)];
+    const from = [
+      state,
+      state.membersVersion,
+      conf,
+      isGuarded(state),
+      state.cluster?.commandFormat,
+      this.#ahead(state),
+    ];
     if (from.every((part, at) => part === this.#from[at])) return;
     this.#from = from;
     const peers = peersOf(state, conf, hostId, bootstrapPeers, this.#introduced);
-    const key = JSON.stringify([peers, this.#leaders(state)]);
-    if (key === this.#key) return;
-    this.#key = key;
-    this.#transport.setPeers(peers);
-    for (const peer of peers) this.introduce(state, peer.id);
+    const known = { peers, leaders: this.#leaders(state)?.join() };
+    if (!this.#arrange(state) && same(known, this.#known)) return;
+    this.#known = known;
+    this.#setPeers();
+    const { relayed } = this.#topology;
+    for (const { id } of peers) if (!relayed.has(id)) this.greet(state, id);
+  }
+
+  /** Introduces the members to a peer that has not asked. An agent behind a relay has no news for anybody. */
+  greet(state: ClusterState, to: NodeId): void {
+    if (!this.#topology.relayed.has(this.#options.hostId)) this.introduce(state, to);
   }
 
   /** Sends the members to a peer, in case its state is older. */
   introduce(state: ClusterState, to: NodeId): void {
     if (state.hostCount === 0) return;
-    const [members, leaders] = [membersOf(state, this.#conf()), this.#leaders(state)];
+    const { relayed, relays } = this.#topology;
+    const isRelayed = relayed.has(to);
+    const hosts = isRelayed ? relays.flatMap((id) => state.host(id) ?? []) : state.hosts();
+    const [members, leaders] = [membersOf(state, this.#conf(), hosts), this.#leaders(state)];
     this.#transport.send(to, {
       type: 'members',
       index: state.index,
       members,
       ...(leaders === undefined ? {} : { leaders }),
+      ...(isRelayed ? { isRelayed } : {}),
     });
   }
 }

@@ -11,6 +11,7 @@ import { ImageControl } from '../control/images.ts';
 import { KeepingUp } from '../control/keeping-up.ts';
 import { LockExpiry } from '../control/lock-expiry.ts';
 import { CONTROL_OPTIONS, type Decision, type LeaderView, type PeerView, plan } from '../control/plan.ts';
+import { RelayedAgents } from '../control/relayed-agents.ts';
 import { Rollouts } from '../control/rollouts.ts';
 import { SnapshotControl } from '../control/snapshots.ts';
 import { StandbyControl } from '../control/standby.ts';
@@ -54,6 +55,7 @@ export class LeaderControl {
   readonly #reachability = new UnreachableSince();
   /** Which hosts keep up with the log. */
   readonly keepingUp = new KeepingUp();
+  readonly relayed = new RelayedAgents();
   #dirty = true;
   #ticks = 0;
   #leaderSinceMs: number | null = null;
@@ -87,6 +89,12 @@ export class LeaderControl {
     this.#dirty = true;
   }
 
+  /** A relay has heard from an agent. For a joining one, this replaces the leader's own stream. */
+  reported(state: ClusterState, id: NodeId, applied: LogIndex, nowMs: number): void {
+    this.relayed.reported(id, applied, nowMs);
+    if (state.host(id)?.membership === 'joining') this.stream(id, true);
+  }
+
   /** Call this on every tick. Things that depend on time are checked every few ticks. */
   tick(): void {
     this.#ticks++;
@@ -102,6 +110,7 @@ export class LeaderControl {
     this.#confChangeIndex = 0;
     this.#conf = null;
     this.#transferTriedMs = null;
+    this.relayed.clear();
     this.keepingUp.clear();
     for (const controller of this.#controllers) controller.clear?.();
   }
@@ -112,6 +121,8 @@ export class LeaderControl {
    */
   run(state: ClusterState, consensus: Consensus, { nowMs, wallMs }: Pick<Clocks, 'nowMs' | 'wallMs'>): void {
     if (!this.#dirty || consensus.applied.term !== consensus.node.term) return;
+    // Most controllers look at every host. In a large cluster, that must not happen for every change.
+    if (this.#ticks === 0 && state.hostCount > this.#options.directHosts) return;
     this.#dirty = false;
     this.#ticks = 0;
     // A leader that was suspended received nothing meanwhile, so the silence of others in that time means nothing.
@@ -121,24 +132,25 @@ export class LeaderControl {
     if (slept && this.#leaderSinceMs !== null) this.#wokeMs = nowMs;
     if (slept || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
     const view = this.#view(consensus, this.#leaderSinceMs, nowMs, wallMs);
-    for (const decision of this.#leases.plan(state, consensus)) this.#carryOut(decision, consensus, nowMs);
+    for (const decision of this.#leases.plan(state, consensus)) this.#carryOut(decision, state, consensus, nowMs);
     for (const controller of this.#controllers) {
-      for (const decision of controller.plan(state, nowMs, view)) this.#carryOut(decision, consensus, nowMs);
+      for (const decision of controller.plan(state, nowMs, view)) this.#carryOut(decision, state, consensus, nowMs);
     }
   }
 
   #view(consensus: Consensus, leaderSinceMs: number, nowMs: number, wallMs: number): LeaderView {
     const { progress, committed, leadTransferee } = consensus.node.status();
     const peers = new Map<NodeId, PeerView>();
-    for (const [id, { match }] of progress) {
+    const { confState } = consensus.applied;
+    for (const id of [...progress.keys(), ...confState.learners.filter((one) => !progress.has(one))]) {
       if (id === this.#options.hostId) continue;
+      const match = progress.get(id)?.match ?? this.relayed.applied.get(id) ?? 0;
       const [lastHeardMs, heardSinceMs] = [this.#heard.at(id), this.#heard.since(id)];
       const isHeard = lastHeardMs !== null && nowMs - lastHeardMs <= CONTROL_OPTIONS.lostAfterMs;
       const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs);
       const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
       peers.set(id, { match, lastHeardMs, heardSinceMs, behind, unreachableSinceMs: this.#reachability.of(id) });
     }
-    const { confState } = consensus.applied;
     if (this.#conf?.state !== confState) this.#conf = { state: confState, sinceMs: nowMs };
     return {
       selfId: this.#options.hostId,
@@ -157,10 +169,11 @@ export class LeaderControl {
     };
   }
 
-  #carryOut(decision: Decision, consensus: Consensus, nowMs: number): void {
+  #carryOut(decision: Decision, state: ClusterState, consensus: Consensus, nowMs: number): void {
     switch (decision.type) {
       case 'command':
-        this.#own.offer(decision.key, decision.command, nowMs);
+        if (!this.relayed.isTooEarly(state, decision.command, nowMs))
+          this.#own.offer(decision.key, decision.command, nowMs);
         return;
       case 'confChange':
         this.#confChangeIndex = consensus.proposeConfChange(decision.change) ?? this.#confChangeIndex;

@@ -40,6 +40,8 @@ export interface LoopOptions extends CompactionOptions {
   readonly reads: 'quorum' | 'lease';
   /** Ticks between two runs of the leader's controllers when nothing has changed. */
   readonly controlTicks: number;
+  /** Most hosts of a cluster in which agents follow the leader itself. The same on all hosts; the simulator lowers it. */
+  readonly directHosts: number;
   /** Command formats that this build reads. The simulator uses others to act as older and newer builds. */
   readonly commandFormats: FormatRange;
 }
@@ -59,5 +61,6 @@ export const DEFAULT_LOOP_OPTIONS = {
   proposalRetryMs: 1_000,
   reads: 'quorum',
   controlTicks: 4,
+  directHosts: 16,
   commandFormats: COMMAND_FORMATS,
 } as const satisfies Partial<LoopOptions>;

@@ -1,6 +1,7 @@
 /** The other hosts, and when they were last heard from. */
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
+import type { Host } from '../model/host.ts';
 import type { PeerAddress } from '../ports/transport.ts';
 import type { ConfState, NodeId } from '../raft/types.ts';
 
@@ -12,6 +13,8 @@ export interface Introduced {
   readonly from: NodeId;
   /** The members that may lead. Absent if all may. */
   readonly leaders?: readonly NodeId[];
+  /** Set if this host follows a relay. `members` then has only the relays. */
+  readonly isRelayed?: true;
 }
 
 function votes({ voters, votersOutgoing }: ConfState, id: NodeId): boolean {
@@ -41,10 +44,8 @@ export function mayLead(state: ClusterState, conf: ConfState, id: NodeId): boole
 }
 
 /** The members in the state. A host that was lost in a recovery is not a member until it has joined again. */
-export function membersOf(state: ClusterState, conf: ConfState): PeerAddress[] {
-  const members = [...state.hosts()].filter(
-    ({ id, membership }) => membership !== 'lost' && !isCutOff(state, conf, id),
-  );
+export function membersOf(state: ClusterState, conf: ConfState, hosts: Iterable<Host> = state.hosts()): PeerAddress[] {
+  const members = [...hosts].filter(({ id, membership }) => membership !== 'lost' && !isCutOff(state, conf, id));
   return members.map(({ id, peerId, addresses }) => ({ id, peerId, addresses }));
 }
 

@@ -18,12 +18,18 @@ export function isPlausible(message: PeerMessage, term: Term, index: LogIndex): 
   switch (message.type) {
     case 'raft':
       return message.message.term <= term + LEAP_MAX;
+    case 'feed':
     case 'snapshotChunk':
       return message.term <= term + LEAP_MAX;
     case 'members':
       return message.index <= index + LEAP_MAX;
+    case 'confirm':
     case 'leaseGrant':
       return message.index <= index + LEAP_MAX;
+    case 'follow':
+      return message.applied <= index + LEAP_MAX;
+    case 'reports':
+    case 'grants':
     case 'leaseRenew':
     case 'snapshotAck':
       // The receiver compares it with what it has sent.

@@ -12,7 +12,7 @@ const PROPOSAL_BATCH_BYTES = 1024 * 1024;
 
 /** The source and the destination of proposals. */
 export interface Proposing {
-  readonly consensus: Pick<Consensus, 'propose' | 'isLeader' | 'isBusy'>;
+  readonly consensus: Pick<Consensus, 'propose'> & Partial<Pick<Consensus, 'isLeader' | 'isBusy'>>;
   readonly own: OwnProposals;
   readonly commands: PendingCommands;
   readonly encode: (requestId: string, command: Command, principal?: string, permit?: Permit) => Uint8Array;

@@ -37,12 +37,12 @@ export class QuorumView {
 
   /**
    * Updates the view. A leader counts only while it hears from a quorum, so that no write goes into a log that nobody
-   * follows.
+   * follows. `leader` is the one that this host or its relay hears from.
    */
-  judge(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, nowMs: number): void {
+  judge(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, leader: NodeId, nowMs: number): void {
     const isThere = consensus.isLeader
       ? this.#heard.quorum(consensus.applied.confState, this.#options.hostId, nowMs - this.#window)
-      : this.leader(consensus, nowMs) !== NONE;
+      : leader !== NONE;
     if (isThere) this.#missingSinceMs = null;
     else this.#missingSinceMs ??= nowMs;
   }

@@ -18,7 +18,7 @@ const TERMS_MAX = 1024;
 export interface ScreeningParts {
   readonly replica: Pick<Replica, 'state' | 'readable'>;
   readonly consensus: Pick<Consensus, 'node'>;
-  readonly introductions: Pick<Introductions, 'mayLead' | 'askAround'>;
+  readonly introductions: Pick<Introductions, 'mayLead' | 'askAround' | 'topology'>;
   readonly journal: Pick<JournalPort, 'log'>;
 }
 
@@ -49,6 +49,7 @@ export class Screening {
     if (introductions.mayLead(replica.state, from)) return message;
     // `Introductions` decides whom it believes.
     if (message.type === 'members' || message.type === 'leaseRenew' || message.type === 'snapshotAck') return message;
+    if (message.type === 'follow') return message;
     const passed = message.type === 'raft' ? this.#ofFollower(from, message.message, nowMs) : undefined;
     if (passed !== undefined) return { type: 'raft', message: passed };
     const type = message.type === 'raft' ? message.message.type : message.type;
@@ -83,12 +84,18 @@ export class Screening {
     // A follower may not know yet that the sender is confined. It forwards only under the sender's own id, so that the
     // leader can check again.
     if (message.from !== from && consensus.node.role !== 'leader') return undefined;
+    const { relays, relayed } = this.#parts.introductions.topology;
+    const isRelayed = relays.includes(from) && relayed.has(message.from);
     const entries = message.entries.filter((entry) => {
       const proposal = entry.type === 'normal' ? replica.readable(entry.data) : undefined;
       if (proposal === undefined) return false;
       const { command } = proposal;
-      // Only a connection with the new key proves that the host has it.
-      if (command.type === 'hostRekey' && (command.hostId !== from || command.to !== peerId)) return false;
+      // Only a connection with the new key proves that the host has it. A relay has checked that for its agent.
+      const isProven =
+        command.type !== 'hostRekey' ||
+        (command.hostId === from && command.to === peerId) ||
+        (isRelayed && command.hostId === message.from);
+      if (!isProven) return false;
       return mayComeFrom(state, from, proposal) && mayComeFrom(state, message.from, proposal);
     });
     const refused = message.entries.length - entries.length;

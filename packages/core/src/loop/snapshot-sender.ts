@@ -20,6 +20,7 @@ interface Transfer {
   readonly term: number;
   readonly snapshot: SnapshotMeta;
   readonly pieces: readonly Records[];
+  readonly cutAtMs: number;
   next: number;
   sentAtMs: number;
   progressAtMs: number;
@@ -66,9 +67,45 @@ export class SnapshotSender {
     records: Iterable<readonly [string, Uint8Array]>,
     nowMs: number,
   ): void {
-    const transfer = { term, snapshot, pieces: cutPieces(records), next: 0, sentAtMs: nowMs, progressAtMs: nowMs };
+    const transfer = {
+      term,
+      snapshot,
+      pieces: cutPieces(records),
+      cutAtMs: nowMs,
+      next: 0,
+      sentAtMs: nowMs,
+      progressAtMs: nowMs,
+    };
     this.#transfers.set(to, transfer);
     this.#sendPiece(to, transfer, nowMs);
+  }
+
+  /**
+   * Starts a transfer with the pieces of a recent one, so that the state is encoded only once for many followers. Returns
+   * its index; undefined if none has reached `leastIndex`.
+   */
+  share(to: NodeId, leastIndex: number, nowMs: number): number | undefined {
+    for (const other of this.#transfers.values()) {
+      if (other.snapshot.index < leastIndex || nowMs - other.cutAtMs >= GIVE_UP_MS) continue;
+      const transfer = { ...other, next: 0, progressAtMs: nowMs };
+      this.#transfers.set(to, transfer);
+      this.#sendPiece(to, transfer, nowMs);
+      return other.snapshot.index;
+    }
+    return undefined;
+  }
+
+  /** Number of transfers. */
+  get size(): number {
+    return this.#transfers.size;
+  }
+
+  has(to: NodeId): boolean {
+    return this.#transfers.has(to);
+  }
+
+  cancel(to: NodeId): void {
+    this.#transfers.delete(to);
   }
 
   /**

@@ -4,10 +4,18 @@ import type { PeerAddress, PeerMessage } from '../wire/peer-message.ts';
 
 export type { PeerAddress };
 
+/** Limits the streams of a host in a large cluster. */
+export interface Dialling {
+  /** The peers to connect to. */
+  readonly only: ReadonlySet<NodeId>;
+  /** Whether it also connects to any other peer, for as long as that one has a stream to this host. */
+  readonly answers: boolean;
+}
+
 /** What the host must implement to exchange messages. */
 export interface TransportPort {
   /** Queues a message; drops it when the peer is unknown, not connected, or its bounded queue is full. */
   send(to: NodeId, message: PeerMessage): void;
   /** Replaces the set of peers: connects to new ones, drops the rest. Only these may open cluster protocols. */
-  setPeers(peers: readonly PeerAddress[]): void;
+  setPeers(peers: readonly PeerAddress[], dialling?: Dialling): void;
 }

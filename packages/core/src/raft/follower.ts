@@ -115,7 +115,7 @@ function handleSnapshot(r: NodeState, m: MsgSnap): StepResult {
 }
 
 /** Replaces the log with the snapshot, unless the log already contains all of it. */
-function restore(r: NodeState, snapshot: SnapshotMeta): boolean {
+export function restore(r: NodeState, snapshot: SnapshotMeta): boolean {
   const { index, term } = snapshot;
   if (index <= r.log.committed) {
     r.emit({ type: 'snapshot', index, step: 'ignored' });

@@ -94,7 +94,7 @@ function isWellFormed(m: Message): boolean {
 }
 
 /** Checks that entries are consecutive, and that terms never fall or exceed the leader's. */
-function isAppend(m: MsgApp): boolean {
+export function isAppend(m: Omit<MsgApp, 'type' | 'from' | 'to'>): boolean {
   if (!isCount(m.index) || !isCount(m.logTerm) || !isCount(m.commit) || m.logTerm > m.term) return false;
   let { index, logTerm } = m;
   for (const entry of m.entries) {
@@ -106,7 +106,8 @@ function isAppend(m: MsgApp): boolean {
   return true;
 }
 
-function isSnapshot(snapshot: SnapshotMeta): boolean {
+/** Checks the position and the configuration of a snapshot. */
+export function isSnapshot(snapshot: SnapshotMeta): boolean {
   return isNode(snapshot.index) && isNode(snapshot.term) && isConfState(snapshot.confState);
 }
 

@@ -6,6 +6,7 @@ import { assert } from '../base/assert.ts';
 import { type RaftConfig, type RaftOptions, resolveConfig } from './config.ts';
 import { forwardingProblem } from './follower.ts';
 import { imageOf, type NodeImage } from './image.ts';
+import { learnEntries, learnSnapshot } from './learning.ts';
 import { adoptConfState, applyConfChange, type ConfChangeResult } from './membership.ts';
 import { findFault } from './message-check.ts';
 import { NodeState } from './node-state.ts';
@@ -18,6 +19,7 @@ import type { ProposeResult, ReadResult, StepResult } from './step-result.ts';
 import {
   type ConfChange,
   type ConfState,
+  type Entry,
   type LogIndex,
   type Message,
   NONE,
@@ -25,6 +27,7 @@ import {
   type ProposedEntry,
   type Ready,
   type Role,
+  type SnapshotMeta,
   type SoftState,
   type Term,
 } from './types.ts';
@@ -180,6 +183,21 @@ export class RawNode {
       return { status: 'ignored', reason };
     }
     return step(r, message);
+  }
+
+  /** Takes entries that another node, whose term is `term`, knows to be committed. */
+  learn(term: Term, entries: readonly Entry[]): void {
+    learnEntries(this.#state, term, entries);
+  }
+
+  /** Like {@link learn}, for a snapshot. */
+  learnSnapshot(term: Term, snapshot: SnapshotMeta): void {
+    learnSnapshot(this.#state, term, snapshot);
+  }
+
+  /** Names the learners that get the log from other nodes. As leader, this node sends them nothing on its own. */
+  setRelayed(ids: ReadonlySet<NodeId>): void {
+    this.#state.tracker.setRelayed(ids);
   }
 
   /** Proposes an entry for the state machine. */

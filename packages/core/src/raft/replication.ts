@@ -62,14 +62,14 @@ function sendSnapshot(r: NodeState, to: NodeId, progress: Progress): boolean {
 
 /** Sends entries, or at least the commit index, to every other member. */
 export function broadcastAppend(r: NodeState): void {
-  for (const id of r.tracker.progress.keys()) {
+  for (const id of r.tracker.direct.keys()) {
     if (id !== r.id) sendAppend(r, id, true);
   }
 }
 
 /** Sends every other member as many entries as flow control allows. Sends no empty messages. */
 export function probeAll(r: NodeState): void {
-  for (const id of r.tracker.progress.keys()) {
+  for (const id of r.tracker.direct.keys()) {
     if (id !== r.id) sendAppend(r, id, false);
   }
 }
@@ -77,7 +77,7 @@ export function probeAll(r: NodeState): void {
 /** Sends a heartbeat to every other member. */
 export function broadcastHeartbeat(r: NodeState): void {
   const context = r.reads.takeContext();
-  for (const [to, progress] of r.tracker.progress) if (to !== r.id) sendHeartbeat(r, to, progress, context);
+  for (const [to, progress] of r.tracker.direct) if (to !== r.id) sendHeartbeat(r, to, progress, context);
 }
 
 /**
@@ -86,7 +86,7 @@ export function broadcastHeartbeat(r: NodeState): void {
  */
 export function askVoters(r: NodeState): void {
   const context = r.reads.takeContext();
-  for (const [to, progress] of r.tracker.progress) {
+  for (const [to, progress] of r.tracker.direct) {
     if (to !== r.id && r.tracker.isVoter(to)) sendHeartbeat(r, to, progress, context);
   }
 }

@@ -37,7 +37,7 @@ export interface RaftStatus {
   /** Payload bytes of the leader's entries that are not applied; zero on other nodes. */
   readonly uncommittedBytes: number;
   readonly pendingReads: number;
-  /** Sorted by node id; empty unless this node is the leader. */
+  /** Sorted by node id, without relayed learners; empty unless this node is the leader. */
   readonly progress: ReadonlyMap<NodeId, PeerStatus>;
 }
 
@@ -45,7 +45,7 @@ export interface RaftStatus {
 export function statusOf(r: NodeState): RaftStatus {
   const progress = new Map<NodeId, PeerStatus>();
   if (r.role === 'leader') {
-    for (const [id, peer] of r.tracker.progress) {
+    for (const [id, peer] of r.tracker.direct) {
       progress.set(id, {
         match: peer.match,
         next: peer.next,

@@ -6,6 +6,7 @@ import { Packr } from 'msgpackr';
 import { unreachable } from '../base/assert.ts';
 import type { ConfChange, ConfState, Entry, Message, ProposedEntry, SnapshotMeta } from '../raft/types.ts';
 import type { PeerMessage } from './peer-message.ts';
+import { WANTS } from './peer-message.ts';
 import { CHANGE_TYPES, MESSAGE_CODES, TRANSITIONS } from './schema.ts';
 import { WireError } from './wire-error.ts';
 
@@ -40,12 +41,13 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
         message.last,
         message.records,
         message.checksum,
+        ...(message.isRelayed ? [true] : []),
       ];
     case 'snapshotAck':
       return [MESSAGE_CODES.snapshotAck, message.index, message.term, message.next];
     case 'members':
       return [
-        MESSAGE_CODES.members,
+        message.isRelayed ? MESSAGE_CODES.relays : MESSAGE_CODES.members,
         message.index,
         message.members.map(({ id, peerId, addresses }) => [id, peerId, addresses]),
         ...(message.leaders === undefined ? [] : [message.leaders]),
@@ -57,6 +59,23 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
         MESSAGE_CODES.leaseGrant,
         ...[message.bootId, message.sequence, message.index, message.holdMs, message.renewMs],
       ];
+    case 'follow':
+      return [MESSAGE_CODES.follow, message.applied, WANTS.indexOf(message.wants), message.beat, message.read];
+    case 'confirm':
+      return [MESSAGE_CODES.confirm, message.beat, message.read, message.index, message.leader];
+    case 'feed':
+      return [MESSAGE_CODES.feed, message.term, message.after, message.entries.map(entryFields)];
+    case 'reports':
+      return [
+        MESSAGE_CODES.reports,
+        message.reports.map(({ id, applied, renewal }) => [
+          id,
+          applied,
+          ...(renewal ? fieldsOf(renewal).slice(1) : []),
+        ]),
+      ];
+    case 'grants':
+      return [MESSAGE_CODES.grants, message.grants.map(({ to, grant }) => [to, ...fieldsOf(grant).slice(1)])];
     default:
       return unreachable(message);
   }

@@ -1,5 +1,5 @@
 /** Messages between the loops of two hosts. `frame.ts` has the encoding and its limits. */
-import type { LogIndex, Message, NodeId, SnapshotMeta } from '../raft/types.ts';
+import type { Entry, LogIndex, Message, NodeId, SnapshotMeta, Term } from '../raft/types.ts';
 
 /** A Raft message. Messages that are local to a host are excluded. */
 export interface RaftPeerMessage {
@@ -21,6 +21,8 @@ export interface SnapshotChunk {
   readonly records: readonly (readonly [string, Uint8Array])[];
   /** CRC-32 over the records' keys and values. */
   readonly checksum: number;
+  /** Set by a relay, which need not be the leader. */
+  readonly isRelayed?: true;
 }
 
 /** Asks for the piece at `next`. A number past the last piece confirms that the snapshot is complete. */
@@ -48,6 +50,8 @@ export interface MembersMessage {
   readonly members: readonly PeerAddress[];
   /** The members that may lead. Only in a cluster that confines its agents, so older builds never get it. */
   readonly leaders?: readonly NodeId[];
+  /** The receiver follows a relay. `members` then has only the relays. */
+  readonly isRelayed?: true;
 }
 
 /** A host asks the leader to renew its lease. */
@@ -78,5 +82,62 @@ export interface LeaseGrantMessage {
 /** Messages about leases. */
 export type LeaseMessage = LeaseRenewMessage | LeaseGrantMessage;
 
+/**
+ * What an agent wants from a relay, in the order of the codes on the wire. `nothing`: the relay is only its spare. `next`:
+ * the entries after the last feed. `again`: all that it has not applied, because a feed was lost.
+ */
+export const WANTS = ['nothing', 'next', 'again'] as const;
+
+/** From an agent to a relay. */
+export interface FollowMessage {
+  readonly type: 'follow';
+  readonly applied: LogIndex;
+  readonly wants: (typeof WANTS)[number];
+  /** Number of a heartbeat that the relay should confirm; 0 for none. */
+  readonly beat: number;
+  /** Context of a linearizable read that the relay should confirm; empty for none. */
+  readonly read: string;
+}
+
+/** The answer to a heartbeat or a read. `index` covers everything that was committed when they reached the relay. */
+export interface ConfirmMessage {
+  readonly type: 'confirm';
+  readonly beat: number;
+  readonly read: string;
+  readonly index: LogIndex;
+  readonly leader: NodeId;
+}
+
+/** Committed entries for an agent. A feed without entries shows whether the one before it has arrived. */
+export interface FeedMessage {
+  readonly type: 'feed';
+  /** The relay's term. */
+  readonly term: Term;
+  readonly after: LogIndex;
+  readonly entries: readonly Entry[];
+}
+
+/** What a relay has heard from one agent. */
+export interface AgentReport {
+  readonly id: NodeId;
+  readonly applied: LogIndex;
+  readonly renewal?: LeaseRenewMessage;
+}
+
+/** From a relay to the leader. */
+export interface ReportsMessage {
+  readonly type: 'reports';
+  readonly reports: readonly AgentReport[];
+}
+
+/** From the leader to a relay: leases for its agents. */
+export interface GrantsMessage {
+  readonly type: 'grants';
+  readonly grants: readonly { readonly to: NodeId; readonly grant: LeaseGrantMessage }[];
+}
+
+/** Messages between an agent, its relay and the leader. Sent only from command format 6 on. */
+export type RelayMessage = FollowMessage | ConfirmMessage | FeedMessage | ReportsMessage | GrantsMessage;
+
 /** Every message on a peer stream. */
-export type PeerMessage = RaftPeerMessage | SnapshotChunk | SnapshotAck | MembersMessage | LeaseMessage;
+export type PeerMessage = RaftPeerMessage | SnapshotChunk | SnapshotAck | MembersMessage | LeaseMessage | RelayMessage;

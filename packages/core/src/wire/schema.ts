@@ -14,6 +14,13 @@ import type {
   SnapshotMeta,
 } from '../raft/types.ts';
 import type { PeerAddress, PeerMessage } from './peer-message.ts';
+import {
+  type AgentReport,
+  type LeaseGrantMessage,
+  type LeaseRenewMessage,
+  type RelayMessage,
+  WANTS,
+} from './peer-message.ts';
 import { PayloadReader } from './reader.ts';
 import { WireError } from './wire-error.ts';
 
@@ -39,6 +46,12 @@ export const MESSAGE_CODES = {
   members: 66,
   leaseRenew: 67,
   leaseGrant: 68,
+  relays: 69,
+  follow: 70,
+  confirm: 71,
+  feed: 72,
+  reports: 73,
+  grants: 74,
 } as const;
 
 /** Ways to leave a joint configuration, in the order of their codes. Part of the wire format. */
@@ -101,7 +114,7 @@ export function checkAddressing(message: PeerMessage, sender: NodeId, receiver: 
 
 function readMessage(r: PayloadReader, code: number, fields: number): PeerMessage {
   if (code === MESSAGE_CODES.snapshotChunk) {
-    expectFields(fields, 6);
+    if (fields !== 7) expectFields(fields, 6);
     return {
       type: 'snapshotChunk',
       term: r.uint(),
@@ -110,28 +123,28 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
       last: r.bool(),
       records: readList(r, WIRE_LIMITS.records, readRecord),
       checksum: r.uint(),
+      ...(fields === 7 && r.bool() ? { isRelayed: true } : {}),
     };
   }
   if (code === MESSAGE_CODES.snapshotAck) {
     expectFields(fields, 3);
     return { type: 'snapshotAck', index: r.uint(), term: r.uint(), next: r.uint() };
   }
-  if (code === MESSAGE_CODES.members) {
+  if (code === MESSAGE_CODES.members || code === MESSAGE_CODES.relays) {
     if (fields !== 3) expectFields(fields, 2);
     const [index, members] = [r.uint(), readList(r, WIRE_LIMITS.introduced, readIntroduced)];
     const leaders = fields === 3 ? { leaders: readList(r, WIRE_LIMITS.introduced, readMember) } : {};
-    return { type: 'members', index, members, ...leaders };
+    return {
+      type: 'members',
+      index,
+      members,
+      ...leaders,
+      ...(code === MESSAGE_CODES.relays ? { isRelayed: true } : {}),
+    };
   }
-  if (code === MESSAGE_CODES.leaseRenew) {
-    if (fields !== 3) expectFields(fields, 2);
-    const renew = { type: 'leaseRenew', bootId: r.string(WIRE_LIMITS.bootIdBytes), sequence: r.uint() } as const;
-    return fields === 3 && r.bool() ? { ...renew, isDiskSlow: true } : renew;
-  }
-  if (code === MESSAGE_CODES.leaseGrant) {
-    expectFields(fields, 5);
-    const bootId = r.string(WIRE_LIMITS.bootIdBytes);
-    return { type: 'leaseGrant', bootId, sequence: r.uint(), index: r.uint(), holdMs: r.uint(), renewMs: r.uint() };
-  }
+  if (code === MESSAGE_CODES.leaseRenew) return readRenewal(r, fields);
+  if (code === MESSAGE_CODES.leaseGrant) return readGrant(r, fields);
+  if (code >= MESSAGE_CODES.follow) return readRelay(r, code, fields);
   const least = RAFT_FIELDS[code] ?? unknownCode(code);
   const optional = fields - least;
   if (optional !== 0 && optional !== OPTIONAL_FIELDS[code]) expectFields(fields, least);
@@ -139,6 +152,51 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
   const to = r.positive();
   const term = r.uint();
   return { type: 'raft', message: readRaft(r, code, { from, to, term }, optional > 0) };
+}
+
+function readRenewal(r: PayloadReader, fields: number): LeaseRenewMessage {
+  if (fields !== 3) expectFields(fields, 2);
+  const renew = { type: 'leaseRenew', bootId: r.string(WIRE_LIMITS.bootIdBytes), sequence: r.uint() } as const;
+  return fields === 3 && r.bool() ? { ...renew, isDiskSlow: true } : renew;
+}
+
+function readGrant(r: PayloadReader, fields: number): LeaseGrantMessage {
+  expectFields(fields, 5);
+  const bootId = r.string(WIRE_LIMITS.bootIdBytes);
+  return { type: 'leaseGrant', bootId, sequence: r.uint(), index: r.uint(), holdMs: r.uint(), renewMs: r.uint() };
+}
+
+function readReport(r: PayloadReader): AgentReport {
+  const fields = r.arrayLength(5);
+  const [id, applied] = [r.positive(), r.uint()];
+  return fields === 2 ? { id, applied } : { id, applied, renewal: readRenewal(r, fields - 2) };
+}
+
+function readAddressedGrant(r: PayloadReader): { to: NodeId; grant: LeaseGrantMessage } {
+  const fields = r.arrayLength(6);
+  return { to: r.positive(), grant: readGrant(r, fields - 1) };
+}
+
+function readRelay(r: PayloadReader, code: number, fields: number): RelayMessage {
+  switch (code) {
+    case MESSAGE_CODES.follow:
+      expectFields(fields, 4);
+      return { type: 'follow', applied: r.uint(), wants: readCode(r, WANTS), beat: r.uint(), read: readContext(r) };
+    case MESSAGE_CODES.confirm:
+      expectFields(fields, 4);
+      return { type: 'confirm', beat: r.uint(), read: readContext(r), index: r.uint(), leader: r.positive() };
+    case MESSAGE_CODES.feed:
+      expectFields(fields, 3);
+      return { type: 'feed', term: r.uint(), after: r.uint(), entries: readEntries(r) };
+    case MESSAGE_CODES.reports:
+      expectFields(fields, 1);
+      return { type: 'reports', reports: readList(r, WIRE_LIMITS.members, readReport) };
+    case MESSAGE_CODES.grants:
+      expectFields(fields, 1);
+      return { type: 'grants', grants: readList(r, WIRE_LIMITS.members, readAddressedGrant) };
+    default:
+      return unknownCode(code);
+  }
 }
 
 /** Number of fields after the code, for each Raft message, without optional ones. */

@@ -60,7 +60,7 @@ export const CLIENT_MUTATIONS: readonly Mutation[] = [
       ports: (host, ports, deliver) => ({
         ...ports,
         transport: {
-          setPeers: (peers) => ports.transport.setPeers(peers),
+          setPeers: (...peers) => ports.transport.setPeers(...peers),
           send: (to, message) => {
             if (message.type !== 'raft' || message.message.type !== 'MsgReadIndex') {
               ports.transport.send(to, message);

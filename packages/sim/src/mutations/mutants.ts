@@ -32,6 +32,7 @@ import { PROJECT_MUTATIONS } from './projects.ts';
 import { PROTECTED_MUTATIONS } from './protected.ts';
 import { PROTOCOL_MUTATIONS } from './protocol.ts';
 import { READ_MUTATIONS } from './reads.ts';
+import { RELAY_MUTATIONS } from './relays.ts';
 import { REPLICA_MUTATIONS } from './replicas.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RESTART_LEASE_MUTATIONS } from './restart-leases.ts';
@@ -92,6 +93,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
   ...SHAPING_MUTATIONS,
+  ...RELAY_MUTATIONS,
   ...DEVICE_MUTATIONS,
   ...INSTALL_MUTATIONS,
   ...LIVE_MUTATIONS,

@@ -51,7 +51,7 @@ export function alterSent(alter: (message: Message) => Message): Tampering {
           const altered = message.type === 'raft' && isWhole(host);
           ports.transport.send(to, altered ? { ...message, message: alter(message.message) } : message);
         },
-        setPeers: (peers) => ports.transport.setPeers(peers),
+        setPeers: (...peers) => ports.transport.setPeers(...peers),
       },
     }),
   };

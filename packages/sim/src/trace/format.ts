@@ -64,6 +64,16 @@ export function describeMessage(peer: PeerMessage): string {
       return `lease renewal ${peer.sequence}`;
     case 'leaseGrant':
       return `lease ${peer.sequence} granted for ${peer.holdMs} ms as of ${peer.index}`;
+    case 'follow':
+      return `has ${peer.applied}, wants ${peer.wants}${peer.beat > 0 ? `, heartbeat ${peer.beat}` : ''}${peer.read && `, read ${peer.read}`}`;
+    case 'confirm':
+      return `heartbeat ${peer.beat}${peer.read && ` and read ${peer.read}`} confirmed at ${peer.index} under leader ${peer.leader}`;
+    case 'feed':
+      return `feed of ${peer.entries.length} after ${peer.after}, term ${peer.term}`;
+    case 'reports':
+      return `reports of ${peer.reports.map(({ id }) => id).join(',')}`;
+    case 'grants':
+      return `leases for ${peer.grants.map(({ to }) => to).join(',')}`;
     case 'raft':
       break;
   }

@@ -239,6 +239,13 @@ function contentOf(peer: PeerMessage): Pick<Row<'messages'>, 'term' | 'index' | 
       return { term: 0, index: 0, a: peer.sequence, b: 0 };
     case 'leaseGrant':
       return { term: 0, index: peer.index, a: peer.sequence, b: peer.holdMs };
+    case 'feed':
+      return { term: peer.term, index: peer.after, a: peer.entries.length, b: 0 };
+    case 'follow':
+    case 'confirm':
+    case 'reports':
+    case 'grants':
+      return { term: 0, index: 0, a: 0, b: 0 };
     case 'raft':
       break;
   }

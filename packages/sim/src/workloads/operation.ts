@@ -109,6 +109,8 @@ export interface Workload {
   readonly access?: true;
   /** Least number of agents at the start. */
   readonly agents?: number;
+  /** In a cluster with more hosts, agents follow relays. Default: as in n3xd. */
+  readonly directHosts?: number;
   /** Agents propose more than they may, and hosts change their roles. */
   readonly brokenAgents?: true;
   /** Adds VMs with secrets. */

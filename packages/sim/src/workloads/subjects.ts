@@ -12,6 +12,7 @@ import { MirrorParts } from './mirrors.ts';
 import { NotificationParts } from './notifications.ts';
 import type { Workload } from './operation.ts';
 import type { Parts } from './parts.ts';
+import { relayParts } from './relays.ts';
 import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
@@ -36,5 +37,6 @@ export function partsOf(
   if (mirrors) parts.push(new MirrorParts(world, state, random, mirrors, trustsLeases));
   if (workload.installs) parts.push(new InstallParts(world, state, random.fork('installs')));
   if (workload.shaping) parts.push(new ShapingParts(world, state, random.fork('shaping')));
+  if (workload.directHosts) parts.push(relayParts(world, random.fork('relays'), workload.directHosts));
   return parts;
 }

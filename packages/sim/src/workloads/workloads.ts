@@ -1,4 +1,6 @@
 /** The workloads by name. */
+
+import { assert } from '@n3x/core/base/assert';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
 import { mirrorWorkloads } from './mirror-workloads.ts';
 import type { Workload } from './operation.ts';
@@ -21,8 +23,7 @@ import {
   withVolumes,
 } from './requests.ts';
 
-/** All workloads by name. */
-export const WORKLOADS: Readonly<Record<string, Workload>> = {
+const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
   mixed: {
     ...{ name: 'mixed', summary: 'a mix of VMs, conditional writes, tokens and reads' },
     ...{ clients: 6, pauseMs: 150, membership: false, next: mixed },
@@ -362,4 +363,23 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'shaping', summary: 'hosts with VMs get slow or dead links for a limited time' },
     ...{ clients: 1, pauseMs: 1_500, membership: false, shaping: true, next: (source) => vmWrite(source, 'running') },
   },
+};
+
+/** The workload `like` with four agents, which follow relays. */
+function relayed(name: string, like: string, more: Partial<Workload> = {}): Record<string, Workload> {
+  const base = OF_SMALL_CLUSTERS[like];
+  assert(base !== undefined, `there is a workload ${like}`);
+  const summary = `like ${like}, with agents that follow relays as in a large cluster`;
+  return { [name]: { ...base, name, summary, agents: 4, directHosts: 3, ...more } };
+}
+
+/** All workloads by name. */
+export const WORKLOADS: Readonly<Record<string, Workload>> = {
+  ...OF_SMALL_CLUSTERS,
+  ...relayed('relays', 'failover'),
+  ...relayed('relay-clients', 'mixed'),
+  ...relayed('relay-roles', 'agents'),
+  ...relayed('relay-rollouts', 'rollouts'),
+  // Joins and leaves take this cluster across the limit, in both directions.
+  ...relayed('relay-limit', 'membership', { agents: 2, directHosts: 5 }),
 };

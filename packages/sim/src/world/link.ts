@@ -1,5 +1,6 @@
 /** One direction between two hosts of the simulated network, and its messages in flight. */
 import type { Random } from '@n3x/core/base/random';
+import type { Dialling } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { LinkProfile } from './link-profile.ts';
@@ -15,6 +16,7 @@ export interface Incarnation {
   readonly id: NodeId;
   readonly handlers: NetworkHandlers;
   peers: ReadonlySet<NodeId>;
+  dialling?: Dialling | undefined;
 }
 
 /** A message in flight. */

@@ -11,6 +11,8 @@ const MEMBER_BYTES = 90;
 /** Approximate length in bytes of the frame with `message`. */
 export function messageBytes(message: PeerMessage): number {
   switch (message.type) {
+    case 'follow':
+    case 'confirm':
     case 'snapshotAck':
     case 'leaseRenew':
     case 'leaseGrant':
@@ -22,6 +24,12 @@ export function messageBytes(message: PeerMessage): number {
     }
     case 'members':
       return BASE_BYTES + message.members.length * MEMBER_BYTES;
+    case 'feed':
+      return message.entries.reduce((bytes, entry) => bytes + entryBytes(entry), BASE_BYTES);
+    case 'reports':
+      return BASE_BYTES * (1 + message.reports.length);
+    case 'grants':
+      return BASE_BYTES * (1 + message.grants.length);
     case 'raft':
       return BASE_BYTES + raftBytes(message.message);
   }

@@ -6,7 +6,7 @@
  */
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
-import type { PeerAddress, TransportPort } from '@n3x/core/ports/transport';
+import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { decodePeerMessage, encodePeerMessage } from '@n3x/core/wire/codec';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
@@ -31,50 +31,10 @@ import {
   slowed,
 } from './link-profile.ts';
 import { messageBytes } from './message-size.ts';
+import type { DetachKind, NetworkClock, NetworkEvent, NetworkStats, SimNetworkOptions } from './network-parts.ts';
 import { type Obstacle, Reachability } from './reachability.ts';
 
-/** The virtual time that a network needs. */
-export interface NetworkClock {
-  /** True time in ms. */
-  readonly nowMs: number;
-  /** Calls `run` once, `delayMs` from now. */
-  after(delayMs: number, run: () => void): unknown;
-}
-
-/** Options of a network. */
-export interface SimNetworkOptions {
-  readonly clock: NetworkClock;
-  /** The network's own generator. Every link forks one from it. */
-  readonly random: Random;
-  /** Profile of all links without their own. */
-  readonly profile?: LinkProfile;
-  /** `wire` sends real bytes through the real codec. `reference` passes the message object on, which is faster. */
-  readonly codec?: 'wire' | 'reference';
-  /** Receives all events in order. */
-  readonly onEvent?: (event: NetworkEvent) => void;
-}
-
-/** An event on the link from one host to another. */
-export interface NetworkEvent {
-  readonly type: 'sent' | 'delivered' | 'lost' | 'doubled' | 'shed' | 'refused' | 'connected' | 'disconnected';
-  readonly from: NodeId;
-  readonly to: NodeId;
-  readonly message?: PeerMessage;
-}
-
-/** How a host ends: its process, which its kernel reports to the peers, or its power, which the peers must find out. */
-export type DetachKind = 'process' | 'power';
-
-/** Totals since the creation of the network. */
-export interface NetworkStats {
-  readonly sent: number;
-  readonly delivered: number;
-  readonly lost: number;
-  readonly doubled: number;
-  readonly shed: number;
-  /** Frames that were not valid messages from their sender to their receiver. */
-  readonly refused: number;
-}
+export type { DetachKind, NetworkClock, NetworkEvent, NetworkStats, SimNetworkOptions };
 
 /**
  * In ms, as in the real transport: the longest pause between attempts to connect, and the times after which a silent
@@ -126,8 +86,8 @@ export class SimNetwork {
       send: (to, message) => {
         if (this.#hosts.get(id) === host) this.#send(host, to, message);
       },
-      setPeers: (peers) => {
-        if (this.#hosts.get(id) === host) this.#setPeers(host, peers);
+      setPeers: (peers, dialling) => {
+        if (this.#hosts.get(id) === host) this.#setPeers(host, peers, dialling);
       },
     };
   }
@@ -250,8 +210,10 @@ export class SimNetwork {
     return { ...this.#counts };
   }
 
-  #setPeers(host: Incarnation, peers: readonly PeerAddress[]): void {
+  #setPeers(host: Incarnation, peers: readonly PeerAddress[], dialling: Dialling | undefined): void {
     const former = host.peers;
+    const wanted = [...former].filter((id) => this.#wants(host.id, id));
+    host.dialling = dialling;
     host.peers = new Set(peers.map((peer) => peer.id).filter((id) => id !== host.id));
     for (const id of former) {
       if (host.peers.has(id)) continue;
@@ -260,8 +222,17 @@ export class SimNetwork {
       if (back.connected) this.#breakLater(back, this.#latency(back), 'gone');
     }
     for (const id of host.peers) {
-      if (!former.has(id)) this.#attemptLater(this.#link(host.id, id), 0);
+      const link = this.#link(host.id, id);
+      if (!this.#wants(host.id, id)) this.#disconnect(link);
+      else if (!wanted.includes(id) && !link.connected) this.#attemptLater(link, 0);
     }
+  }
+
+  /** Whether `from` keeps a session to `to`. */
+  #wants(from: NodeId, to: NodeId): boolean {
+    const { peers, dialling } = this.#hosts.get(from) ?? {};
+    if (peers?.has(to) !== true) return false;
+    return dialling === undefined || dialling.only.has(to) || (dialling.answers && this.isConnected(to, from));
   }
 
   #send(host: Incarnation, to: NodeId, message: PeerMessage): void {
@@ -362,7 +333,8 @@ export class SimNetwork {
   /** A session needs two running hosts that are each other's peers, and an open path in both directions. */
   #canConnect(link: Link): boolean {
     const [from, to] = [this.#hosts.get(link.from), this.#hosts.get(link.to)];
-    if (from === undefined || to === undefined || !from.peers.has(link.to) || !to.peers.has(link.from)) return false;
+    if (from === undefined || to === undefined || !this.#wants(from.id, to.id) || !to.peers.has(link.from))
+      return false;
     return this.isOpen(link.from, link.to);
   }
 
@@ -375,7 +347,7 @@ export class SimNetwork {
 
   #attempt(link: Link): void {
     const host = this.#hosts.get(link.from);
-    if (link.connected || host === undefined || !host.peers.has(link.to)) return;
+    if (link.connected || host === undefined || !this.#wants(link.from, link.to)) return;
     if (!this.#canConnect(link)) {
       const pause = link.pauseMs * (0.5 + link.random.below(1_000) / 2_000);
       link.pauseMs = Math.min(link.pauseMs * 2, LAST_PAUSE_MS);
@@ -420,6 +392,9 @@ export class SimNetwork {
     if (!wasConnected) return;
     this.#onEvent?.({ type: 'disconnected', from: link.from, to: link.to });
     this.#hosts.get(link.from)?.handlers.onPeer(link.to, false);
+    const back = this.#link(link.to, link.from);
+    const wasAnswer = this.#hosts.get(link.to)?.dialling !== undefined && !this.#wants(link.to, link.from);
+    if (wasAnswer && back.connected) this.#breakLater(back, this.#latency(back), 'gone');
   }
 
   #reset(link: Link): void {

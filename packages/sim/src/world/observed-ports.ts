@@ -27,7 +27,7 @@ export function observedPorts(ports: Ports, host: ObservedHost, observer: WorldO
         observer.sending?.(host, to, message);
         ports.transport.send(to, message);
       },
-      setPeers: (peers) => ports.transport.setPeers(peers),
+      setPeers: (...peers) => ports.transport.setPeers(...peers),
     },
   };
 }

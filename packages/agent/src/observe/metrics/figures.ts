@@ -94,8 +94,8 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
   const states = tally(HOST_STATES);
   for (const host of hosts) states.add(stateOf(host));
   const lagOf = (id: number): number | undefined => {
-    const progress = raft.progress.get(id);
-    return progress && raft.lastIndex - progress.match;
+    const match = raft.progress.get(id)?.match ?? loop.relayed.get(id);
+    return match === undefined ? undefined : raft.lastIndex - match;
   };
   yield ['n3x_hosts', states.series()];
   yield ['n3x_voters', voters.length];

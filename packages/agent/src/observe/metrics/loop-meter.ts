@@ -15,7 +15,7 @@ const TIMED_MAX = 1024;
 const LOST_MS = 10_000;
 
 /** The parts of a loop that metrics read. */
-export type MeteredLoop = Pick<HostLoop, 'state' | 'status' | 'lease' | 'raft'>;
+export type MeteredLoop = Pick<HostLoop, 'state' | 'status' | 'lease' | 'raft' | 'relayed'>;
 
 /** Times work that has rising numbers and ends in their order. */
 class OrderedWork {
@@ -98,9 +98,9 @@ export class LoopMeter {
           if (sent.type === 'raft' && sent.message.type === 'MsgHeartbeat') this.#beating(to, sent.message);
           transport.send(to, sent);
         },
-        setPeers: (peers) => {
+        setPeers: (peers, dialling) => {
           keepOnly(this.roundTrips, () => peers.map(({ id }) => id));
-          transport.setPeers(peers);
+          transport.setPeers(peers, dialling);
         },
       },
       driver: {

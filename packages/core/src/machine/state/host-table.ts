@@ -1,5 +1,12 @@
 /** Looks up hosts by id, by name and by peer id. */
 import type { Host } from '../../model/host.ts';
+import { same } from './difference.ts';
+
+/** What decides whether and how the others talk to a host. The reachability of voters decides when one can be cut off. */
+function asMember({ peerId, addresses, membership, removed, settings, facts, reachable }: Host): unknown {
+  const counts = membership !== 'learner' || settings.role !== 'agent';
+  return [peerId, addresses, membership, removed, settings.role, facts?.commandFormats, counts && reachable];
+}
 
 /** All hosts. */
 export class HostTable {
@@ -7,6 +14,8 @@ export class HostTable {
   readonly #idByName = new Map<string, number>();
   readonly #idByPeer = new Map<string, number>();
   #version = 0;
+  /** Like {@link version}, but only for changes that concern connections. */
+  membersVersion = 0;
 
   /** Number of hosts. */
   get size(): number {
@@ -45,6 +54,7 @@ export class HostTable {
     this.#idByName.set(host.name, host.id);
     this.#idByPeer.set(host.peerId, host.id);
     this.#version += 1;
+    if (before === undefined || !same(asMember(before), asMember(host))) this.membersVersion += 1;
     return before;
   }
 
@@ -52,6 +62,7 @@ export class HostTable {
   delete(host: Host): void {
     this.#unname(host);
     this.#byId.delete(host.id);
+    this.membersVersion += 1;
     this.#version += 1;
   }
 

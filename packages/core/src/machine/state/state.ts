@@ -109,6 +109,11 @@ export class ClusterState {
     return this.#tables.hosts.version;
   }
 
+  /** Like {@link hostsVersion}, but only for changes that concern the connections between hosts. */
+  get membersVersion(): number {
+    return this.#tables.hosts.membersVersion;
+  }
+
   /** Number of hosts. */
   get hostCount(): number {
     return this.#tables.hosts.size;

@@ -39,10 +39,28 @@ export class Tracker {
   progress: ProgressMap = new Map();
   readonly limits: InflightLimits;
   readonly #votes = new Map<NodeId, boolean>();
+  #relayed: ReadonlySet<NodeId> = new Set();
+  #direct: { readonly of: ProgressMap; readonly progress: ProgressMap } | undefined;
   readonly #match = (id: NodeId): LogIndex => this.progress.get(id)?.match ?? 0;
 
   constructor(limits: InflightLimits) {
     this.limits = limits;
+  }
+
+  /** See `RawNode.setRelayed`. */
+  setRelayed(ids: ReadonlySet<NodeId>): void {
+    this.#relayed = ids;
+    this.#direct = undefined;
+  }
+
+  /** The progress of the members that follow the leader itself. Voters always do. */
+  get direct(): ProgressMap {
+    if (this.#relayed.size === 0) return this.progress;
+    if (this.#direct?.of !== this.progress) {
+      const progress = new Map([...this.progress].filter(([id]) => this.isVoter(id) || !this.#relayed.has(id)));
+      this.#direct = { of: this.progress, progress };
+    }
+    return this.#direct.progress;
   }
 
   /** Creates a progress with this tracker's limits. */

@@ -30,7 +30,7 @@ export function withLateReports(
   isOn: () => boolean,
 ): TransportPort {
   return {
-    setPeers: (peers) => inner.setPeers(peers),
+    setPeers: (...peers) => inner.setPeers(...peers),
     send: (to, message) => {
       if (isOn() && isAboutMirrors(message) && random.below(ONE_OF) === 0)
         time.after(random.below(LATE_MS), () => inner.send(to, message));

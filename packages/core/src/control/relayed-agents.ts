@@ -1,0 +1,40 @@
+/** What a leader knows of agents from their relays. */
+
+import type { Command } from '../machine/command.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { LogIndex, NodeId } from '../raft/types.ts';
+import { CONTROL_OPTIONS } from './decision.ts';
+
+/** Longest time in ms after the first report for which a leader waits for further agents. */
+const RETURN_MS = 60_000;
+
+/** The knowledge of one leader. Times are monotonic, in ms. */
+export class RelayedAgents {
+  /** How far each agent has applied the log. */
+  readonly applied = new Map<NodeId, LogIndex>();
+  #firstMs = 0;
+  #waitsUntilMs = Number.NEGATIVE_INFINITY;
+
+  reported(id: NodeId, applied: LogIndex, nowMs: number): void {
+    if (this.applied.size === 0) this.#firstMs = nowMs;
+    if (!this.applied.has(id))
+      this.#waitsUntilMs = Math.min(nowMs + CONTROL_OPTIONS.lostAfterMs, this.#firstMs + RETURN_MS);
+    this.applied.set(id, applied);
+  }
+
+  /**
+   * Whether a command would give up an agent that may still be on its way. After a restart of the servers, hundreds of
+   * agents need longer than a lease to connect. So the leader gives up none of them while others are still arriving.
+   */
+  isTooEarly(state: ClusterState, command: Command, nowMs: number): boolean {
+    const givesUp = command.type === 'vmFailover' || (command.type === 'hostReachable' && !command.reachable);
+    if (!givesUp || nowMs >= this.#waitsUntilMs || this.applied.has(command.hostId)) return false;
+    return state.host(command.hostId)?.settings.role === 'agent';
+  }
+
+  /** Call this when this host stops being leader. */
+  clear(): void {
+    this.applied.clear();
+    this.#waitsUntilMs = Number.NEGATIVE_INFINITY;
+  }
+}

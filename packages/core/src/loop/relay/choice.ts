@@ -1,0 +1,97 @@
+/**
+ * Chooses the relay of an agent. The agent also stays connected to a spare, because no server could take hundreds of new
+ * connections within the rest of a lease.
+ */
+
+import { recordHash } from '../../machine/state/record-hash.ts';
+import { NONE, type NodeId } from '../../raft/types.ts';
+
+/** Most relays that an agent connects to while it searches for a working one. */
+const LINKS_MAX = 5;
+/** Time in ms for which a failure counts against a relay. */
+const FAILED_MS = 30_000;
+
+/** What an agent knows about the relays. Times are monotonic. */
+export interface RelayView {
+  readonly relays: readonly NodeId[];
+  readonly connected: ReadonlySet<NodeId>;
+  readonly leader: NodeId;
+  readonly nowMs: number;
+  isReachable(id: NodeId): boolean;
+}
+
+/** The choice of one agent. */
+export class RelayChoice {
+  /** The relay in use. */
+  relay: NodeId = NONE;
+  /** The relays to connect to. A change replaces the list. */
+  linked: readonly NodeId[] = [];
+  readonly #hostId: NodeId;
+  readonly #failedMs = new Map<NodeId, number>();
+
+  constructor(hostId: NodeId) {
+    this.#hostId = hostId;
+  }
+
+  /** Call this when the relays or the connections have changed. */
+  update(view: RelayView): void {
+    for (const id of this.#failedMs.keys()) if (!view.relays.includes(id)) this.#failedMs.delete(id);
+    const kept = this.linked.filter((id) => view.relays.includes(id));
+    this.linked = kept.length > 0 ? kept : this.#ranked(view).slice(0, 2);
+    if (!this.linked.includes(this.relay) || !view.connected.has(this.relay)) this.#takeNext(view);
+  }
+
+  /** A relay has confirmed a heartbeat. */
+  answered(id: NodeId): void {
+    this.#failedMs.delete(id);
+  }
+
+  /** The relay in use does not answer. Takes the spare, or connects to one more relay if that has failed too. */
+  failed(view: RelayView): void {
+    this.#failedMs.set(this.relay, view.nowMs);
+    this.#noteUnconnected(view);
+    if (this.linked.every((id) => this.#hasFailed(id, view))) {
+      const further = this.#byFailure(this.#ranked(view).filter((id) => !this.linked.includes(id)));
+      this.linked = [...this.linked, ...further.slice(0, 1)].slice(-LINKS_MAX);
+    }
+    this.#takeNext(view);
+  }
+
+  /** Moves towards the two best relays. It gives up no connection before both are there. */
+  review(view: RelayView): void {
+    this.#noteUnconnected(view);
+    const isOpen = (id: NodeId): boolean => view.connected.has(id);
+    const best = this.#ranked(view).slice(0, 2);
+    const works = (id: NodeId): boolean => isOpen(id) && view.isReachable(id) && !this.#hasFailed(id, view);
+    this.relay = best.find(works) ?? this.relay;
+    const kept = best.every(isOpen) ? [] : this.linked.filter(isOpen);
+    this.linked = [...new Set([this.relay, ...best, ...kept])].slice(0, LINKS_MAX);
+  }
+
+  #noteUnconnected({ connected, nowMs }: RelayView): void {
+    for (const id of this.linked) if (!connected.has(id)) this.#failedMs.set(id, nowMs);
+  }
+
+  #takeNext({ connected }: RelayView): void {
+    this.relay = this.#byFailure(this.linked).find((id) => connected.has(id)) ?? this.linked[0] ?? NONE;
+  }
+
+  #hasFailed(id: NodeId, { nowMs }: RelayView): boolean {
+    return nowMs - (this.#failedMs.get(id) ?? Number.NEGATIVE_INFINITY) < FAILED_MS;
+  }
+
+  /** The relay with the latest failure comes last. */
+  #byFailure(ids: readonly NodeId[]): NodeId[] {
+    return ids.toSorted((a, b) => (this.#failedMs.get(a) ?? -1) - (this.#failedMs.get(b) ?? -1));
+  }
+
+  /** The best comes first. The leader is the last of the working ones, and a hash spreads the agents over the others. */
+  #ranked(view: RelayView): NodeId[] {
+    const flaws = (id: NodeId): number => {
+      if (!view.connected.has(id) && this.#hasFailed(id, view)) return 3;
+      return view.isReachable(id) ? Number(id === view.leader) : 2;
+    };
+    const hash = (id: NodeId): number => recordHash('relay', [this.#hostId, id]);
+    return view.relays.toSorted((a, b) => flaws(a) - flaws(b) || hash(a) - hash(b));
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * An agent's side of a relay. The relay confirms each heartbeat after a linearizable read. So one timeout covers a relay
+ * that is dead, cut off from the leader, or behind with the log.
+ */
+
+import { backoffDelay } from '../../base/backoff.ts';
+import { CONTROL_OPTIONS } from '../../control/decision.ts';
+import { leaseTimingOf, renewEveryMs } from '../../model/lease-timing.ts';
+import { NONE, type NodeId } from '../../raft/types.ts';
+import type { ConfirmMessage, FeedMessage, FollowMessage } from '../../wire/peer-message.ts';
+import { RelayChoice, type RelayView } from './choice.ts';
+import type { RelayParts } from './parts.ts';
+
+/** Most time in ms between two heartbeats. Each goes out with a renewal, so it must come just before that is due. */
+const BEAT_MS = 1_400;
+/** Time in ms between two messages to a spare relay, which show whether its connection still works. */
+export const SPARE_MS = 10_000;
+/** Longest wait in ms for a confirmation, and for the next piece of a snapshot. */
+const PATIENCE_MAX_MS = 10_000;
+/** Mean time between two reviews of the choice. It grows with the cluster, so that servers get new connections slowly. */
+const REVIEW_MS = { least: 2_000, perHost: 20 };
+/** Most unconfirmed heartbeats that are remembered. */
+const BEATS_KEPT = 32;
+
+/** One agent, for as long as it follows relays. Times are monotonic, in ms. */
+export class Following {
+  readonly choice: RelayChoice;
+  readonly #parts: RelayParts;
+  readonly #connected: ReadonlySet<NodeId>;
+  readonly #sentMs = new Map<number, number>();
+  #relays: readonly NodeId[] = [];
+  #nowMs: number;
+  #leader: NodeId;
+  #confirmedMs: number;
+  #roundTripMs = 0;
+  #beat = 0;
+  #beatMs = Number.NEGATIVE_INFINITY;
+  #waitingSinceMs: number | null = null;
+  #failures = 0;
+  #pieceMs = Number.NEGATIVE_INFINITY;
+  #reviewMs: number | undefined;
+  #spareMs = 0;
+  /** The relay that has got the last heartbeat, and the last index that it was told. */
+  #told = { relay: NONE, applied: 0 };
+
+  /** `connected` is live. `leader` is the host that this one has followed so far. */
+  constructor(parts: RelayParts, connected: ReadonlySet<NodeId>, leader: NodeId, nowMs: number) {
+    this.#parts = parts;
+    this.#connected = connected;
+    this.#leader = leader;
+    this.#nowMs = nowMs;
+    this.#confirmedMs = nowMs;
+    this.choice = new RelayChoice(parts.hostId);
+  }
+
+  /** The leader, if a relay has lately confirmed that it has a quorum. */
+  get leader(): NodeId {
+    return this.#nowMs - this.#confirmedMs <= CONTROL_OPTIONS.lostAfterMs ? this.#leader : NONE;
+  }
+
+  /** Call this when the relays have changed. */
+  setRelays(relays: readonly NodeId[]): void {
+    this.#relays = relays;
+    this.choice.update(this.#view);
+  }
+
+  /** The stream to a peer has opened or broken. */
+  stream(id: NodeId, isOpen: boolean): void {
+    if (!isOpen && id === this.choice.relay) this.choice.failed(this.#view);
+    else this.choice.update(this.#view);
+    if (!isOpen) return;
+    if (id === this.choice.relay) this.#beginAgain();
+    else this.#follow(id, { wants: 'nothing' });
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (nowMs >= this.#spareMs) {
+      this.#spareMs = nowMs + SPARE_MS;
+      for (const id of this.choice.linked) if (id !== this.choice.relay) this.#follow(id, { wants: 'nothing' });
+    }
+    // Another relay would begin the snapshot from its start.
+    if (nowMs - this.#pieceMs < PATIENCE_MAX_MS) return;
+    if (this.#waitingSinceMs === null) this.#review();
+    else if (nowMs - this.#waitingSinceMs >= this.#patienceMs) {
+      this.#failures++;
+      this.choice.failed(this.#view);
+      this.#beginAgain();
+    }
+  }
+
+  /** Sends a heartbeat if it is due, or else acknowledges what was applied. */
+  run(): void {
+    const { relay } = this.choice;
+    if (relay !== this.#told.relay) {
+      this.#parts.journal.log(this.#failures > 1 ? 'debug' : 'info', 'relay.following', { relay });
+      if (this.#told.relay !== NONE) this.#follow(this.#told.relay, { wants: 'nothing' });
+      this.#told.relay = relay;
+      this.#beginAgain();
+    }
+    const pauseMs = this.#waitingSinceMs === null ? this.#everyMs : Math.min(this.#everyMs, this.#patienceMs / 2);
+    if (this.#nowMs - this.#beatMs >= pauseMs) {
+      this.#beatMs = this.#nowMs;
+      this.#waitingSinceMs ??= this.#nowMs;
+      this.#sentMs.set(++this.#beat, this.#nowMs).delete(this.#beat - BEATS_KEPT);
+      this.#follow(relay, { beat: this.#beat });
+      this.#parts.renewLease();
+    } else if (this.#parts.consensus.applied.index !== this.#told.applied) this.#follow(relay, {});
+  }
+
+  /** Like `Consensus.propose`. */
+  propose(payloads: readonly Uint8Array[]): boolean {
+    const [from, to] = [this.#parts.hostId, this.choice.relay];
+    if (!this.#connected.has(to)) return false;
+    const entries = payloads.map((data) => ({ type: 'normal', data }) as const);
+    this.#parts.transport.send(to, { type: 'raft', message: { type: 'MsgProp', from, to, term: 0, entries } });
+    return true;
+  }
+
+  /** Like `Consensus.readIndex`. */
+  readIndex(context: string): void {
+    this.#follow(this.choice.relay, { read: context });
+  }
+
+  /** Handles a confirmation. A late one from a former relay counts too, and shows how slow the link is. */
+  confirmed(from: NodeId, { beat, read, index, leader }: ConfirmMessage): void {
+    if (read !== '') this.#parts.readConfirmed(read, index);
+    const sentMs = this.#sentMs.get(beat);
+    if (sentMs === undefined) return;
+    for (const earlier of this.#sentMs.keys()) if (earlier <= beat) this.#sentMs.delete(earlier);
+    const isNews = leader !== this.leader;
+    this.#leader = leader;
+    this.#confirmedMs = this.#nowMs;
+    this.#roundTripMs = isNews && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
+    this.#failures = 0;
+    this.choice.answered(from);
+    if (from === this.choice.relay) this.#waitingSinceMs = null;
+    if (isNews) this.#parts.leaderChanged(leader);
+  }
+
+  fed(from: NodeId, { term, after, entries }: FeedMessage): void {
+    const { node } = this.#parts.consensus;
+    if (after <= node.committed) node.learn(term, entries);
+    else if (from === this.choice.relay) this.#follow(from, { wants: 'again' });
+  }
+
+  /** Whether to take a piece of a snapshot from this host. The pieces of two relays would displace each other. */
+  takesPiece(from: NodeId, isLast: boolean): boolean {
+    if (from !== this.choice.relay) return false;
+    this.#pieceMs = isLast ? Number.NEGATIVE_INFINITY : this.#nowMs;
+    return true;
+  }
+
+  #beginAgain(): void {
+    this.#beatMs = Number.NEGATIVE_INFINITY;
+    this.#pieceMs = Number.NEGATIVE_INFINITY;
+    this.#waitingSinceMs = this.#nowMs;
+  }
+
+  #review(): void {
+    if (this.#reviewMs !== undefined) {
+      if (this.#nowMs < this.#reviewMs) return;
+      this.choice.review(this.#view);
+    }
+    const meanMs = Math.max(REVIEW_MS.least, this.#parts.state().hostCount * REVIEW_MS.perHost);
+    this.#reviewMs = this.#nowMs + meanMs / 2 + this.#parts.random.below(meanMs);
+  }
+
+  #follow(to: NodeId, { wants = 'next', beat = 0, read = '' }: Partial<FollowMessage>): void {
+    const applied = this.#parts.consensus.applied.index;
+    if (wants !== 'nothing') this.#told.applied = applied;
+    this.#parts.transport.send(to, { type: 'follow', applied, wants, beat, read });
+  }
+
+  get #everyMs(): number {
+    return Math.min(BEAT_MS, renewEveryMs(leaseTimingOf(this.#parts.state().cluster?.settings)) - 100);
+  }
+
+  /** Two relays can fail within one lease. After that there is no hurry, and the servers may be busy. */
+  get #patienceMs(): number {
+    const usualMs = backoffDelay(this.#failures - 2, [this.#everyMs * 0.7, 2 * BEAT_MS]);
+    return Math.min(PATIENCE_MAX_MS, Math.max(usualMs, 2 * this.#roundTripMs));
+  }
+
+  get #view(): RelayView {
+    const isReachable = (id: NodeId): boolean => this.#parts.state().host(id)?.reachable !== false;
+    return { relays: this.#relays, connected: this.#connected, leader: this.#leader, nowMs: this.#nowMs, isReachable };
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * A relay gathers the heartbeats, renewals and reads of its agents. All of them together cost the leader one message and
+ * one read. The delay is safe for leases: an agent counts from its request, and the leader from the arrival.
+ */
+
+import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
+import type { AgentReport, FollowMessage, LeaseRenewMessage } from '../../wire/peer-message.ts';
+import type { Feeds } from './feeds.ts';
+import type { RelayParts } from './parts.ts';
+
+/** Least time in ms between two reports to the leader. */
+const GATHER_MS = 100;
+
+type Asked = Pick<FollowMessage, 'beat' | 'read'>;
+
+/** What one relay has gathered. It keeps only the latest of each agent. */
+export class Gathering {
+  readonly #parts: RelayParts;
+  readonly #feeds: Feeds;
+  readonly #reports = new Map<NodeId, AgentReport>();
+  /** Agents whose next acknowledgement is reported. Their heartbeats alone would always show them one heartbeat behind. */
+  readonly #catchingUp = new Map<NodeId, LogIndex>();
+  #asked = new Map<NodeId, Asked>();
+  #isDue = false;
+  #isReading = false;
+  #reportedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: RelayParts, feeds: Feeds) {
+    this.#parts = parts;
+    this.#feeds = feeds;
+  }
+
+  follow(id: NodeId, { applied, beat, read }: FollowMessage): void {
+    if (beat > 0 || applied >= (this.#catchingUp.get(id) ?? Number.POSITIVE_INFINITY)) {
+      this.#catchingUp.delete(id);
+      this.#reports.set(id, { ...this.#reports.get(id), id, applied });
+    }
+    if (beat === 0 && read === '') return;
+    const before = this.#asked.get(id);
+    this.#asked.set(id, { beat: beat || (before?.beat ?? 0), read: read || (before?.read ?? '') });
+    if (read !== '') this.#isDue = true;
+  }
+
+  /** Takes a renewal. False if its host does not follow this relay. */
+  renewal(id: NodeId, renewal: LeaseRenewMessage): boolean {
+    const applied = this.#feeds.appliedBy(id);
+    if (applied !== undefined) this.#reports.set(id, { id, applied, renewal });
+    return applied !== undefined;
+  }
+
+  end(id: NodeId): void {
+    this.#catchingUp.delete(id);
+  }
+
+  /** The reports to send now, if any. Call it on every tick, also without a leader: old reports would hide a lost agent. */
+  takeReports(nowMs: number): AgentReport[] | undefined {
+    if (this.#reports.size === 0 || nowMs - this.#reportedMs < GATHER_MS - 10) return undefined;
+    this.#reportedMs = nowMs;
+    this.#isDue = true;
+    const reports = [...this.#reports.values()];
+    this.#reports.clear();
+    return reports;
+  }
+
+  /** Confirms heartbeats and reads, after a read that has begun later than all of them. */
+  run(): void {
+    if (!this.#isDue || this.#isReading) return;
+    this.#isDue = false;
+    const asked = this.#asked;
+    if (asked.size === 0) return;
+    this.#asked = new Map();
+    this.#isReading = true;
+    this.#parts.read((outcome) => {
+      this.#isReading = false;
+      if (outcome.type === 'ready') this.#confirm(asked, outcome.index);
+    });
+  }
+
+  #confirm(asked: ReadonlyMap<NodeId, Asked>, index: LogIndex): void {
+    const { leader } = this.#parts.consensus;
+    if (leader === NONE) return;
+    for (const [id, { beat, read }] of asked) {
+      this.#parts.transport.send(id, { type: 'confirm', beat, read, index, leader });
+      this.#feeds.probe(id);
+      this.#feeds.hurry(id, index);
+      if (beat > 0 && (this.#feeds.appliedBy(id) ?? index) < index) this.#catchingUp.set(id, index);
+    }
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * In a large cluster, agents follow a server as their relay, and not the leader (`docs/decisions/relays.md`). This joins
+ * the three parts that a host may have: agent, relay and leader. In a small cluster it does nothing.
+ */
+
+import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
+import type { AgentReport, GrantsMessage, PeerMessage, RelayMessage } from '../../wire/peer-message.ts';
+import type { Introductions } from '../introductions.ts';
+import { Feeds } from './feeds.ts';
+import { Following, SPARE_MS } from './following.ts';
+import { Gathering } from './gathering.ts';
+import type { RelayParts } from './parts.ts';
+import { DIRECT, type Topology } from './topology.ts';
+
+/** Time in ms between two introductions to an agent that does not know yet that it should follow a relay. */
+const INVITE_MS = 1_000;
+/** The leader dials lost agents, because the servers may have new addresses. It takes so many, for so long each. */
+const CALLS = { hosts: 8, ms: 10_000 };
+
+/** The relaying of one host. */
+export class Relays {
+  /** Set while this host follows a relay. */
+  following: Following | undefined;
+  readonly #parts: RelayParts;
+  readonly #introductions: Introductions;
+  readonly #feeds: Feeds;
+  readonly #gathering: Gathering;
+  readonly #connected = new Set<NodeId>();
+  /** When each connected agent last showed that it follows relays. */
+  readonly #followedMs = new Map<NodeId, number>();
+  /** On the leader: the relay that has brought each agent's last renewal, and the grants for each relay. */
+  readonly #via = new Map<NodeId, NodeId>();
+  readonly #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
+  #topology: Topology = DIRECT;
+  #nowMs = 0;
+  #inviteMs = 0;
+  #callMs = 0;
+  #called: readonly NodeId[] = [];
+
+  constructor(parts: RelayParts, introductions: Introductions) {
+    this.#parts = parts;
+    this.#introductions = introductions;
+    this.#feeds = new Feeds(parts);
+    this.#gathering = new Gathering(parts, this.#feeds);
+  }
+
+  /** For each agent of this relay, the index after which it needs the log. */
+  needs(): LogIndex[] {
+    return this.#feeds.needs();
+  }
+
+  /** The stream to a peer has opened or broken. */
+  stream(id: NodeId, isOpen: boolean): void {
+    if (isOpen) this.#connected.add(id);
+    else {
+      this.#connected.delete(id);
+      this.#followedMs.delete(id);
+      this.#end(id);
+    }
+    this.following?.stream(id, isOpen);
+  }
+
+  /** Sees every message that has passed the screening. Returns it if the rest of the loop should handle it. */
+  receive(from: NodeId, message: PeerMessage): Exclude<PeerMessage, RelayMessage> | undefined {
+    switch (message.type) {
+      case 'raft':
+        if (message.message.type === 'MsgProp') this.#feeds.hurry(from);
+        return message;
+      case 'snapshotChunk':
+        return message.isRelayed && this.following?.takesPiece(from, message.last) !== true ? undefined : message;
+      case 'snapshotAck':
+        this.#feeds.acknowledged(from, message);
+        return message;
+      case 'leaseRenew':
+        if (this.#gathering.renewal(from, message)) return undefined;
+        this.#via.delete(from);
+        return message;
+      case 'members':
+      case 'leaseGrant':
+        return message;
+      default:
+        this.#handle(from, message);
+        return undefined;
+    }
+  }
+
+  #handle(from: NodeId, message: RelayMessage): void {
+    if (message.type === 'confirm') this.following?.confirmed(from, message);
+    else if (message.type === 'feed') this.following?.fed(from, message);
+    else if (message.type === 'reports') this.#reported(from, message.reports);
+    else if (message.type === 'grants') this.#passOn(message);
+    else if (this.following === undefined) {
+      this.#followedMs.set(from, this.#nowMs);
+      if (message.wants === 'nothing') this.#end(from);
+      else {
+        this.#feeds.follow(from, message);
+        this.#gathering.follow(from, message);
+      }
+    }
+  }
+
+  /** Sends a renewal or a grant, through a relay where there is one. */
+  send(to: NodeId, message: PeerMessage): void {
+    const via = this.#via.get(to);
+    if (message.type === 'leaseGrant' && via !== undefined) {
+      const grants = this.#grants.get(via) ?? [];
+      grants.push({ to, grant: message });
+      this.#grants.set(via, grants);
+    } else
+      this.#parts.transport.send(message.type === 'leaseRenew' ? (this.following?.choice.relay ?? to) : to, message);
+  }
+
+  /** `leader` is the one that this host hears from. */
+  tick(nowMs: number, leader: NodeId): void {
+    this.#nowMs = nowMs;
+    this.following?.tick(nowMs);
+    this.#feeds.tick(nowMs);
+    const reports = this.#gathering.takeReports(nowMs);
+    if (reports !== undefined && leader !== NONE) this.#deliver(leader, { type: 'reports', reports });
+    if (this.#topology === DIRECT || this.following !== undefined) return;
+    if (nowMs >= this.#inviteMs) this.#invite();
+    if (nowMs >= this.#callMs) this.#callLost();
+  }
+
+  /** Call this at the start of each flush. */
+  run(leader: NodeId): void {
+    if (this.#introductions.topology !== this.#topology) this.#arrange(leader);
+    this.#gathering.run();
+    if (this.following === undefined) return;
+    this.following.run();
+    this.#introductions.dial(this.following.choice.linked);
+  }
+
+  /** Call this at the end of each flush. */
+  flush(): void {
+    if (this.#grants.size > 0) {
+      for (const [relay, grants] of this.#grants) this.#deliver(relay, { type: 'grants', grants });
+      this.#grants.clear();
+    }
+    this.#feeds.flush();
+  }
+
+  #arrange(leader: NodeId): void {
+    const { hostId, consensus } = this.#parts;
+    this.#topology = this.#introductions.topology;
+    const { relayed, relays } = this.#topology;
+    consensus.node.setRelayed(relayed);
+    this.#inviteMs = 0;
+    for (const known of [this.#followedMs, this.#via]) {
+      for (const id of known.keys()) if (!relayed.has(id)) known.delete(id);
+    }
+    if (!relayed.has(hostId)) this.following = undefined;
+    else this.following ??= new Following(this.#parts, this.#connected, leader, this.#nowMs);
+    this.following?.setRelays(relays);
+  }
+
+  #end(id: NodeId): void {
+    this.#feeds.end(id);
+    this.#gathering.end(id);
+  }
+
+  /** The leader can be a relay too. */
+  #deliver(to: NodeId, message: RelayMessage): void {
+    if (to === this.#parts.hostId) this.#handle(to, message);
+    else this.#parts.transport.send(to, message);
+  }
+
+  #reported(relay: NodeId, reports: readonly AgentReport[]): void {
+    if (!this.#parts.consensus.isLeader) return;
+    for (const { id, applied, renewal } of reports) {
+      // The leader must hear all other hosts itself, since it counts on them as voters.
+      if (this.#topology.relayed.has(id)) this.#parts.heard(id, applied);
+      if (renewal === undefined || id === this.#parts.hostId) continue;
+      this.#via.set(id, relay);
+      this.#parts.renewal(id, renewal);
+    }
+  }
+
+  #passOn({ grants }: GrantsMessage): void {
+    for (const { to, grant } of grants) {
+      this.#parts.transport.send(to, grant);
+      this.#feeds.hurry(to, grant.index);
+    }
+  }
+
+  #invite(): void {
+    this.#inviteMs = this.#nowMs + INVITE_MS;
+    for (const id of this.#connected) {
+      const isSilent = this.#nowMs - (this.#followedMs.get(id) ?? Number.NEGATIVE_INFINITY) > 2 * SPARE_MS;
+      if (isSilent && this.#topology.relayed.has(id)) this.#introductions.introduce(this.#parts.state(), id);
+    }
+  }
+
+  #callLost(): void {
+    this.#callMs = this.#nowMs + CALLS.ms;
+    const state = this.#parts.state();
+    const agents = this.#parts.consensus.isLeader ? [...this.#topology.relayed] : [];
+    const lost = agents.filter((id) => state.host(id)?.reachable === false);
+    const last = this.#called.at(-1) ?? 0;
+    this.#called = [...lost.filter((id) => id > last), ...lost.filter((id) => id <= last)].slice(0, CALLS.hosts);
+    this.#introductions.dial(this.#called);
+  }
+}

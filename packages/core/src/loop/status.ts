@@ -1,0 +1,16 @@
+/** What a loop says about itself. */
+
+import type { ConfState, NodeId } from '../raft/types.ts';
+
+/** The state of a loop for display. */
+export interface LoopStatus {
+  readonly role: 'follower' | 'preCandidate' | 'candidate' | 'leader';
+  readonly leaderId: NodeId;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly confState: ConfState;
+  /** Whether this host knows a leader with a quorum. */
+  readonly hasQuorum: boolean;
+  readonly pendingRequests: number;
+}

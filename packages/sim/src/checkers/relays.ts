@@ -1,0 +1,43 @@
+/** In a large cluster, agents cost the leader nothing of their own. */
+
+import { inForce } from '@n3x/core/machine/in-force';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { NodeId } from '@n3x/core/raft/types';
+import type { PeerMessage } from '@n3x/core/wire/peer-message';
+import type { ObservedHost, WorldObserver } from '../world/observer.ts';
+import type { World } from '../world/world.ts';
+
+/** Watches who sends what to agents. */
+export class RelayRules implements WorldObserver {
+  readonly counts = { feeds: 0, relayedSnapshots: 0, relayedLeases: 0, relayChanges: 0, forgedFeeds: 0 };
+  readonly #directHosts: number;
+  readonly #relayOf = new Map<NodeId, NodeId>();
+
+  constructor(directHosts: number) {
+    this.#directHosts = directHosts;
+  }
+
+  sending(host: ObservedHost, to: NodeId, message: PeerMessage): void {
+    if (message.type === 'feed') this.counts.feeds++;
+    else if (message.type === 'grants') this.counts.relayedLeases += message.grants.length;
+    else if (message.type === 'snapshotChunk' && message.isRelayed && message.last) this.counts.relayedSnapshots++;
+    else if (message.type === 'follow' && message.beat > 0 && this.#relayOf.get(host.id) !== to) {
+      this.#relayOf.set(host.id, to);
+      this.counts.relayChanges++;
+    }
+  }
+
+  /** Without faults, each agent ends up with a relay and a spare. The leader is one of them only if it is needed. */
+  whyNotSettled({ leader, network }: World, state: ClusterState): string | undefined {
+    if (leader === undefined || state.hostCount <= this.#directHosts || !inForce(state, 6)) return undefined;
+    const hosts = [...state.hosts()].filter(({ reachable }) => reachable);
+    const servers = hosts.filter(({ settings }) => settings.role !== 'agent');
+    for (const { id, name } of hosts.filter((host) => !servers.includes(host))) {
+      const links = hosts.filter((other) => network.isConnected(id, other.id) || network.isConnected(other.id, id));
+      if (links.length !== Math.min(2, servers.length)) return `agent ${name} has ${links.length} connections`;
+      if (servers.length > 2 && links.some((other) => other.id === leader.id)) return `agent ${name} uses the leader`;
+      if (leader.loop?.raft.progress.has(id)) return `the leader replicates to agent ${name}`;
+    }
+    return undefined;
+  }
+}

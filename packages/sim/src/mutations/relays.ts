@@ -1,0 +1,77 @@
+/** Planted bugs of agents that follow relays. */
+import type { Mutation } from './mutation.ts';
+
+/** The planted bugs of relays. */
+export const RELAY_MUTATIONS: readonly Mutation[] = [
+  {
+    ...{ name: 'relay-feeds-uncommitted', summary: 'a relay passes on entries that are not committed' },
+    ...{ budget: 30, workload: 'relay-clients', profile: 'contested', hosts: 3 },
+    rewrites: [
+      {
+        find: 'entries(index + 1, this.#applied.index + 1, maxBytes)',
+        replace: 'entries(index + 1, this.#mirror.lastIndex() + 1, maxBytes)',
+      },
+    ],
+  },
+  {
+    ...{ name: 'relay-reads-alone', summary: 'a relay confirms reads from its own state' },
+    ...{ budget: 30, workload: 'relay-clients', profile: 'flaky', hosts: 3 },
+    rewrites: [
+      {
+        find: 'read: (done) => this.#read(this.#nowMs + PROOF_MS, done),',
+        replace: "read: (done) => done({ type: 'ready', index: this.state.index }),",
+      },
+    ],
+  },
+  {
+    ...{ name: 'agent-reads-early', summary: 'an agent answers a confirmed read before it has the entries' },
+    ...{ budget: 30, workload: 'relay-clients', profile: 'default', hosts: 3 },
+    rewrites: [{ find: 'this.#parts.readConfirmed(read, index)', replace: 'this.#parts.readConfirmed(read, 0)' }],
+  },
+  {
+    ...{ name: 'agent-keeps-term', summary: 'an agent takes entries without their term' },
+    ...{ budget: 30, workload: 'relays', profile: 'default', hosts: 3 },
+    rewrites: [{ find: "if (term > r.term || r.role !== 'follower')", replace: "if (r.role !== 'follower')" }],
+  },
+  {
+    ...{ name: 'agent-feeds-agent', summary: 'an agent takes entries from another agent' },
+    ...{ budget: 30, workload: 'relay-roles', profile: 'default', hosts: 3 },
+    rewrites: [
+      {
+        find: "if (message.type === 'follow') return message;",
+        replace: "if (message.type === 'follow' || message.type === 'feed') return message;",
+      },
+    ],
+  },
+  {
+    ...{ name: 'lost-feed-stays-lost', summary: 'a relay never sends a feed again' },
+    ...{ budget: 30, workload: 'relay-clients', profile: 'lossy', hosts: 3 },
+    rewrites: [{ find: "wants === 'again' &&", replace: 'false &&' }],
+  },
+  {
+    ...{ name: 'agent-waits-for-relay', summary: 'an agent stays with a relay that does not answer' },
+    ...{ budget: 30, workload: 'relays', profile: 'one-by-one', hosts: 3, durationMs: 120_000 },
+    rewrites: [{ find: 'else if (nowMs - this.#waitingSinceMs >= this.#patienceMs)', replace: 'else if (false)' }],
+  },
+  {
+    ...{ name: 'relay-grants-alone', summary: 'a relay grants long leases without the leader' },
+    ...{ budget: 30, workload: 'relays', profile: 'leases', hosts: 3, durationMs: 60_000 },
+    rewrites: [
+      {
+        find: 'if (this.#gathering.renewal(from, message)) return undefined;',
+        replace:
+          "if (this.#gathering.renewal(from, message)) return void this.#parts.transport.send(from, { ...message, type: 'leaseGrant', index: 0, holdMs: 15_000, renewMs: 1_500 });",
+      },
+    ],
+  },
+  {
+    ...{ name: 'agents-stay-with-leader', summary: 'agents take the leader as their relay like any other server' },
+    ...{ budget: 30, workload: 'relays', profile: 'default', hosts: 3 },
+    rewrites: [{ find: 'Number(id === view.leader)', replace: '0' }],
+  },
+  {
+    ...{ name: 'leader-feeds-agents', summary: 'the leader still replicates to agents that follow relays' },
+    ...{ budget: 30, workload: 'relays', profile: 'default', hosts: 3 },
+    rewrites: [{ find: 'consensus.node.setRelayed(relayed);', replace: '' }],
+  },
+];
