@@ -62,8 +62,12 @@ export const SECTIONS = {
   },
   idle: {
     title: 'Idle hosts',
-    about: 'The cost of idle hosts for their leader. Simulated hosts have no sockets, encryption or disks.',
-    hidden: /^10 simulated|received|messages/,
+    about: 'Three servers and their agents, all real n3xd on one machine.',
+  },
+  fleet: {
+    title: 'A thousand hosts',
+    about:
+      'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests.',
   },
   placement: {
     title: 'Placement',

@@ -314,6 +314,21 @@ export class Cluster {
     await this.takesVms();
   }
 
+  /** Starts further hosts, lets them join as agents, and waits until they are in the group. */
+  async addAgents(count: number, program = N3XD): Promise<Host[]> {
+    const agents: Host[] = [];
+    while (agents.length < count) {
+      const agent = await this.add(`n${this.hosts.length + 1}`);
+      Object.assign(agent, { role: 'agent', program });
+      await agent.configure();
+      await agent.start();
+      await agent.json(['cluster', 'join', await this.host(0).token('--role', 'agent')]);
+      agents.push(agent);
+    }
+    await this.#everyHost('has joined', 60_000, ({ membership }) => membership !== 'joining');
+    return agents;
+  }
+
   /**
    * Waits until the scheduler may choose every host. On a busy machine a host may be unreachable for a moment, or have
    * to repeat the test of its dead-man's switch.

@@ -72,6 +72,24 @@ export function transportCompliance(name: string, make: () => Promise<TransportW
     t.strictSame(a.received, [{ from: 2, message: back }]);
   });
 
+  scenario('a server answers an agent only while that one dials it', async (t, world) => {
+    const [server, agent, other] = [await world.start(1), await world.start(2), await world.start(3)];
+    const dial = (host: TransportHost, ...only: NodeId[]) =>
+      host.transport.setPeers([server.address, agent.address, other.address], {
+        only: new Set(only),
+        answers: host === server,
+      });
+    dial(server);
+    dial(other);
+    dial(agent, 1, 3);
+    await world.until('the server answers', () => server.connected.get(2) === true && agent.connected.get(3) === true);
+    server.transport.send(2, ack(1));
+    await world.until('its message arrives', () => agent.received.length > 0);
+    dial(agent);
+    await world.until('the server lets go', () => server.connected.get(2) === false);
+    t.same([other.connected.size, server.connected.has(3)], [0, false]);
+  });
+
   scenario('a healthy link keeps the order', async (t, world) => {
     const [a, b] = await pair(world);
     const sent = Array.from({ length: 500 }, (_, i) => i);

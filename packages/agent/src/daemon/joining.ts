@@ -9,6 +9,8 @@ import {
   makeToken,
   TOKEN_RANDOM_BYTES,
 } from '@n3x/core/join/token';
+import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import { topologyOf } from '@n3x/core/loop/relay/topology';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Cluster } from '@n3x/core/model/cluster';
@@ -68,7 +70,11 @@ export async function acceptJoin(shell: LoopShell, request: JoinRequest, peerId:
     { requestId: `join.${randomUUID()}`, timeoutMs: JOIN_DECISION_MS, signal: new AbortController().signal },
   );
   const hostId = Number(result.values?.['hostId']);
-  const peers = [...shell.state.hosts()].map(({ id, peerId, addresses }) => ({ id, peerId, addresses }));
+  // A thousand hosts would not fit into the answer, and the new one needs only the servers.
+  const { relayed } = topologyOf(shell.state, shell.status.confState, DEFAULT_LOOP_OPTIONS.directHosts);
+  const peers = [...shell.state.hosts()]
+    .filter(({ id }) => !relayed.has(id))
+    .map(({ id, peerId, addresses }) => ({ id, peerId, addresses }));
   return { ok: true, clusterId: cluster.id, hostId, peers };
 }
 

@@ -4,6 +4,7 @@ import t from 'tap';
 import type { ConfChange, ConfState, Entry, Message, ProposedEntry, SnapshotMeta } from '../raft/types.ts';
 import { decodePeerMessage, encodePeerMessage } from './codec.ts';
 import type { PeerMessage } from './peer-message.ts';
+import { WANTS } from './peer-message.ts';
 import { checkAddressing, MESSAGE_CODES } from './schema.ts';
 import { WireError } from './wire-error.ts';
 
@@ -83,8 +84,39 @@ const raft: fc.Arbitrary<Message> = fc.oneof(
   fc.record({ type: fc.constantFrom('MsgTimeoutNow'), ...head }, plain),
   fc.record({ type: fc.constantFrom('MsgForgetLeader'), ...head }, plain),
 );
+const renewal = fc.record(
+  { type: fc.constant('leaseRenew'), bootId: fc.string(), sequence: count, isDiskSlow: fc.constant(true) },
+  { ...plain, requiredKeys: ['type', 'bootId', 'sequence'] },
+);
+const grant = fc.record(
+  {
+    type: fc.constant('leaseGrant'),
+    bootId: fc.string(),
+    sequence: count,
+    index: count,
+    holdMs: count,
+    renewMs: count,
+  },
+  plain,
+);
+const report = fc.record({ id, applied: count, renewal }, { ...plain, requiredKeys: ['id', 'applied'] });
+const relay: fc.Arbitrary<PeerMessage> = fc.oneof(
+  fc.record(
+    { type: fc.constant('follow'), applied: count, wants: fc.constantFrom(...WANTS), beat: count, read: context },
+    plain,
+  ),
+  fc.record({ type: fc.constant('confirm'), beat: count, read: context, index: count, leader: id }, plain),
+  fc.record({ type: fc.constant('feed'), term: count, after: count, entries: fc.array(entry) }, plain),
+  fc.record({ type: fc.constant('reports'), reports: fc.array(report) }, plain),
+  fc.record({ type: fc.constant('grants'), grants: fc.array(fc.record({ to: id, grant }, plain)) }, plain),
+  fc.record(
+    { type: fc.constant('members'), index: count, members: fc.constant([]), isRelayed: fc.constant(true) },
+    plain,
+  ),
+);
 const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
   { weight: 5, arbitrary: fc.record({ type: fc.constant('raft'), message: raft }, plain) },
+  { weight: 3, arbitrary: relay },
   fc.record(
     {
       type: fc.constant('snapshotChunk'),

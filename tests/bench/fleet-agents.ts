@@ -1,0 +1,87 @@
+/**
+ * A process with many agents. Each has its own libp2p node, transport and loop. Their disks answer immediately, and their
+ * drivers do nothing. They share the decoded records of their first state, to fit on one machine.
+ */
+import { once } from 'node:events';
+import { identityFromBytes } from '@n3x/agent/transport/identity';
+import { Libp2pTransport } from '@n3x/agent/transport/libp2p-transport';
+import { PeerNode } from '@n3x/agent/transport/node';
+import { SeededRandom } from '@n3x/core/base/random';
+import { HostLoop } from '@n3x/core/loop/host-loop';
+import type { LoopInput } from '@n3x/core/loop/input';
+import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import type { StoredState } from '@n3x/core/ports/storage';
+import { SharedCodec } from '@n3x/sim/world/shared-codec';
+import { IDLE_PORTS } from './idle-ports.ts';
+
+/** The first message from the parent. Each later one asks for an {@link AgentCounts}. */
+export interface FleetOrder {
+  readonly clusterId: string;
+  readonly stored: StoredState;
+  readonly agents: readonly { readonly hostId: number; readonly key: Uint8Array }[];
+}
+
+/** Agents that hold a lease now, and how often a lease has ended. */
+export interface AgentCounts {
+  readonly leased: number;
+  readonly lapses: number;
+}
+
+/** Longer than in n3xd, because this process has the ticks of hundreds of hosts. */
+const TICK_MS = 200;
+
+const codec = new SharedCodec();
+const log = (): void => undefined;
+const leases = new Map<number, number>();
+let lapses = 0;
+
+async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key: Uint8Array): Promise<void> {
+  let isFlushing = false;
+  const handle = (input: LoopInput): void => {
+    loop.clock(performance.now());
+    loop.handle(input);
+    if (isFlushing) return;
+    isFlushing = true;
+    setImmediate(() => {
+      isFlushing = false;
+      const { index } = loop.state;
+      loop.flush();
+      if (loop.state.index !== index) loop.flush();
+    });
+  };
+  const later = (input: LoopInput): void => void setImmediate(handle, input);
+  const node = await PeerNode.start({ identity: identityFromBytes(key), listen: [], log });
+  const transport = new Libp2pTransport({
+    ...{ node, clusterId, hostId, log },
+    onMessage: (from, message, peerId) => handle({ type: 'received', from, peerId, message }),
+    onPeer: (id, connected) => handle({ type: 'peer', id, connected }),
+  });
+  await transport.start();
+  const arm = (deadlineMs: number): void => {
+    if ((leases.get(hostId) ?? deadlineMs) < performance.now()) lapses++;
+    leases.set(hostId, deadlineMs);
+    later({ type: 'fenceArmed', deadlineMs, outcome: { ok: true } });
+  };
+  const loop: HostLoop = new HostLoop(
+    { ...DEFAULT_LOOP_OPTIONS, tickMs: TICK_MS, hostId, bootId: `boot${hostId}`, bootstrapPeers: [] },
+    {
+      ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
+      storage: { write: ({ token }) => later({ type: 'stored', token, outcome: { ok: true } }) },
+    },
+    stored,
+    codec,
+  );
+  const tick = (): void => handle({ type: 'tick', nowMs: performance.now(), wallMs: Date.now() });
+  tick();
+  setTimeout(() => setInterval(tick, TICK_MS), hostId % TICK_MS);
+}
+
+function tell(): void {
+  process.send?.({ leased: [...leases.values()].filter((ms) => ms > performance.now()).length, lapses });
+}
+
+process.once('disconnect', () => process.exit());
+const [order] = (await once(process, 'message')) as [FleetOrder];
+for (const { hostId, key } of order.agents) await startAgent(order, hostId, key);
+process.on('message', tell);
+tell();

@@ -1,0 +1,149 @@
+/** Three real n3xd as the servers of a cluster with 1,000 hosts. Each agent has one VM that needs its lease. */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { openStore } from '@n3x/agent/store/level-store';
+import { createIdentity, identityToBytes } from '@n3x/agent/transport/identity';
+import { SampleCluster } from '@n3x/core/machine/sample';
+import { STATE_LIMITS } from '@n3x/core/machine/state/history';
+import { ClusterState } from '@n3x/core/machine/state/state';
+import { Cluster, until } from '../e2e/cluster.ts';
+import type { Figure } from './figure.ts';
+import type { AgentCounts, FleetOrder } from './fleet-agents.ts';
+import { processCpuMs } from './process-cpu.ts';
+import { round } from './statistics.ts';
+
+const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 1_000);
+const AGENTS = HOSTS - 3;
+const PROCESSES = 2;
+/** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
+const SETTLE_MS = 20_000 + HOSTS * 60;
+const IDLE_MS = 15_000;
+const LIMIT_MS = 120_000;
+
+function residentKib(pid: number): number {
+  return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+}
+
+/** Adds the agents to the stores of the stopped servers. With real joins, this machine would apply each one 1,000 times. */
+async function addAgents(cluster: Cluster): Promise<FleetOrder> {
+  const stores = await Promise.all(
+    cluster.hosts.map((host) => openStore(join(host.dataDirectory, 'db'), { onStored: () => undefined })),
+  );
+  const [first] = await Promise.all(stores.map((store) => store.load()));
+  if (first === undefined) throw new Error('there is no server');
+  const sample = new SampleCluster(STATE_LIMITS, ClusterState.fromRecords(first.applied.index, first.records));
+  const { state } = sample;
+  const agents: FleetOrder['agents'][number][] = [];
+  for (let number = 0; number < AGENTS; number++) {
+    sample.join(`a${number}`, { settings: { role: 'agent' } });
+    const [host, identity] = [state.hostByName(`a${number}`), await createIdentity()];
+    if (host === undefined) throw new Error(`agent ${number} was refused`);
+    state.put({ ...host, peerId: identity.peerId, reachable: true });
+    agents.push({ hostId: host.id, key: identityToBytes(identity) });
+  }
+  const confState = { ...first.applied.confState, learners: agents.map(({ hostId }) => hostId) };
+  sample.members([...confState.voters], confState.learners);
+  for (const { hostId } of agents) {
+    sample.create(`vm${hostId}`, { source: { kind: 'inline' } });
+    if (!sample.assign(`vm${hostId}`, hostId).ok) throw new Error(`host ${hostId} takes no VM`);
+  }
+  const meta = { index: state.index, term: first.hardState.term + 1, confState };
+  const records = [...state.records()].filter(([key]) => !/^(event|request|token)\//.test(key));
+  for (const store of stores) {
+    await store.wipe();
+    await store.initialise({ meta, records });
+    await store.close();
+  }
+  const hardState = { term: meta.term, vote: 0, commit: meta.index };
+  const stored = { hardState, compacted: meta, applied: meta, entries: [], records: new Map(records) };
+  return { clusterId: state.cluster?.id ?? '', stored, agents };
+}
+
+async function ask(
+  children: readonly ChildProcess[],
+  message: (at: number) => object = () => ({}),
+): Promise<AgentCounts> {
+  const answers = children.map(async (child, at): Promise<AgentCounts> => {
+    child.send(message(at));
+    return (await once(child, 'message', { signal: AbortSignal.timeout(LIMIT_MS) }))[0];
+  });
+  return (await Promise.all(answers)).reduce((a, b) => ({ leased: a.leased + b.leased, lapses: a.lapses + b.lapses }));
+}
+
+async function allLeased(children: readonly ChildProcess[]): Promise<void> {
+  await until('every agent has a lease', LIMIT_MS, async () => {
+    await pause(500);
+    const { leased } = await ask(children);
+    if (leased < AGENTS) throw new Error(`${leased} of ${AGENTS} have one`);
+    return true;
+  });
+}
+
+/** The return of all agents, the cost at rest, and the loss of a leader and of a relay. */
+export async function benchFleet(): Promise<Figure[]> {
+  const cluster = await Cluster.formed(3);
+  const children = Array.from({ length: PROCESSES }, () =>
+    fork(join(import.meta.dirname, 'fleet-agents.ts'), { serialization: 'advanced' }),
+  );
+  const figures: Figure[] = [];
+  const add = (name: string, value: number, unit: string, aim?: string): void => {
+    figures.push({ name, value: round(value), unit, ...(aim === undefined ? {} : { aim }) });
+    process.stderr.write(`${name}: ${round(value)} ${unit}\n`);
+  };
+  try {
+    // The applied state reaches the stores after a second.
+    await pause(3_000);
+    const smallKib = residentKib((await cluster.leader()).pid);
+    await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')));
+    const order = await addAgents(cluster);
+    await ask(children, (at) => ({ ...order, agents: order.agents.filter(({ hostId }) => hostId % PROCESSES === at) }));
+    const beganMs = performance.now();
+    await Promise.all(cluster.hosts.map((host) => host.start()));
+    await allLeased(children);
+    add(
+      `start of the servers until all ${AGENTS} agents have a lease`,
+      (performance.now() - beganMs) / 1000,
+      's',
+      'at most 60',
+    );
+
+    await pause(SETTLE_MS);
+    const leader = await cluster.leader();
+    const pids = [leader, ...cluster.hosts.filter((host) => host !== leader)].map(({ pid }) => pid);
+    const before = pids.map(processCpuMs);
+    await pause(IDLE_MS);
+    const [own = Number.NaN, ...relays] = pids.map(
+      (pid, at) => ((processCpuMs(pid) - (before[at] ?? 0)) * 100) / IDLE_MS,
+    );
+    add('idle leader: share of a core', own, '%', 'under 20');
+    add(
+      'idle leader: more resident memory per host and its VM',
+      (residentKib(leader.pid) - smallKib) / AGENTS,
+      'KiB',
+      'under 50',
+    );
+    add('the busier of two idle relays: share of a core', Math.max(...relays), '%');
+    add('the larger of two idle relays: resident memory', Math.max(...pids.slice(1).map(residentKib)) / 1024, 'MiB');
+
+    const lapsesDuring = async (fault: () => Promise<unknown>): Promise<number> => {
+      const { lapses } = await ask(children);
+      await fault();
+      await pause(12_000);
+      await allLeased(children);
+      return (await ask(children)).lapses - lapses;
+    };
+    const relay = cluster.host(leader === cluster.host(0) ? 1 : 0);
+    add('leases that ended after a relay froze', await lapsesDuring(() => relay.kill('SIGSTOP')), '', '0');
+    await relay.kill('SIGCONT');
+    await pause(IDLE_MS);
+    const last = await cluster.leader();
+    add('leases that ended after kill -9 of the leader', await lapsesDuring(() => last.kill('SIGKILL')), '', '0');
+    return figures;
+  } finally {
+    for (const child of children) child.kill('SIGKILL');
+    await cluster.destroy();
+  }
+}

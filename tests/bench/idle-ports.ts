@@ -1,0 +1,29 @@
+/** Ports for a loop whose host does nothing. */
+import type { Ports } from '@n3x/core/ports/ports';
+
+/** All that a loop needs, except for storage, transport and randomness. */
+export const IDLE_PORTS: Omit<Ports, 'storage' | 'transport' | 'random'> = {
+  networks: { keep: () => undefined, hold: () => undefined },
+  system: { perform: () => undefined, cancel: () => undefined },
+  volumes: { perform: () => undefined },
+  driver: {
+    perform: () => undefined,
+    cancel: () => undefined,
+    thaw: () => undefined,
+    watch: () => undefined,
+    keepSources: () => undefined,
+  },
+  fence: { arm: () => undefined },
+  client: {
+    commandDone: () => undefined,
+    readDone: () => undefined,
+    changed: () => undefined,
+    reset: () => undefined,
+  },
+  journal: {
+    log: () => undefined,
+    fatal: (event) => {
+      throw new Error(event);
+    },
+  },
+};
