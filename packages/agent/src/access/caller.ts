@@ -288,7 +288,9 @@ export class Caller {
     const { user, key } = this.#last ?? {};
     const listed = policies.length === 0 ? undefined : policies.slice(0, 8);
     const facts = { action, object: name?.slice(0, 128), project, via, ip, user, key, policies: listed };
-    return Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== undefined));
+    const known: Record<string, unknown> = {};
+    for (const name in facts) if (Reflect.get(facts, name) !== undefined) known[name] = Reflect.get(facts, name);
+    return known;
   }
 
   /** Records an allowed request in the audit log of the host that took it. Rejects if that is not possible. */

@@ -10,7 +10,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { AccessNote } from '../access/access-host.ts';
 import { RateLimit } from '../base/rate-limit.ts';
 import type { AgentConfig } from '../config/config.ts';
-import { timeText } from './batches.ts';
+import { lineText, timeText } from './batches.ts';
 import { ChangeRecorder, type RecorderParts } from './change-recorder.ts';
 import { LocalRecorder } from './local-recorder.ts';
 import { Series } from './series.ts';
@@ -32,19 +32,22 @@ const NEEDS_LINE = new Set(
     .map(({ access }) => actionName(access)),
 );
 
+/** `audit` takes lines as JSON. */
+type AuditJournal = Pick<JournalPort, 'log'> & { audit?(lines: readonly string[]): void };
+
 /** The audit log of one host. A failing disk never stops the host. */
 export class AuditLog {
   readonly series: Readonly<Record<SeriesName, Series>>;
   readonly #config: AgentConfig['audit'];
   readonly #host: () => string;
-  readonly #journal: Pick<JournalPort, 'log'>;
+  readonly #journal: AuditJournal;
   readonly #access: LocalRecorder;
   readonly #refusals: LocalRecorder;
   readonly #published = new RateLimit(REFUSALS_IN_JOURNAL_PER_SECOND, 1000);
   readonly #pruning = setInterval(() => void this.prune(), PRUNE_MS).unref();
   #changes: ChangeRecorder | undefined;
 
-  constructor(config: AgentConfig['audit'], host: () => string, journal: Pick<JournalPort, 'log'>, nowMs = Date.now) {
+  constructor(config: AgentConfig['audit'], host: () => string, journal: AuditJournal, nowMs = Date.now) {
     this.#config = config;
     this.#host = host;
     this.#journal = journal;
@@ -70,7 +73,7 @@ export class AuditLog {
   /** Begins to record the changes of a membership. The caller closes the recorder. */
   async record(parts: Pick<RecorderParts, 'store' | 'clusterId' | 'stored'>): Promise<ChangeRecorder> {
     const own = { series: this.series.changes, journal: this.#journal, host: this.#host() };
-    this.#changes = new ChangeRecorder({ ...parts, ...own, publish: (line) => this.#publish(line) });
+    this.#changes = new ChangeRecorder({ ...parts, ...own, publish: (lines) => this.#publish(lines) });
     await this.#changes.flush(0);
     void this.prune();
     return this.#changes;
@@ -93,7 +96,7 @@ export class AuditLog {
       const message = `${note.action} must be recorded, but host ${host} ${why}, or ask another host`;
       throw new N3xError('N3X_STORAGE', message, { details: { host, outcome: 'none' } });
     }
-    this.#publish(line);
+    this.#publish([lineText(line)]);
   }
 
   /** Passes on the decision about a joining host, and records a refusal. An accepted join is a change. */
@@ -107,8 +110,8 @@ export class AuditLog {
     }
   }
 
-  #publish(line: AuditLine): void {
-    if (this.#config.journal) this.#journal.log('info', 'audit', { line });
+  #publish(lines: readonly string[]): void {
+    if (this.#config.journal) this.#journal.audit?.(lines);
   }
 
   /** Writes all waiting lines. The state is applied up to `index`. Never rejects. */

@@ -1,6 +1,6 @@
 /** Decides when waiting lines are written, tries again after a failure, and reports a disk that fails. */
 import { describeError } from '@n3x/core/base/errors';
-import type { AuditLine } from '@n3x/core/model/audit';
+import type { AuditedChange, AuditLine } from '@n3x/core/model/audit';
 import type { JournalPort } from '@n3x/core/ports/journal';
 
 /** Most lines of one series that wait in memory. */
@@ -14,13 +14,17 @@ const PATIENCE_MS = 5_000;
 const COMPLAINT_MS = 60_000;
 
 /** The text of a line. It is printable ASCII, whatever users have written. */
-export function lineText(line: AuditLine): string {
+export function lineText(line: AuditLine | AuditedChange): string {
   return JSON.stringify(line).replace(/[^ -~]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
+/** All proposals of one tick have the same time. */
+let lastTime = { atMs: Number.NaN, text: '' };
+
 /** A time as in a line. Any number is accepted, because it may come from another host. */
 export function timeText(atMs: number): string {
-  return new Date(Math.abs(atMs) <= 8.64e15 ? atMs : 0).toISOString();
+  if (atMs !== lastTime.atMs) lastTime = { atMs, text: new Date(Math.abs(atMs) <= 8.64e15 ? atMs : 0).toISOString() };
+  return lastTime.text;
 }
 
 /** Runs one write at a time. */

@@ -12,6 +12,9 @@ import { Batches, lineText, timeText, WAITING_MAX } from './batches.ts';
 import type { Row, Series } from './series.ts';
 import type { StoredPosition } from './stored-position.ts';
 
+/** Most lines that wait to be published, and for how long. */
+const UNPUBLISHED = { lines: 64, ms: 50 };
+
 /** The entries after `after`, up to `to`, did not pass this recorder. */
 interface Jump {
   readonly after: number;
@@ -27,8 +30,8 @@ export interface RecorderParts {
   readonly host: string;
   readonly clusterId: string;
   readonly stored: StoredPosition;
-  /** Receives each new line, whether or not the disk takes it. */
-  readonly publish: (line: AuditLine) => void;
+  /** Receives the text of each new line, whether or not the disk takes it. */
+  readonly publish: (lines: readonly string[]) => void;
 }
 
 /** The audit port of a loop, and its way to the store. */
@@ -41,6 +44,8 @@ export class ChangeRecorder implements AuditPort, StoragePort {
   /** Every entry up to this index is accounted for on the disk. */
   #written = 0;
   readonly #held = new Set<StorageWrite>();
+  readonly #unpublished: string[] = [];
+  #publishing: NodeJS.Timeout | undefined;
 
   constructor(parts: RecorderParts) {
     this.#parts = parts;
@@ -51,13 +56,20 @@ export class ChangeRecorder implements AuditPort, StoragePort {
   applied(change: AuditedChange, atMs: number): void {
     const { index } = change;
     if (index <= this.#written) return;
-    const line: AuditLine = { v: 1, time: timeText(atMs), type: 'change', ...change };
-    this.#parts.publish(line);
+    const text = `{"v":1,"time":"${timeText(atMs)}","type":"change",${lineText(change).slice(1)}`;
+    this.#publishing ??= setTimeout(() => this.#publish(), UNPUBLISHED.ms);
+    if (this.#unpublished.push(text) >= UNPUBLISHED.lines) this.#publish();
     // A host that catches up may apply more than the limit in one turn. Only a failing disk is a reason to drop lines.
     if (this.#waiting.length < WAITING_MAX || this.batches.failure === undefined) {
-      this.#waiting.push({ index, text: lineText(line) });
+      this.#waiting.push({ index, text });
     } else this.#jump({ after: index - 1, to: index, reason: 'unrecorded' });
     this.batches.soon();
+  }
+
+  #publish(): void {
+    clearTimeout(this.#publishing);
+    this.#publishing = undefined;
+    if (this.#unpublished.length > 0) this.#parts.publish(this.#unpublished.splice(0));
   }
 
   skipped(after: number, to: number): void {
@@ -118,6 +130,8 @@ export class ChangeRecorder implements AuditPort, StoragePort {
       await series.append(end, { cluster: clusterId, through: 0, last: 0, segment: null });
     }
     this.#written = cluster === clusterId ? through : 0;
+    // After a crash, only lines that are not on the disk come again.
+    this.#publish();
     const reached = this.#reached;
     let left = this.#waiting.length;
     do {

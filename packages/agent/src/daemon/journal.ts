@@ -16,6 +16,8 @@ export interface JournalOptions {
 /** A journal whose level can be changed at runtime. */
 export interface Journal extends JournalPort {
   setLevel(level: LogLevel): void;
+  /** Logs lines of the audit log, which are JSON already, with one system call. */
+  audit(lines: readonly string[]): void;
 }
 
 /** Called after a `fatal` line was written. It must end the process. */
@@ -37,6 +39,12 @@ export function createJournal(options: JournalOptions, onFatal: OnFatal): Journa
   );
   return {
     log: (level, event, fields) => logger[level](fields, event),
+    audit: (lines) => {
+      if (!logger.isLevelEnabled('info')) return;
+      const head = JSON.stringify({ level: 'info', time: new Date(), host: options.host }).slice(0, -1);
+      const texts = lines.map((line) => `${head},"line":${line},"event":"audit"}\n`);
+      sink.write((options.format === 'json' ? texts : texts.map(prettyLine)).join(''));
+    },
     fatal: (event, fields) => {
       logger.fatal(fields, event);
       onFatal(event, fields);

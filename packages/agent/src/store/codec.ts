@@ -11,7 +11,8 @@
  * Decoders never throw on bad input. They return undefined, and the caller decides what that means.
  */
 import { crc32 } from 'node:zlib';
-import { assert } from '@n3x/core/base/assert';
+import { InvariantError } from '@n3x/core/base/assert';
+import { compiled } from '@n3x/core/base/compiled';
 import type { ConfChange, Entry, LogIndex } from '@n3x/core/raft/types';
 import { Packr } from 'msgpackr';
 import { z } from 'zod';
@@ -124,7 +125,8 @@ export type StoreMetaContent = Omit<StoreMeta, 'format'>;
 /** Encodes and seals the store's own record. */
 export function sealMeta(key: string, meta: StoreMetaContent): Sealed {
   const full = { format: META_FORMAT, ...meta };
-  assert(storeMetaSchema.safeParse(full).success, `store meta ${JSON.stringify(full)}`);
+  if (!compiled(storeMetaSchema).safeParse(full).success)
+    throw new InvariantError(`store meta ${JSON.stringify(full)}`);
   return seal(key, packr.pack(full));
 }
 

@@ -12,13 +12,13 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { createLibp2p } from 'libp2p';
+import { NOISE_CRYPTO } from './cipher.ts';
 import { DirectLinks } from './direct-links.ts';
 import { asError } from './error-text.ts';
 import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
 import { leanFrames } from './noise-frames.ts';
 import { racingDials } from './racing-dials.ts';
-import { thriftyCrypto } from './thrifty-cipher.ts';
 
 /** The function for log lines. */
 export type Log = JournalPort['log'];
@@ -64,7 +64,7 @@ function newLibp2p(
         (peerId) => dialled.get(peerId) ?? [],
       ),
     ],
-    connectionEncrypters: [leanFrames(noise({ crypto: thriftyCrypto() }))],
+    connectionEncrypters: [leanFrames(noise({ crypto: NOISE_CRYPTO }))],
     streamMuxers: [yamux({ streamOptions: { maxStreamWindowSize: MAX_STREAM_WINDOW } })],
     // Each peer link detects a dead connection itself, without opening a stream for each check.
     connectionMonitor: { enabled: false },

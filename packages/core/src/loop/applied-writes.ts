@@ -9,7 +9,7 @@ import type { ObjectRecordChange, RecordObject } from '../machine/state/record-c
 /** Longest time in ms that a change waits. */
 export const APPLIED_WAIT_MS = 1_000;
 /** Most records that wait. More would delay the round that writes them. */
-export const APPLIED_RECORDS = 1_024;
+export const APPLIED_RECORDS = 4_096;
 
 /** The waiting changes. */
 export class AppliedWrites {

@@ -80,6 +80,8 @@ export class HostLoop {
   #nowMs = 0;
   #wallMs = 0;
   #readSequence = 1;
+  /** Reads for leases and relays. On a busy server, one is always in progress. */
+  #proofs = 0;
   /** Whether the state includes everything that was committed when this host last found a leader. */
   #current: 'no' | 'asked' | 'yes' = 'no';
 
@@ -134,7 +136,7 @@ export class HostLoop {
           random: ports.random.fork('relay'),
         },
         state: () => this.state,
-        read: (done) => this.#read(this.#nowMs + PROOF_MS, done),
+        read: (done) => this.#prove(done),
         readConfirmed: (context, index) => this.#readConfirmed(context, index),
         leaderChanged: (leader) => this.#leadershipChanged(leader, false),
         renewLease: () => this.#leases.hurry(),
@@ -175,7 +177,7 @@ export class HostLoop {
       appliedIndex: applied.index,
       confState: applied.confState,
       hasQuorum: this.#quorum.isThere,
-      pendingRequests: this.#commands.size + this.#reads.size,
+      pendingRequests: this.#commands.size + this.#reads.size - this.#proofs,
     };
   }
 
@@ -348,7 +350,7 @@ export class HostLoop {
 
   #asked(input: Extract<LoopInput, { type: 'command' }>): void {
     const screened = screenOwn(this.state, this.#options.hostId, input);
-    if (typeof screened === 'string') this.#commands.add({ ...input, requestId: screened, receivedAtMs: this.#nowMs });
+    if (typeof screened === 'string') this.#commands.add({ receivedAtMs: this.#nowMs, ...input, requestId: screened });
     else this.#ports.client.commandDone(input.id, { type: 'result', result: screened });
   }
 
@@ -409,13 +411,21 @@ export class HostLoop {
     this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done, ...(id === undefined ? {} : { id }) });
   }
 
+  #prove(done: (outcome: ReadOutcome) => void): void {
+    this.#proofs++;
+    this.#read(this.#nowMs + PROOF_MS, (outcome) => {
+      this.#proofs--;
+      done(outcome);
+    });
+  }
+
   /** A read that a majority confirms proves that this host was leader after the read began. */
   #askMajority(done: (isProven: boolean) => void): void {
-    this.#read(this.#nowMs + PROOF_MS, (outcome) => done(outcome.type === 'ready' && this.#consensus.isLeader));
+    this.#prove((outcome) => done(outcome.type === 'ready' && this.#consensus.isLeader));
   }
 
   #proveLeadership(): void {
-    this.#read(this.#nowMs + PROOF_MS, (outcome) => {
+    this.#prove((outcome) => {
       if (outcome.type === 'ready') this.#leases.proved(this.state, this.#consensus, this.#own.keys());
       else this.#leases.notProved();
     });

@@ -65,7 +65,7 @@ export class PendingCommands {
       this.#client.commandDone(request.id, { type: 'failure', failure: { code: 'overloaded', outcome: 'none' } });
       return;
     }
-    const pending: PendingCommand = { ...request, proposedAtMs: null, queued: false };
+    const pending: PendingCommand = { proposedAtMs: null, queued: false, ...request };
     this.#byId.set(pending.id, pending);
     const waiting = this.#byRequest.get(pending.requestId);
     if (waiting !== undefined) {

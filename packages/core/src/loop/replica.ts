@@ -127,13 +127,13 @@ export class Replica {
   }
 
   /** Encodes a command as the payload of an entry, in the format in force. */
-  encode({ principal, permit, ...asked }: Asked): Uint8Array {
+  encode({ requestId, command, principal, permit, atMs }: Asked): Uint8Array {
     const format = this.#formatInForce;
     const host = this.#state.host(this.#parts.options.hostId)?.name ?? 'unknown';
     const isTold = principal !== undefined && format >= ACTOR_SINCE;
     // Users exist only from the format with permits on. So an earlier format loses no check, only facts for the audit log.
-    const by = isTold ? { by: { ...(format >= PERMIT_SINCE ? permit : {}), principal, host } } : {};
-    return encodeProposal({ ...asked, ...by, format, command: writtenIn(format, asked.command) });
+    const by = isTold ? { principal, host, ...(format >= PERMIT_SINCE ? permit : {}) } : undefined;
+    return encodeProposal({ format, requestId, atMs, by, command: writtenIn(format, command) });
   }
 
   /** The error for a client whose command cannot be written now; undefined when it can. */

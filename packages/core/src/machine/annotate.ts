@@ -63,8 +63,7 @@ export function applyAnnotate(tx: Transaction, command: ClusterCommand<'annotate
       { name, count },
     );
   }
-  const { annotations: _, ...rest } = object;
-  const next = count === 0 ? rest : { ...rest, annotations };
+  const next = { ...object, annotations: count === 0 ? undefined : annotations };
   if (next.kind === 'vm') tx.put(next);
   else if (next.kind === 'project') tx.put(next);
   else tx.put(next);

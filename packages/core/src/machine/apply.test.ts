@@ -1,5 +1,7 @@
+import { equal } from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
+import { z } from 'zod';
 import { keyIdOf } from '../model/user.ts';
 import { applyConfState, applyEmpty, applyProposal } from './apply.ts';
 import { arbitraryBackupHistory } from './backup/test-histories.ts';
@@ -16,6 +18,7 @@ import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { SampleCluster, sampleRecords, sampleSpec } from './sample.ts';
 import { arbitraryDataHistory } from './snapshot/test-arbitrary.ts';
 import type { StateLimits } from './state/history.ts';
+import { hasParts } from './state/in-order.ts';
 import { encodeRecord, type ObjectRecordChange } from './state/record-codec.ts';
 import { ClusterState } from './state/state.ts';
 import { arbitraryConfState, arbitraryStep, type Step, VM_NAMES } from './test-arbitrary.ts';
@@ -52,6 +55,32 @@ t.test('every command that is made here fits the schema', (t) => {
     RUNS,
   );
   t.end();
+});
+
+t.test('a compiled schema reads each command like the plain one, also with one wrong field', async (t) => {
+  // Hosts compile at different times, so a difference would make their states diverge.
+  const fast = z.compile(commandSchema, { strict: true });
+  const places = (value: unknown): [object, string][] =>
+    hasParts(value)
+      ? [
+          [value, 'more'],
+          ...Object.keys(value).flatMap((key): [object, string][] => [[value, key], ...places(value[key])]),
+        ]
+      : [];
+  const wrong = fc.oneof(
+    fc.constantFrom(undefined, null, '', -1, 0.5, 2 ** 53, 'x'.repeat(5_000)),
+    fc.jsonValue({ maxDepth: 1 }),
+  );
+  const property = fc.property(arbitraryStep, fc.nat(), wrong, (step, at, value) => {
+    if (step.type !== 'command') return;
+    const command = structuredClone(step.make(fresh()));
+    const all = places(command);
+    for (const [object, key] of [[{}, ''] as const, ...all.slice(at % all.length).slice(0, 1)]) {
+      Reflect.set(object, key, value);
+      equal(JSON.stringify(fast.safeParse(command).data), JSON.stringify(commandSchema.safeParse(command).data));
+    }
+  });
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 5_000 }));
 });
 
 t.test('whatever is applied, the invariants hold after every entry', (t) => {

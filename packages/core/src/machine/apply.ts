@@ -101,7 +101,8 @@ export function applyProposal(
   const result = resultOf(verdict, index);
   // Without a cluster there is no state to store the result in.
   if (state.cluster !== undefined) {
-    tx.request({ kind: 'request', requestId, result, ...(digest === undefined ? {} : { digest }) });
+    const kind = 'request';
+    tx.request(digest === undefined ? { kind, requestId, result } : { digest, kind, requestId, result });
   }
   return { type: 'applied', result, ...tx.finish() };
 }

@@ -9,7 +9,7 @@ export function digestOf(command: Command): number {
   if (command.type === 'collectionApply') return command.request;
   // Every retry encrypts a secret again. The host that takes the request compares the values.
   if ('draft' in command) return recordHash(command.type, { ...command, draft: undefined });
-  return recordHash(command.type, { ...command, uid: undefined });
+  return recordHash(command.type, 'uid' in command ? { ...command, uid: undefined } : command);
 }
 
 /** The answer when a request id is reused for a different change. */

@@ -218,6 +218,8 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   }),
 ];
 
+const NEWEST = Math.max(...FIELDS_SINCE.map(({ since }) => since));
+
 function has(value: unknown, path: readonly string[], isNew?: FieldSince['isNew']): boolean {
   const [key, ...rest] = path;
   if (key === undefined) return value !== undefined;
@@ -243,6 +245,7 @@ export function newerFields(
   command: Command,
   fields: readonly FieldSince[] = FIELDS_SINCE,
 ): readonly FieldSince[] {
+  if (fields === FIELDS_SINCE && format >= NEWEST) return [];
   const own = fields.filter(
     (field) => field.since > format && field.command === command.type && has(command, field.path, field.isNew),
   );

@@ -1,11 +1,23 @@
 /**
  * Encodes proposals as log entries. The first byte is the format, so that a build can detect entries it cannot read.
  */
+
+import type { z } from 'zod';
+import { compiled } from '../base/compiled.ts';
 import { describeError } from '../base/errors.ts';
-import { ACTOR_SINCE, COMMAND_FORMATS, PERMIT_SINCE, type Proposal, proposalSchema, REACH_SINCE } from './command.ts';
+import {
+  ACTOR_SINCE,
+  COMMAND_FORMATS,
+  commandSchema,
+  PERMIT_SINCE,
+  type Proposal,
+  proposalSchema,
+  REACH_SINCE,
+} from './command.ts';
 import { isIn } from './command-since.ts';
 import { newerFields } from './fields-since.ts';
 import { type FormatRange, reads } from './format-range.ts';
+import { hasParts } from './state/in-order.ts';
 import { decodeValue, encodeValue } from './state/record-codec.ts';
 
 /** Result of decoding a log entry. */
@@ -16,10 +28,22 @@ export type DecodedProposal =
   /** Not a valid proposal. n3x never writes one, but all hosts must treat a committed one in the same way. */
   | { readonly ok: false; readonly reason: 'malformed'; readonly message: string };
 
+/** The schema of proposals for each type of command that has occurred, so that only the frequent ones are compiled. */
+const SCHEMAS = new Map<unknown, z.ZodType<Proposal>>();
+
+function schemaFor(command: unknown): z.ZodType<Proposal> {
+  const type = hasParts(command) ? command['type'] : undefined;
+  const known = SCHEMAS.get(type);
+  if (known !== undefined) return compiled(known);
+  const option = commandSchema.options.find(({ shape }) => shape.type.value === type);
+  if (option !== undefined) SCHEMAS.set(type, proposalSchema.extend({ command: option }));
+  return proposalSchema;
+}
+
 /** Encodes a proposal. `format` is 1 to 255. */
 export function encodeProposal(proposal: Proposal): Uint8Array {
-  const { format, ...rest } = proposal;
-  const body = encodeValue(rest);
+  const { format, atMs, by, command, requestId } = proposal;
+  const body = encodeValue({ atMs, by, command, requestId });
   const bytes = new Uint8Array(body.length + 1);
   bytes[0] = format;
   bytes.set(body, 1);
@@ -41,10 +65,10 @@ export function decodeProposal(bytes: Uint8Array, formats: FormatRange = COMMAND
   } catch (error) {
     return { ok: false, reason: 'malformed', message: describeError(error) };
   }
-  if (body === null || typeof body !== 'object' || Array.isArray(body)) {
+  if (!hasParts(body) || Array.isArray(body)) {
     return { ok: false, reason: 'malformed', message: 'not a map' };
   }
-  const parsed = proposalSchema.safeParse({ ...body, format });
+  const parsed = schemaFor(body['command']).safeParse(Object.assign(body, { format }));
   if (parsed.success) {
     const { by, command } = parsed.data;
     // A build of that format skips commands and fields it does not know, so this build must skip them too.

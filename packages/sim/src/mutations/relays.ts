@@ -18,7 +18,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     ...{ budget: 30, workload: 'relay-clients', profile: 'flaky', hosts: 3 },
     rewrites: [
       {
-        find: 'read: (done) => this.#read(this.#nowMs + PROOF_MS, done),',
+        find: 'read: (done) => this.#prove(done),',
         replace: "read: (done) => done({ type: 'ready', index: this.state.index }),",
       },
     ],

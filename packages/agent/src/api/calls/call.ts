@@ -63,7 +63,7 @@ export class Call<Id extends OperationId = OperationId> {
   }
 
   /** Options for a changing request. The client receives the request id, which it needs for a retry. */
-  options(): RequestOptions {
+  options(command?: Command): RequestOptions {
     const requestId = requestIdOf(this.request.headers);
     this.reply.header('n3x-request-id', requestId);
     const { caller, timeoutMs, signal } = this;
@@ -72,7 +72,7 @@ export class Call<Id extends OperationId = OperationId> {
     return {
       requestId: inLog,
       principal: caller.name,
-      permit: caller.permit(),
+      permit: caller.permit(command),
       timeoutMs,
       signal,
     };
@@ -135,11 +135,11 @@ export class Call<Id extends OperationId = OperationId> {
       return await this.suggesting(this.dryRun.command(state, command, this.backend.local().term, this.signal));
     }
     this.stateNow();
-    const options = this.options();
+    let options = this.options(command);
     for (let attempt = 1; ; attempt++) {
-      const permit = this.caller.permit(command);
+      if (attempt > 1) options = { ...options, permit: this.caller.permit(command) };
       try {
-        return await this.suggesting(this.backend.command(command, { ...options, permit }));
+        return await this.suggesting(this.backend.command(command, options));
       } catch (error) {
         if (attempt === ATTEMPTS_MAX || !(error instanceof N3xError) || !isOutdated(error)) throw error;
       }

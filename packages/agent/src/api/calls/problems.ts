@@ -1,5 +1,6 @@
 /** Formats errors for clients: always the same form, with one code and one line. */
 import { HTTP_STATUS } from '@n3x/core/api/schemas';
+import { compiled } from '@n3x/core/base/compiled';
 import { describeError, type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -16,7 +17,7 @@ export interface ErrorAnswer {
 
 /** Parses `value` with `schema`. Throws `N3X_INVALID` with one line, and with all issues in `details.issues`. */
 export function readInput<T extends z.ZodType>(schema: T, value: unknown): z.output<T> {
-  const parsed = schema.safeParse(value);
+  const parsed = compiled(schema).safeParse(value);
   if (parsed.success) return parsed.data;
   throw invalid(describeIssues(parsed.error, schema, value));
 }

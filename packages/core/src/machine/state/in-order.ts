@@ -27,17 +27,22 @@ function canonical(value: Readonly<Record<string, unknown>>, before: unknown): o
   if (value === before) return value;
   if (Array.isArray(value)) return orderedList(value, before);
   const past = hasParts(before) ? before : undefined;
-  let isOrdered = true;
   let last = '';
   // Plain values inherit no enumerable keys, and a for-in loop needs no list of keys.
   for (const key in value) {
-    if (key < last) isOrdered = false;
+    if (key < last || value[key] === undefined) return reordered(value, past);
     last = key;
-    const part = value[key];
-    if (part === undefined) isOrdered = false;
-    else if (hasParts(part) && part !== past?.[key] && canonical(part, past?.[key]) !== part) isOrdered = false;
   }
-  return isOrdered ? value : reordered(value, past);
+  let copy: Record<string, unknown> | undefined;
+  for (const key in value) {
+    const part = value[key];
+    if (!hasParts(part)) continue;
+    const ordered = canonical(part, past?.[key]);
+    if (ordered === part) continue;
+    copy ??= { ...value };
+    copy[key] = ordered;
+  }
+  return copy ?? value;
 }
 
 function reordered(

@@ -1,0 +1,20 @@
+import { pureJsCrypto } from '@chainsafe/libp2p-noise/crypto';
+import fc from 'fast-check';
+import t from 'tap';
+import { NOISE_CRYPTO } from './cipher.ts';
+
+const bytes = (minLength: number, maxLength = minLength) => fc.uint8Array({ minLength, maxLength, size: 'max' });
+
+t.test("frames are those of the library's own cipher, and a changed or shortened one is refused", async (t) => {
+  for (const [plain, nonce, ad, key, at] of fc.sample(
+    fc.tuple(bytes(0, 3_000), bytes(12), bytes(0, 2), bytes(32), fc.nat()),
+    40,
+  )) {
+    const sealed = Buffer.from(NOISE_CRYPTO.chaCha20Poly1305Encrypt(plain, nonce, ad, key).subarray());
+    const open = (frame: Uint8Array) => NOISE_CRYPTO.chaCha20Poly1305Decrypt(frame, nonce, ad, key).subarray();
+    t.ok(sealed.equals(pureJsCrypto.chaCha20Poly1305Encrypt(plain, nonce, ad, key).subarray()));
+    t.ok(Buffer.from(plain).equals(open(sealed)));
+    t.throws(() => open(sealed.map((byte, index) => (index === at % sealed.length ? byte ^ 1 : byte))));
+    t.throws(() => open(sealed.subarray(0, at % 16)));
+  }
+});

@@ -1,0 +1,18 @@
+/** Compiles the schemas that are in frequent use. Compiling all of them would cost an idle daemon too much memory. */
+
+import { z } from 'zod';
+
+/** Uses of a schema before it is compiled. */
+const USES = 32;
+
+/** For each schema: the number of its uses, or the compiled schema. */
+const known = new WeakMap<z.ZodType, number | z.ZodType>();
+
+/** A schema with the same results. Call it for each use. */
+export function compiled<Schema extends z.ZodType>(schema: Schema): Schema {
+  const found = known.get(schema) ?? 0;
+  // `z.compile` keeps the type of its schema, which a map cannot express.
+  if (typeof found !== 'number') return found as Schema;
+  known.set(schema, found < USES ? found + 1 : z.compile(schema));
+  return schema;
+}
