@@ -27,18 +27,8 @@ const UNUSED = /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request|
 const LOADED_LATE: Readonly<Record<string, string>> = {
   'string-width': 'export default (text) => load().default(text);',
   '@chainsafe/as-sha256': 'export const digest = (data) => load().digest(data);',
-  '@chainsafe/as-chacha20poly1305': `
-    export const newInstance = () => undefined;
-    export class ChaCha20Poly1305 {
-      get cipher() {
-        const { ChaCha20Poly1305: Cipher, newInstance: make } = load();
-        const value = new Cipher(make());
-        Object.defineProperty(this, 'cipher', { value });
-        return value;
-      }
-      seal(...input) { return this.cipher.seal(...input); }
-      open(...input) { return this.cipher.open(...input); }
-    }`,
+  // `transport/cipher.ts` replaces it, but noise creates one when it is loaded.
+  '@chainsafe/as-chacha20poly1305': 'export const newInstance = () => undefined; export class ChaCha20Poly1305 {}',
 };
 
 /** Schemas never change. So zod can return the same one for each of n3x's many `z.string()` and their like. */

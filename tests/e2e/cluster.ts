@@ -82,6 +82,7 @@ export class Host {
   program = N3XD;
   /** The Node that runs it. */
   node = process.execPath;
+  nodeFlags: readonly string[] = [];
   #child: ChildProcess | null = null;
 
   constructor(name: string, directory: string, port: number) {
@@ -164,7 +165,14 @@ format = "json"
   spawn(): void {
     // Write directly to the file, so that the whole output is there after the end.
     const log = openSync(join(this.directory, 'n3xd.log'), 'a');
-    const [command = '', ...args] = [...this.prefix, this.node, this.program, '--config', this.config];
+    const [command = '', ...args] = [
+      ...this.prefix,
+      this.node,
+      ...this.nodeFlags,
+      this.program,
+      '--config',
+      this.config,
+    ];
     this.#child = spawn(command, args, {
       stdio: ['ignore', 'ignore', log],
       env: { ...process.env },

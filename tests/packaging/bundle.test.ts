@@ -4,6 +4,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Script } from 'node:vm';
 import * as openApi from '@n3x/agent/api/openapi';
+import { NOISE_CRYPTO } from '@n3x/agent/transport/cipher';
 import { build } from 'esbuild';
 import t from 'tap';
 import { compareByCodeUnits, lean } from '../../scripts/lean-modules.ts';
@@ -58,16 +59,10 @@ t.test('shared schemas describe the same API', async (t) => {
   t.equal(JSON.stringify(await shared.openApiDocument('1')), JSON.stringify(await openApi.openApiDocument('1')));
 });
 
-t.test('what is compiled late works once it is used', async (t) => {
-  const { BusyOnce: Busy, thriftyCrypto: make } =
-    await bundled<typeof import('@n3x/agent/transport/thrifty-cipher')>('transport/thrifty-cipher.ts');
-  const [plaintext, nonce, none, key] = [40, 12, 0, 32].map((size) => new Uint8Array(size).fill(size)) as Parameters<
-    ReturnType<typeof make>['chaCha20Poly1305Encrypt']
-  >;
-  const frames = [new Busy(1), new Busy(9)].map((busy) =>
-    make(busy).chaCha20Poly1305Encrypt(plaintext, nonce, none, key).subarray(),
-  );
-  t.same(frames[0], frames[1]);
+t.test('the cipher works without WebAssembly', async (t) => {
+  const small = await bundled<typeof import('@n3x/agent/transport/cipher')>('transport/cipher.ts');
+  const input = [Buffer.alloc(40, 1), Buffer.alloc(12, 2), Buffer.alloc(0), Buffer.alloc(32, 3)] as const;
+  t.same(small.NOISE_CRYPTO.chaCha20Poly1305Encrypt(...input), NOISE_CRYPTO.chaCha20Poly1305Encrypt(...input));
 });
 
 t.test('comparisons by locale become comparisons by code units', async (t) => {

@@ -103,17 +103,18 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     this.#ticks += 1;
   }
 
-  /** Reconciles, if a run is due. */
-  run(turn: Given): void {
+  /** Reconciles, if a run is due. Returns whether it was. */
+  run(turn: Given): boolean {
     const { pollTicks = 10, restTicks = 0, revision, runsAlone, runsAlways } = this.schedule;
-    if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || this.#ticks < restTicks) return;
+    if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || this.#ticks < restTicks) return false;
     const now = revision?.(turn.state);
     const isDue = this.#hasNews || now !== this.#revision || (this.#ticks >= pollTicks && !this.isSettled(turn.state));
-    if (!isDue || !this.isReady(turn.state)) return;
+    if (!isDue || !this.isReady(turn.state)) return false;
     this.#hasNews = false;
     this.#ticks = 0;
     this.#revision = now;
     this.reconcile(turn);
+    return true;
   }
 
   /** Hands an action to a driver, which answers with the token that this returns. */

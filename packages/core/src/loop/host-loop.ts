@@ -43,7 +43,7 @@ import { Relays } from './relay/relays.ts';
 import { Replica } from './replica.ts';
 import { type Arrived, Screening } from './screening.ts';
 import type { LoopStatus } from './status.ts';
-import { type AnyWorker, createWorkers } from './workers.ts';
+import { Workers } from './workers.ts';
 
 /** Time in ms to wait for proof that this host is leader. After that, the hosts that need it ask again. */
 const PROOF_MS = 5_000;
@@ -66,8 +66,7 @@ export class HostLoop {
   readonly #own: OwnProposals;
   readonly #heard = new LastHeard(CONTROL_OPTIONS.lostAfterMs);
   readonly #quorum: QuorumView;
-  readonly #workers: readonly AnyWorker[];
-  readonly #vms: VmWorker;
+  readonly #workers: Workers;
   readonly #control: LeaderControl;
   readonly #leaderLoss: LeaderLoss;
   readonly #handOver: HandOver;
@@ -102,9 +101,7 @@ export class HostLoop {
     this.#reads = new PendingReads(options.maxPendingRequests);
     this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
     const offer = (key: string, command: Command): void => this.#own.offer(key, command, this.#nowMs);
-    const workers = createWorkers({ id: options.hostId, ports, offer });
-    this.#workers = workers.all;
-    this.#vms = workers.find(VmWorker);
+    this.#workers = new Workers({ id: options.hostId, ports, offer });
     const send: Ports['transport']['send'] = (to, message) => this.#relays.send(to, message);
     this.#leases = new Leases(options.hostId, options.bootId, { ...ports, transport: { send } }, options.fencedUntilMs);
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
@@ -159,7 +156,7 @@ export class HostLoop {
   /** Whether another host may read a volume of this host, as far as this host knows. */
   mayServe(readerId: NodeId, request: VolumeRequest): ServedVolume {
     const { hostId } = this.#options;
-    return servedVolume({ hostId, state: this.state, observed: this.#vms.found }, readerId, request);
+    return servedVolume({ hostId, state: this.state, observed: this.#workers.find(VmWorker).found }, readerId, request);
   }
 
   /** Why another host may not read a snapshot of this host; undefined when it may. */
@@ -262,7 +259,7 @@ export class HostLoop {
         this.#reads.cancel(input.id);
         return;
       case 'fenceArmed':
-        if (this.#leases.armed(input.deadlineMs, input.outcome)) this.#vms.wake();
+        if (this.#leases.armed(input.deadlineMs, input.outcome)) this.#workers.leaseChanged();
         return;
       case 'handOver':
         this.#handOver.begin(this.#consensus, this.#nowMs);
@@ -280,7 +277,7 @@ export class HostLoop {
         this.#alone.exclude();
         return;
       default:
-        for (const worker of this.#workers) worker.handle(input, this.#nowMs);
+        this.#workers.handle(input, this.#nowMs);
     }
   }
 
@@ -301,7 +298,7 @@ export class HostLoop {
       wallMs: this.#wallMs,
       lease: this.#leases.view(this.state, this.#alone.isOrdered),
     };
-    for (const worker of this.#workers) worker.run(turn);
+    this.#workers.run(turn);
     this.#leases.run({
       state: this.state,
       leadership: this.#consensus,
@@ -345,7 +342,7 @@ export class HostLoop {
     this.#reads.expire(view);
     this.#control.look(this.state, nowMs);
     if (this.#consensus.isLeader) this.#control.tick();
-    for (const worker of this.#workers) worker.tick();
+    this.#workers.tick();
   }
 
   #asked(input: Extract<LoopInput, { type: 'command' }>): void {
@@ -401,7 +398,7 @@ export class HostLoop {
       this.#current = 'asked';
       this.#read(Number.POSITIVE_INFINITY, (outcome) => {
         this.#current = outcome.type === 'ready' && this.#quorum.isThere ? 'yes' : 'no';
-        for (const worker of this.#workers) worker.stateChanged();
+        this.#workers.stateChanged();
       });
     }
   }
@@ -456,7 +453,7 @@ export class HostLoop {
     this.#reads.applied(meta.index);
     this.#control.stateChanged();
     this.#leases.stateChanged();
-    for (const worker of this.#workers) worker.stateChanged();
+    this.#workers.stateChanged();
     this.#introductions.update(this.state);
   }
 

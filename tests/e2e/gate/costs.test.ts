@@ -1,0 +1,100 @@
+/**
+ * The work of three real n3xd together, in counts that do not depend on the speed of the machine: calls of JavaScript
+ * functions, allocated bytes, system calls that write, and their bytes. If one is above its limit, find the new work
+ * with `npm run bench -- --only commits` before you raise the limit.
+ */
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { json, text } from 'node:stream/consumers';
+import t, { type Test } from 'tap';
+import { Cluster, until } from '../cluster.ts';
+
+t.setTimeout(10 * 60_000);
+
+const KINDS = ['calls', 'allocatedBytes', 'writeCalls', 'writtenBytes'] as const;
+type Work = Record<(typeof KINDS)[number], number>;
+type Counts = Work & { ticks: number };
+
+/** About a quarter above the counts of this build. */
+const LIMITS = {
+  tick: { calls: 1, allocatedBytes: 1, writeCalls: 1, writtenBytes: 1 },
+  write: { calls: 1, allocatedBytes: 1, writeCalls: 1, writtenBytes: 1 },
+  read: { calls: 1, allocatedBytes: 1, writeCalls: 1, writtenBytes: 1 },
+};
+/** Requests that go out with one system call, so that they arrive as one batch on any machine. */
+const BATCH = 100;
+const BATCHES = 15;
+
+const cluster = await Cluster.create(3);
+t.teardown(() => cluster.destroy());
+for (const host of cluster.hosts) {
+  host.prefix = ['env', `N3X_COUNTS=${host.socket}.counts`];
+  host.nodeFlags = ['--import', join(import.meta.dirname, 'counting.mjs')];
+  // An election on a busy machine would be counted too.
+  await host.configure('[raft]\nelection_ticks = 60');
+}
+await cluster.form();
+const leader = await cluster.leader();
+
+/** Adds the work of all hosts since the last call. */
+async function counted(sum: Counts = { ticks: 0, calls: 0, allocatedBytes: 0, writeCalls: 0, writtenBytes: 0 }) {
+  for (const { socket } of cluster.hosts) {
+    const counts = (await json(connect(`${socket}.counts`))) as Counts;
+    for (const kind of [...KINDS, 'ticks'] as const) sum[kind] += counts[kind];
+  }
+  return sum;
+}
+
+async function send(request: (number: number) => readonly [line: string, body?: object]): Promise<void> {
+  const texts = Array.from({ length: BATCH }, (_, number) => {
+    const [line, body] = request(number);
+    const content = JSON.stringify(body) ?? '';
+    const last = number === BATCH - 1 ? 'connection: close\r\n' : '';
+    return `${line} HTTP/1.1\r\nhost: n3x\r\ncontent-type: application/json\r\ncontent-length: ${content.length}\r\n${last}\r\n${content}`;
+  });
+  const socket = connect(leader.socket);
+  socket.write(texts.join(''));
+  const answers = await text(socket);
+  if (answers.match(/HTTP\/1.1 20[01]/g)?.length !== BATCH) throw new Error(answers.slice(0, 1_000));
+}
+
+const write = (round: number) =>
+  send((vm) => [`POST /v1/vms/vm${vm}/annotations`, { set: { note: String(round).padEnd(256, 'v') } }]);
+const read = () => send((vm) => [`GET /v1/vms/vm${vm}/annotations`]);
+
+/** The work since the last count, and during so many further ticks of each host. */
+async function afterTicks(ticks: number): Promise<Counts> {
+  const sum = await counted();
+  const end = sum.ticks + 3 * ticks;
+  await until('the ticks have passed', 60_000, async () => {
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    return (await counted(sum)).ticks >= end;
+  });
+  return sum;
+}
+
+function within(t: Test, limits: Work, found: (kind: keyof Work) => number): void {
+  for (const kind of KINDS)
+    t.ok(found(kind) > 0 && found(kind) <= limits[kind], `${kind}: ${found(kind).toFixed(1)}, limit ${limits[kind]}`);
+}
+
+await send((vm) => ['POST /v1/vms', { name: `vm${vm}`, power: 'stopped', spec: { source: { kind: 'inline' } } }]);
+await write(0);
+await read();
+await afterTicks(30);
+const idle = await afterTicks(70);
+
+await t.test('a tick of an idle host', async (t) => within(t, LIMITS.tick, (kind) => idle[kind] / idle.ticks));
+
+for (const [name, batch] of [
+  ['write', write],
+  ['read', read],
+] as const) {
+  await t.test(`a ${name}`, async (t) => {
+    await counted();
+    for (let round = 1; round <= BATCHES; round++) await batch(round);
+    // The audit log and the applied state reach the disks later.
+    const all = await (name === 'write' ? afterTicks(30) : counted());
+    within(t, LIMITS[name], (kind) => (all[kind] - (idle[kind] * all.ticks) / idle.ticks) / BATCH / BATCHES);
+  });
+}

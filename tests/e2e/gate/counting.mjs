@@ -1,0 +1,40 @@
+/** Loaded into an n3xd. Each connection to the socket `N3X_COUNTS` gets the work since the last one. */
+import { readFileSync } from 'node:fs';
+import { Session } from 'node:inspector/promises';
+import { createServer } from 'node:net';
+import { GCProfiler, getHeapStatistics } from 'node:v8';
+
+const session = new Session();
+session.connect();
+await session.post('Profiler.enable');
+// This also keeps V8 from optimizing, so allocations do not depend on when it would do that.
+await session.post('Profiler.startPreciseCoverage', { callCount: true });
+
+const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
+const io = (name) => Number(new RegExp(`${name}: (\\d+)`).exec(readFileSync('/proc/self/io', 'utf8'))[1]);
+const look = () => ({ heap: getHeapStatistics().used_heap_size, writeCalls: io('syscw'), writtenBytes: io('wchar') });
+const collections = new GCProfiler();
+collections.start();
+let before = look();
+
+createServer(async (socket) => {
+  const now = look();
+  const freed = collections
+    .stop()
+    .statistics.map((one) => one.beforeGC.heapStatistics.usedHeapSize - one.afterGC.heapStatistics.usedHeapSize);
+  const functions = (await session.post('Profiler.takePreciseCoverage')).result.flatMap((script) => script.functions);
+  const callsOf = (some) => sum(some.map(({ ranges }) => ranges[0].count));
+  socket.end(
+    JSON.stringify({
+      ticks: callsOf(functions.filter(({ functionName }) => /^#tick(Leader|Election)$/.test(functionName))),
+      calls: callsOf(functions),
+      allocatedBytes: now.heap - before.heap + sum(freed),
+      writeCalls: now.writeCalls - before.writeCalls,
+      writtenBytes: now.writtenBytes - before.writtenBytes,
+    }),
+  );
+  collections.start();
+  before = look();
+})
+  .listen(process.env['N3X_COUNTS'])
+  .unref();

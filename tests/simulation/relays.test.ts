@@ -1,0 +1,18 @@
+/** Agents that follow relays, in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+import t from 'tap';
+import { holds } from './holds.ts';
+
+t.setTimeout(30 * 60_000);
+
+t.test('the fault of one server freezes no VM of an agent', async (t) => {
+  holds(t, 'relays', ['one-by-one', 'one-by-one'], { singleFaults: 4, relayedLeases: 100 }, 120_000);
+});
+
+t.test('clients of agents see one history, also on slow and lossy links', async (t) => {
+  holds(t, 'relay-clients', ['hostile', 'satellite', 'adversary'], { relayChanges: 20, relayedSnapshots: 10 });
+});
+
+t.test('hosts change their roles, the cluster crosses the limit, and an agent pretends to be a relay', async (t) => {
+  holds(t, 'relay-roles', ['default', 'lossy'], { roleChanges: 3, forgedFeeds: 10 });
+  holds(t, 'relay-limit', ['default', 'released'], { feeds: 10 }, 30_000);
+});
