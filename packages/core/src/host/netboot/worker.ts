@@ -42,8 +42,8 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
   /** When each accepted installer was last heard, by its key. */
   #heard = new Map<string, number>();
 
-  override run(turn: WholeTurn): void {
-    if (this.host.ports.netboot !== undefined) super.run(turn);
+  override run(turn: WholeTurn): boolean {
+    return this.host.ports.netboot !== undefined && super.run(turn);
   }
 
   override handle(input: DriverInput, nowMs: number): void {
