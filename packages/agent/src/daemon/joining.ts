@@ -24,6 +24,9 @@ import type { LoopShell } from './loop-shell.ts';
 /** Time limit in ms for the cluster's decision on a join. */
 const JOIN_DECISION_MS = 8_000;
 
+/** The largest cluster that was measured. Joins at the same moment may exceed it by a few. */
+const HOSTS_MAX = 1_000;
+
 /** The command format from which every host that can join accepts tokens with more than three addresses. */
 const GROUPED_TOKENS_SINCE = 3;
 
@@ -54,6 +57,10 @@ export async function acceptJoin(shell: LoopShell, request: JoinRequest, peerId:
   }
   const former = await provenFormer(peerId, request.formerKeys ?? []);
   const formerPeerId = former.find((key) => shell.state.hostByPeer(key) !== undefined);
+  if (shell.state.hostCount >= HOSTS_MAX && shell.state.hostByPeer(formerPeerId ?? peerId) === undefined) {
+    const message = `the cluster has ${shell.state.hostCount} hosts, and n3x is measured only up to ${HOSTS_MAX}: remove a host, or create a second cluster`;
+    throw new N3xError(ERROR_CODES.refused, message);
+  }
   const result = await shell.command(
     {
       type: 'hostJoin',

@@ -2,6 +2,8 @@
 import { request } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import type { Host } from '@n3x/core/model/host';
 import type { RequestOptions } from '../api/calls/backend.ts';
 import type { Member } from './member.ts';
 
@@ -96,7 +98,10 @@ export async function wasTakenOut(member: Member): Promise<boolean> {
  */
 async function askAll(member: Member, name: string): Promise<Answer> {
   const others = [...member.shell.state.hosts()].filter((host) => host.id !== member.membership.hostId);
-  const answers = await Promise.all(others.map((host) => ask(member, host.id, name)));
+  // In a large cluster, each further host would cost a new connection.
+  const rank = ({ settings, reachable }: Host): number => Number(settings.role === 'agent') * 2 + Number(!reachable);
+  const asked = others.sort((a, b) => rank(a) - rank(b)).slice(0, DEFAULT_LOOP_OPTIONS.directHosts);
+  const answers = await Promise.all(asked.map((host) => ask(member, host.id, name)));
   for (const answer of ['gone', 'there', 'cut'] as const) if (answers.includes(answer)) return answer;
   return 'unreached';
 }

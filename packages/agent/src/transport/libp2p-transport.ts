@@ -1,11 +1,12 @@
 /** The daemon's transport: messages of Raft and snapshots over libp2p streams, only between members. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { same } from '@n3x/core/machine/state/difference';
 import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { encodePeerMessage, WIRE_VERSION } from '@n3x/core/wire/codec';
 import type { Hello } from '@n3x/core/wire/hello';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
-import { AddressNews } from './address-news.ts';
+import { ADDRESS_PROTOCOL, AddressNews } from './address-news.ts';
 import { KeyNews } from './key-news.ts';
 import type { Log, PeerNode } from './node.ts';
 import { PeerAcceptor } from './peer-acceptor.ts';
@@ -14,6 +15,8 @@ import { DEFAULT_TUNING, type TransportTuning } from './tuning.ts';
 
 /** A link between an agent and its relay takes part in one of so many checks. Otherwise pings would be most of its traffic. */
 const SPARSE_CHECKS = 10;
+/** Time in ms for which a link outlasts a change of this host's addresses, or the last other stream to its peer. */
+const HOLD_MS = 15_000;
 
 /** Options of a transport. */
 export interface Libp2pTransportOptions {
@@ -53,6 +56,10 @@ export class Libp2pTransport implements TransportPort {
   #byId = new Map<NodeId, PeerAddress>();
   #dialling: Dialling | undefined;
   #checked = 0;
+  #stated: readonly PeerAddress[] | undefined;
+  #addresses: readonly string[] = [];
+  /** Until when it keeps links that `#dialling` does not ask for. */
+  readonly #heldMs = new Map<NodeId, number>();
   readonly #news: AddressNews;
   readonly #keys: KeyNews;
   #endConnectionNews: (() => void) | undefined;
@@ -134,7 +141,9 @@ export class Libp2pTransport implements TransportPort {
   setPeers(peers: readonly PeerAddress[], dialling?: Dialling): void {
     if (!this.#running) throw new N3xError(ERROR_CODES.internal, 'the transport is not started');
     this.#dialling = dialling;
-    this.#connectTo(this.#keys.latest(peers));
+    if (peers !== this.#stated || dialling === undefined) this.#connectTo(this.#keys.latest(peers));
+    else for (const id of [...this.#links.keys(), ...dialling.only]) this.#link(id);
+    this.#stated = peers;
   }
 
   #connectTo(peers: readonly PeerAddress[]): void {
@@ -164,7 +173,10 @@ export class Libp2pTransport implements TransportPort {
   /** Opens or closes the link to a host, as it is needed now. */
   #link(id: NodeId): void {
     const [peer, link] = [this.#byId.get(id), this.#links.get(id)];
-    if (peer === undefined || !(this.#dials(id) || (this.#dialling?.answers && this.#acceptor.has(id)))) {
+    if (
+      peer === undefined ||
+      !(this.#dials(id) || this.#heldMs.has(id) || (this.#dialling?.answers && this.#acceptor.has(id)))
+    ) {
       this.#links.delete(id);
       link?.close();
     } else if (link === undefined) this.#links.set(id, this.#newLink({ ...peer, addresses: this.#addressesOf(peer) }));
@@ -173,6 +185,10 @@ export class Libp2pTransport implements TransportPort {
   /** Tells the other members this host's new addresses, even without a quorum. */
   announce(addresses: readonly string[]): void {
     const now = performance.now();
+    // Agents know only the old addresses, so their server must dial them.
+    if (this.#dialling?.answers && !same(addresses, this.#addresses))
+      for (const id of this.#links.keys()) this.#heldMs.set(id, now + HOLD_MS);
+    this.#addresses = addresses;
     for (const link of this.#links.values()) link.doubt(now);
     this.#news.announce(addresses);
   }
@@ -270,9 +286,23 @@ export class Libp2pTransport implements TransportPort {
     this.#lastCheck = now;
     this.#checked++;
     for (const [id, link] of this.#links) {
-      const isSparse = this.#dialling?.answers === false || !this.#dials(id);
+      const isSparse = (this.#dialling?.answers === false || !this.#dials(id)) && !this.#heldMs.has(id);
       link.check(now, late, !isSparse || (this.#checked + id) % SPARSE_CHECKS === 0);
     }
-    if (this.#dialling !== undefined && this.#checked % SPARSE_CHECKS === 0) this.#options.node.closeUnused();
+    if (this.#dialling !== undefined) this.#checkUnlinked(now);
+  }
+
+  /** Only a link notices a dead connection. So a peer has one while a copy or a console uses its connection. */
+  #checkUnlinked(now: number): void {
+    const { node } = this.#options;
+    for (const peerId of node.peersUsing((protocol) => protocol !== PEER_PROTOCOL && protocol !== ADDRESS_PROTOCOL)) {
+      const peer = this.memberOf(peerId);
+      if (peer !== undefined) this.#heldMs.set(peer.id, now + HOLD_MS);
+    }
+    for (const [id, untilMs] of this.#heldMs) {
+      if (now >= untilMs) this.#heldMs.delete(id);
+      this.#link(id);
+    }
+    if (this.#checked % SPARSE_CHECKS === 0) node.closeUnused();
   }
 }

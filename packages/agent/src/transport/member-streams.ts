@@ -6,7 +6,7 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { NodeId } from '@n3x/core/raft/types';
-import { errorText } from './error-text.ts';
+import { asError, errorText } from './error-text.ts';
 import type { Libp2pTransport } from './libp2p-transport.ts';
 import type { Log, PeerNode } from './node.ts';
 import { StreamDuplex } from './stream-duplex.ts';
@@ -88,10 +88,16 @@ export class MemberStreams {
     const timer = setTimeout(() => control.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
     try {
       const connection = await node.connect(peer.peerId, peer.addresses, control.signal);
-      const stream = await connection.newStream(protocolsOf(this.#options), {
-        signal: control.signal,
-        maxOutboundStreams: maxStreams,
-      });
+      const stream = await connection
+        .newStream(protocolsOf(this.#options), {
+          signal: control.signal,
+          maxOutboundStreams: maxStreams,
+        })
+        .catch((error: unknown) => {
+          // No link watches a connection without streams, and the next attempt would use it again.
+          if (control.signal.aborted && connection.streams.length === 0) connection.abort(asError(error));
+          throw error;
+        });
       return new MemberStream(stream, connection, node);
     } catch (cause) {
       const message = `cannot reach host ${hostId}: ${errorText(cause)}`;

@@ -272,7 +272,10 @@ export class PeerNode {
    */
   async connect(peerId: string, addresses: readonly string[], signal: AbortSignal): Promise<Connection> {
     const [open] = this.connections(peerId);
-    if (open !== undefined) return open;
+    if (open !== undefined) {
+      this.#unused.delete(open);
+      return open;
+    }
     const targets = addresses.map((address) => multiaddr(`${address}/p2p/${peerId}`));
     const [first] = targets;
     if (first === undefined) throw new Error('no address of the peer is known');
@@ -298,7 +301,14 @@ export class PeerNode {
       .sort((a, b) => b.timeline.open - a.timeline.open);
   }
 
-  /** Closes the connections with members that have no stream now, and had none at the last call. */
+  /** The peers with an open stream of one of these protocols. */
+  *peersUsing(counts: (protocol: string) => boolean): Generator<string> {
+    for (const [peerId, connections] of this.#connections) {
+      if (connections.some(({ streams }) => streams.some(({ protocol }) => protocol && counts(protocol)))) yield peerId;
+    }
+  }
+
+  /** Closes the connections with members that have had no stream since the last call. */
   closeUnused(): void {
     const all = [...this.#connections].flatMap(([peerId, connections]) => (this.isMember(peerId) ? connections : []));
     const unused = all.filter(({ streams }) => streams.length === 0);
@@ -314,8 +324,12 @@ export class PeerNode {
 
   /** Accepts streams of `protocol` from now on. `limits` applies per connection. */
   async serve(protocol: string, taker: StreamTaker, limits: StreamHandlerOptions): Promise<void> {
-    this.#served.set(protocol, [taker, limits]);
-    await this.#libp2p.handle(protocol, taker, limits);
+    const noting: StreamTaker = (stream, connection) => {
+      this.#unused.delete(connection);
+      taker(stream, connection);
+    };
+    this.#served.set(protocol, [noting, limits]);
+    await this.#libp2p.handle(protocol, noting, limits);
   }
 
   /** Stops accepting streams of `protocol`. */

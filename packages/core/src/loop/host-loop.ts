@@ -133,6 +133,7 @@ export class HostLoop {
           random: ports.random.fork('relay'),
         },
         state: () => this.state,
+        runsAlone: () => this.runsAlone,
         read: (done) => this.#prove(done),
         readConfirmed: (context, index) => this.#readConfirmed(context, index),
         leaderChanged: (leader) => this.#leadershipChanged(leader, false),

@@ -49,7 +49,12 @@ export class SnapshotReceiver {
       staging.snapshot.index === chunk.snapshot.index &&
       staging.snapshot.term === chunk.snapshot.term;
     if (!same || staging === null) {
-      if (staging !== null && (chunk.term < staging.term || chunk.snapshot.index < staging.snapshot.index)) {
+      // An agent takes pieces only from its current relay, which may be behind the former one.
+      if (
+        staging !== null &&
+        !(chunk.isRelayed && staging.from !== from) &&
+        (chunk.term < staging.term || chunk.snapshot.index < staging.snapshot.index)
+      ) {
         return { ack: null, complete: null };
       }
       staging = { from, term: chunk.term, snapshot: chunk.snapshot, records: [], next: 0, bytes: 0 };

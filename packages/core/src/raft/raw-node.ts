@@ -197,7 +197,7 @@ export class RawNode {
 
   /** Names the learners that get the log from other nodes. As leader, this node sends them nothing on its own. */
   setRelayed(ids: ReadonlySet<NodeId>): void {
-    this.#state.tracker.setRelayed(ids);
+    this.#state.tracker.setRelayed(ids, this.lastIndex);
   }
 
   /** Proposes an entry for the state machine. */

@@ -6,8 +6,6 @@
 import { recordHash } from '../../machine/state/record-hash.ts';
 import { NONE, type NodeId } from '../../raft/types.ts';
 
-/** Most relays that an agent connects to while it searches for a working one. */
-const LINKS_MAX = 5;
 /** Time in ms for which a failure counts against a relay. */
 const FAILED_MS = 30_000;
 
@@ -18,6 +16,7 @@ export interface RelayView {
   readonly leader: NodeId;
   readonly nowMs: number;
   isReachable(id: NodeId): boolean;
+  zoneOf(id: NodeId): string | undefined;
 }
 
 /** The choice of one agent. */
@@ -37,8 +36,9 @@ export class RelayChoice {
   update(view: RelayView): void {
     for (const id of this.#failedMs.keys()) if (!view.relays.includes(id)) this.#failedMs.delete(id);
     const kept = this.linked.filter((id) => view.relays.includes(id));
-    this.linked = kept.length > 0 ? kept : this.#ranked(view).slice(0, 2);
-    if (!this.linked.includes(this.relay) || !view.connected.has(this.relay)) this.#takeNext(view);
+    this.linked = kept.length > 0 ? kept : this.#bestTwo(view);
+    const isUsable = this.linked.includes(this.relay) && view.connected.has(this.relay);
+    if (!isUsable || this.#hasFailed(this.relay, view)) this.#takeNext(view);
   }
 
   /** A relay has confirmed a heartbeat. */
@@ -52,20 +52,25 @@ export class RelayChoice {
     this.#noteUnconnected(view);
     if (this.linked.every((id) => this.#hasFailed(id, view))) {
       const further = this.#byFailure(this.#ranked(view).filter((id) => !this.linked.includes(id)));
-      this.linked = [...this.linked, ...further.slice(0, 1)].slice(-LINKS_MAX);
+      this.linked = [...this.linked, ...further.slice(0, 1)];
     }
     this.#takeNext(view);
+  }
+
+  /** Connects to every relay, until the next review. */
+  linkAll({ relays }: RelayView): void {
+    if (this.linked.length < relays.length) this.linked = relays;
   }
 
   /** Moves towards the two best relays. It gives up no connection before both are there. */
   review(view: RelayView): void {
     this.#noteUnconnected(view);
     const isOpen = (id: NodeId): boolean => view.connected.has(id);
-    const best = this.#ranked(view).slice(0, 2);
+    const best = this.#bestTwo(view);
     const works = (id: NodeId): boolean => isOpen(id) && view.isReachable(id) && !this.#hasFailed(id, view);
     this.relay = best.find(works) ?? this.relay;
     const kept = best.every(isOpen) ? [] : this.linked.filter(isOpen);
-    this.linked = [...new Set([this.relay, ...best, ...kept])].slice(0, LINKS_MAX);
+    this.linked = [...new Set([this.relay, ...best, ...kept])];
   }
 
   #noteUnconnected({ connected, nowMs }: RelayView): void {
@@ -85,13 +90,27 @@ export class RelayChoice {
     return ids.toSorted((a, b) => (this.#failedMs.get(a) ?? -1) - (this.#failedMs.get(b) ?? -1));
   }
 
-  /** The best comes first. The leader is the last of the working ones, and a hash spreads the agents over the others. */
-  #ranked(view: RelayView): NodeId[] {
+  #bestTwo(view: RelayView): NodeId[] {
+    const [first = NONE] = this.#ranked(view);
+    return [
+      first,
+      ...this.#ranked(view, first)
+        .filter((id) => id !== first)
+        .slice(0, 1),
+    ];
+  }
+
+  /**
+   * The best comes first. The leader is the last of the working ones. Among the others, a spare prefers another zone than
+   * that of `relay`, and then a hash spreads the agents.
+   */
+  #ranked(view: RelayView, relay = NONE): NodeId[] {
+    const isNear = (id: NodeId): number => Number(view.zoneOf(id) === view.zoneOf(relay));
     const flaws = (id: NodeId): number => {
       if (!view.connected.has(id) && this.#hasFailed(id, view)) return 3;
       return view.isReachable(id) ? Number(id === view.leader) : 2;
     };
     const hash = (id: NodeId): number => recordHash('relay', [this.#hostId, id]);
-    return view.relays.toSorted((a, b) => flaws(a) - flaws(b) || hash(a) - hash(b));
+    return view.relays.toSorted((a, b) => flaws(a) - flaws(b) || isNear(a) - isNear(b) || hash(a) - hash(b));
   }
 }

@@ -15,6 +15,8 @@ const FEED_BYTES = 256 * 1024;
 const FEEDS_PER_TICK = 12;
 /** Most agents that get a snapshot at the same time. */
 const SNAPSHOTS_MAX = 16;
+/** Least time in ms between two encodings of the whole state, however often agents ask. */
+const ENCODE_MS = 1_000;
 /** Time in ms after an agent's proposal during which it gets new entries immediately. */
 const PROPOSAL_MS = 250;
 
@@ -35,6 +37,7 @@ export class Feeds {
   readonly #urgent = new Set<NodeId>();
   readonly #snapshots: SnapshotSender;
   #nowMs = 0;
+  #encodedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: RelayParts) {
     this.#parts = parts;
@@ -129,7 +132,11 @@ export class Feeds {
     if (this.#snapshots.size >= SNAPSHOTS_MAX) return false;
     const { applied, node } = this.#parts.consensus;
     const shared = this.#snapshots.share(to, node.firstIndex - 1, this.#nowMs);
-    if (shared === undefined) this.#snapshots.start(to, node.term, applied, this.#parts.state().records(), this.#nowMs);
+    if (shared === undefined) {
+      if (this.#nowMs - this.#encodedMs < ENCODE_MS) return false;
+      this.#encodedMs = this.#nowMs;
+      this.#snapshots.start(to, node.term, applied, this.#parts.state().records(), this.#nowMs);
+    }
     feed.sent = shared ?? applied.index;
     this.#parts.journal.log('info', 'snapshot.sending', { to, index: feed.sent });
     return true;

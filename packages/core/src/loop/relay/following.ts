@@ -5,9 +5,10 @@
 
 import { backoffDelay } from '../../base/backoff.ts';
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
+import { hostZone } from '../../model/host.ts';
 import { leaseTimingOf, renewEveryMs } from '../../model/lease-timing.ts';
 import { NONE, type NodeId } from '../../raft/types.ts';
-import type { ConfirmMessage, FeedMessage, FollowMessage } from '../../wire/peer-message.ts';
+import type { ConfirmMessage, FeedMessage, FollowMessage, SnapshotChunk } from '../../wire/peer-message.ts';
 import { RelayChoice, type RelayView } from './choice.ts';
 import type { RelayParts } from './parts.ts';
 
@@ -37,6 +38,8 @@ export class Following {
   #beatMs = Number.NEGATIVE_INFINITY;
   #waitingSinceMs: number | null = null;
   #failures = 0;
+  /** The last piece of a snapshot, and when it first came. */
+  #piece = -1;
   #pieceMs = Number.NEGATIVE_INFINITY;
   #reviewMs: number | undefined;
   #spareMs = 0;
@@ -55,7 +58,12 @@ export class Following {
 
   /** The leader, if a relay has lately confirmed that it has a quorum. */
   get leader(): NodeId {
-    return this.#nowMs - this.#confirmedMs <= CONTROL_OPTIONS.lostAfterMs ? this.#leader : NONE;
+    return this.isLost ? NONE : this.#leader;
+  }
+
+  /** Whether no relay has confirmed anything for a while. */
+  get isLost(): boolean {
+    return this.#nowMs - this.#confirmedMs > CONTROL_OPTIONS.lostAfterMs;
   }
 
   /** Call this when the relays have changed. */
@@ -79,6 +87,7 @@ export class Following {
       this.#spareMs = nowMs + SPARE_MS;
       for (const id of this.choice.linked) if (id !== this.choice.relay) this.#follow(id, { wants: 'nothing' });
     }
+    if (this.isLost) this.choice.linkAll(this.#view);
     // Another relay would begin the snapshot from its start.
     if (nowMs - this.#pieceMs < PATIENCE_MAX_MS) return;
     if (this.#waitingSinceMs === null) this.#review();
@@ -103,7 +112,8 @@ export class Following {
       this.#beatMs = this.#nowMs;
       this.#waitingSinceMs ??= this.#nowMs;
       this.#sentMs.set(++this.#beat, this.#nowMs).delete(this.#beat - BEATS_KEPT);
-      this.#follow(relay, { beat: this.#beat });
+      // A host that gives itself leases must find a leader before that one gives its VMs away.
+      for (const id of this.#parts.runsAlone() ? this.choice.linked : [relay]) this.#follow(id, { beat: this.#beat });
       this.#parts.renewLease();
     } else if (this.#parts.consensus.applied.index !== this.#told.applied) this.#follow(relay, {});
   }
@@ -145,9 +155,10 @@ export class Following {
   }
 
   /** Whether to take a piece of a snapshot from this host. The pieces of two relays would displace each other. */
-  takesPiece(from: NodeId, isLast: boolean): boolean {
+  takesPiece(from: NodeId, { offset, last }: SnapshotChunk): boolean {
     if (from !== this.choice.relay) return false;
-    this.#pieceMs = isLast ? Number.NEGATIVE_INFINITY : this.#nowMs;
+    if (offset !== this.#piece) this.#pieceMs = last ? Number.NEGATIVE_INFINITY : this.#nowMs;
+    this.#piece = offset;
     return true;
   }
 
@@ -184,6 +195,17 @@ export class Following {
 
   get #view(): RelayView {
     const isReachable = (id: NodeId): boolean => this.#parts.state().host(id)?.reachable !== false;
-    return { relays: this.#relays, connected: this.#connected, leader: this.#leader, nowMs: this.#nowMs, isReachable };
+    const zoneOf = (id: NodeId): string | undefined => {
+      const host = this.#parts.state().host(id);
+      return host && hostZone(host);
+    };
+    return {
+      relays: this.#relays,
+      connected: this.#connected,
+      leader: this.#leader,
+      nowMs: this.#nowMs,
+      isReachable,
+      zoneOf,
+    };
   }
 }

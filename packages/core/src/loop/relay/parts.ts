@@ -17,6 +17,8 @@ export interface RelayParts {
   readonly journal: Pick<JournalPort, 'log'>;
   readonly random: Random;
   state(): ClusterState;
+  /** Whether the host follows the input `runAlone`. */
+  runsAlone(): boolean;
   /** Begins a linearizable read. */
   read(done: (outcome: ReadOutcome) => void): void;
   /** On an agent: its relay has confirmed a read. */

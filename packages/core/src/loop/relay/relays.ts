@@ -14,8 +14,8 @@ import { DIRECT, type Topology } from './topology.ts';
 
 /** Time in ms between two introductions to an agent that does not know yet that it should follow a relay. */
 const INVITE_MS = 1_000;
-/** The leader dials lost agents, because the servers may have new addresses. It takes so many, for so long each. */
-const CALLS = { hosts: 8, ms: 10_000 };
+/** Further agents that a host dials at a time, and for how long in ms. */
+const CALLS = { byLeader: 32, byAgent: 4, ms: 3_000 };
 
 /** The relaying of one host. */
 export class Relays {
@@ -67,7 +67,7 @@ export class Relays {
         if (message.message.type === 'MsgProp') this.#feeds.hurry(from);
         return message;
       case 'snapshotChunk':
-        return message.isRelayed && this.following?.takesPiece(from, message.last) !== true ? undefined : message;
+        return message.isRelayed && this.following?.takesPiece(from, message) !== true ? undefined : message;
       case 'snapshotAck':
         this.#feeds.acknowledged(from, message);
         return message;
@@ -89,6 +89,7 @@ export class Relays {
     else if (message.type === 'feed') this.following?.fed(from, message);
     else if (message.type === 'reports') this.#reported(from, message.reports);
     else if (message.type === 'grants') this.#passOn(message);
+    else if (!this.#topology.relayed.has(from)) this.#introductions.greet(this.#parts.state(), from);
     else if (this.following === undefined) {
       this.#followedMs.set(from, this.#nowMs);
       if (message.wants === 'nothing') this.#end(from);
@@ -117,18 +118,20 @@ export class Relays {
     this.#feeds.tick(nowMs);
     const reports = this.#gathering.takeReports(nowMs);
     if (reports !== undefined && leader !== NONE) this.#deliver(leader, { type: 'reports', reports });
-    if (this.#topology === DIRECT || this.following !== undefined) return;
-    if (nowMs >= this.#inviteMs) this.#invite();
-    if (nowMs >= this.#callMs) this.#callLost();
+    if (this.#topology === DIRECT) return;
+    if (this.following === undefined && nowMs >= this.#inviteMs) this.#invite();
+    if (nowMs >= this.#callMs) this.#call();
   }
 
   /** Call this at the start of each flush. */
   run(leader: NodeId): void {
-    if (this.#introductions.topology !== this.#topology) this.#arrange(leader);
+    // Before the first tick, no timeout can begin.
+    if (this.#introductions.topology !== this.#topology && this.#nowMs > 0) this.#arrange(leader);
     this.#gathering.run();
     if (this.following === undefined) return;
     this.following.run();
-    this.#introductions.dial(this.following.choice.linked);
+    const { linked } = this.following.choice;
+    this.#introductions.dial(this.#called.length === 0 ? linked : [...linked, ...this.#called]);
   }
 
   /** Call this at the end of each flush. */
@@ -191,13 +194,20 @@ export class Relays {
     }
   }
 
-  #callLost(): void {
+  /**
+   * The leader dials lost agents, because the servers may have new addresses. An agent that reaches no server dials other
+   * agents, because one of them may have recovered the cluster.
+   */
+  #call(): void {
     this.#callMs = this.#nowMs + CALLS.ms;
-    const state = this.#parts.state();
-    const agents = this.#parts.consensus.isLeader ? [...this.#topology.relayed] : [];
-    const lost = agents.filter((id) => state.host(id)?.reachable === false);
-    const last = this.#called.at(-1) ?? 0;
-    this.#called = [...lost.filter((id) => id > last), ...lost.filter((id) => id <= last)].slice(0, CALLS.hosts);
-    this.#introductions.dial(this.#called);
+    const { hostId, consensus } = this.#parts;
+    const { relayed, relays } = this.#topology;
+    const isStranded = this.following?.isLost === true && !relays.some((id) => this.#connected.has(id));
+    const agents = isStranded || consensus.isLeader ? [...relayed] : [];
+    const wanted = agents.filter((id) => isStranded || this.#parts.state().host(id)?.reachable === false);
+    const last = this.#called.at(-1) ?? hostId;
+    const inTurn = [...wanted.filter((id) => id > last), ...wanted.filter((id) => id <= last)];
+    this.#called = inTurn.slice(0, isStranded ? CALLS.byAgent : CALLS.byLeader);
+    if (this.following === undefined) this.#introductions.dial(this.#called);
   }
 }

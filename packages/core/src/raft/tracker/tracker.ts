@@ -48,7 +48,14 @@ export class Tracker {
   }
 
   /** See `RawNode.setRelayed`. */
-  setRelayed(ids: ReadonlySet<NodeId>): void {
+  setRelayed(ids: ReadonlySet<NodeId>, lastIndex: LogIndex): void {
+    for (const id of this.#relayed) {
+      const progress = ids.has(id) ? undefined : this.progress.get(id);
+      if (progress?.isLearner !== true) continue;
+      // Its old position may be compacted by now, and it would get a needless snapshot.
+      progress.becomeProbe();
+      progress.next = lastIndex + 1;
+    }
     this.#relayed = ids;
     this.#direct = undefined;
   }
