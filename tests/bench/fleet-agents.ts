@@ -50,7 +50,12 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     });
   };
   const later = (input: LoopInput): void => void setImmediate(handle, input);
-  const node = await PeerNode.start({ identity: identityFromBytes(key), listen: [], log });
+  const node = await PeerNode.start({
+    identity: identityFromBytes(key),
+    listen: [],
+    dialFrom: `127.1.${hostId >> 7}.${1 + (hostId & 127)}`,
+    log,
+  });
   const transport = new Libp2pTransport({
     ...{ node, clusterId, hostId, log },
     onMessage: (from, message, peerId) => handle({ type: 'received', from, peerId, message }),
@@ -82,6 +87,9 @@ function tell(): void {
 
 process.once('disconnect', () => process.exit());
 const [order] = (await once(process, 'message')) as [FleetOrder];
-for (const { hostId, key } of order.agents) await startAgent(order, hostId, key);
+for (const { hostId, key } of order.agents) {
+  await startAgent(order, hostId, key);
+  await new Promise(setImmediate);
+}
 process.on('message', tell);
 tell();

@@ -94,6 +94,8 @@ export async function benchFleet(): Promise<Figure[]> {
     process.stderr.write(`${name}: ${round(value)} ${unit}\n`);
   };
   try {
+    // The servers must not start the agents' VMs.
+    for (const { name } of cluster.hosts) await cluster.host(0).json(['host', 'cordon', name]);
     // The applied state reaches the stores after a second.
     await pause(3_000);
     const smallKib = residentKib((await cluster.leader()).pid);

@@ -17,6 +17,8 @@ import { DEFAULT_TUNING, type TransportTuning } from './tuning.ts';
 const SPARSE_CHECKS = 10;
 /** Time in ms for which a link outlasts a change of this host's addresses, or the last other stream to its peer. */
 const HOLD_MS = 15_000;
+/** An agent's pauses between two dials, in ms per host. They spread the handshakes of a server that comes back. */
+const CROWD_MS = { first: 10, last: 30 };
 
 /** Options of a transport. */
 export interface Libp2pTransportOptions {
@@ -264,12 +266,17 @@ export class Libp2pTransport implements TransportPort {
 
   #newLink(peer: PeerAddress): PeerLink {
     const compareKeys = (): void => void this.#keys.ask(this.peer(peer.id) ?? peer);
+    const crowd = this.#dialling?.answers === false ? this.#byId.size : 0;
     return new PeerLink({
       node: this.#options.node,
       peer,
       hello: this.#hello,
       log: this.#options.log,
-      tuning: this.#tuning,
+      tuning: {
+        ...this.#tuning,
+        backoffFirstMs: Math.max(this.#tuning.backoffFirstMs, crowd * CROWD_MS.first),
+        backoffLastMs: Math.max(this.#tuning.backoffLastMs, crowd * CROWD_MS.last),
+      },
       onConnected: (connected) => this.#options.onPeer(peer.id, connected),
       onSuperseded: () => this.#options.onSuperseded?.(peer.id),
       onUnknown: () => {

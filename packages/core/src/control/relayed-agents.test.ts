@@ -9,6 +9,8 @@ t.test('a leader waits for an agent only while others arrive, and for a minute a
   const waits = (nowMs: number, hostId = 2) =>
     agents.isTooEarly(cluster.state, { type: 'hostReachable', hostId, reachable: false }, nowMs);
   t.notOk(waits(0));
+  agents.startedMs = 0;
+  t.same([waits(119), waits(120)], [true, false], 'and after its own start');
   agents.reported(3, 1, 0);
   agents.reported(3, 1, 3_000);
   t.same([waits(3_999), waits(3_999, 1), waits(4_000)], [true, false, false]);

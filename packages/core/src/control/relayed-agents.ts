@@ -7,11 +7,15 @@ import { CONTROL_OPTIONS } from './decision.ts';
 
 /** Longest time in ms after the first report for which a leader waits for further agents. */
 const RETURN_MS = 60_000;
+/** Time in ms per host after the start of this daemon, during which agents may still be dialling it. */
+const START_MS = 60;
 
 /** The knowledge of one leader. Times are monotonic, in ms. */
 export class RelayedAgents {
   /** How far each agent has applied the log. */
   readonly applied = new Map<NodeId, LogIndex>();
+  /** When this daemon started. */
+  startedMs: number | undefined;
   #firstMs = 0;
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -24,12 +28,15 @@ export class RelayedAgents {
 
   /**
    * Whether a command would give up an agent that may still be on its way. After a restart of the servers, hundreds of
-   * agents need longer than a lease to connect. So the leader gives up none of them while others are still arriving.
+   * agents need longer than a lease to connect. So the leader gives up none of them soon after its start, or while
+   * others are still arriving.
    */
   isTooEarly(state: ClusterState, command: Command, nowMs: number): boolean {
     const givesUp = command.type === 'vmFailover' || (command.type === 'hostReachable' && !command.reachable);
-    if (!givesUp || nowMs >= this.#waitsUntilMs || this.applied.has(command.hostId)) return false;
-    return state.host(command.hostId)?.settings.role === 'agent';
+    if (!givesUp || state.host(command.hostId)?.settings.role !== 'agent') return false;
+    const isNew = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < state.hostCount * START_MS;
+    // The handshakes of others can delay an agent that has arrived.
+    return nowMs < this.#waitsUntilMs || (isNew && !this.applied.has(command.hostId));
   }
 
   /** Call this when this host stops being leader. */

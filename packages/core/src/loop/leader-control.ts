@@ -81,6 +81,7 @@ export class LeaderControl {
   /** Updates who is reachable. Call this on each tick, even while another host is leader. */
   look(state: ClusterState, nowMs: number): void {
     this.#reachability.look(state, nowMs);
+    this.relayed.startedMs ??= nowMs;
   }
 
   /** The stream to another host has opened or broken. */

@@ -204,7 +204,10 @@ export class Relays {
     const { relayed, relays } = this.#topology;
     const isStranded = this.following?.isLost === true && !relays.some((id) => this.#connected.has(id));
     const agents = isStranded || consensus.isLeader ? [...relayed] : [];
-    const wanted = agents.filter((id) => isStranded || this.#parts.state().host(id)?.reachable === false);
+    const wanted = agents.filter((id) => {
+      const { addresses = [], reachable } = this.#parts.state().host(id) ?? {};
+      return addresses.length > 0 && (isStranded || !reachable);
+    });
     const last = this.#called.at(-1) ?? hostId;
     const inTurn = [...wanted.filter((id) => id > last), ...wanted.filter((id) => id <= last)];
     this.#called = inTurn.slice(0, isStranded ? CALLS.byAgent : CALLS.byLeader);

@@ -32,6 +32,10 @@ export function restoreConfig(
     ...state.learnersNext.map((id) => add('addLearner', id)),
   ];
   if (state.votersOutgoing.length > 0) take(changer().enterJoint(state.autoLeave, rest));
-  else for (const change of rest) take(changer().simple([change]));
+  else {
+    for (const change of rest.splice(0, state.voters.length)) take(changer().simple([change]));
+    // Each step copies the configuration, and there may be a thousand learners.
+    if (rest.length > 0) take(changer().simple(rest));
+  }
   return { config: tracker.config, progress: tracker.progress };
 }
