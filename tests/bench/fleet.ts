@@ -82,7 +82,7 @@ async function allLeased(children: readonly ChildProcess[]): Promise<void> {
   });
 }
 
-/** The return of all agents, the cost at rest, and the loss of a leader and of a relay. */
+/** The return of all agents, the cost at rest, and the loss of the leader and of a relay. */
 export async function benchFleet(): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
   const children = Array.from({ length: PROCESSES }, () =>
@@ -137,12 +137,10 @@ export async function benchFleet(): Promise<Figure[]> {
       await allLeased(children);
       return (await ask(children)).lapses - lapses;
     };
-    const relay = cluster.host(leader === cluster.host(0) ? 1 : 0);
-    add('leases that ended after a relay froze', await lapsesDuring(() => relay.kill('SIGSTOP')), '', '0');
-    await relay.kill('SIGCONT');
-    await pause(IDLE_MS);
-    const last = await cluster.leader();
-    add('leases that ended after kill -9 of the leader', await lapsesDuring(() => last.kill('SIGKILL')), '', '0');
+    add('leases that ended after kill -9 of the leader', await lapsesDuring(() => leader.kill('SIGKILL')), '', '0');
+    await leader.start();
+    await pause(SETTLE_MS);
+    add('leases that ended after a relay froze', await lapsesDuring(() => leader.kill('SIGSTOP')), '', '0');
     return figures;
   } finally {
     for (const child of children) child.kill('SIGKILL');

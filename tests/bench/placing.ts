@@ -14,6 +14,7 @@ import type { Figure } from './figure.ts';
 import { median, round } from './statistics.ts';
 
 const VMS = 1_000;
+const MANY_VMS = 10_000;
 const ROUNDS = 3;
 const IN_FLIGHT = 64;
 /** Replaces Nix: prints its version, and builds forever. */
@@ -53,10 +54,10 @@ async function send(count: number, one: (number: number) => Promise<void>): Prom
   return performance.now() - start;
 }
 
-async function createVms(sockets: readonly string[], prefix: string): Promise<number> {
+async function createVms(sockets: readonly string[], prefix: string, count = VMS): Promise<number> {
   const ends = new Ends(sockets.length, (end) => Http1Connection.open(sockets[end] ?? ''));
   try {
-    return await send(VMS, async (number) => {
+    return await send(count, async (number) => {
       const source = { kind: 'flake', ref: 'path:/nowhere', attribute: 'guest' };
       const body = { name: `${prefix}-${number}`, spec: { source, vcpu: 1, memoryMib: 64 } };
       const { connection, done } = await ends.take();
@@ -85,8 +86,29 @@ async function cordon(cluster: Cluster, socket: string, cordoned: boolean): Prom
   );
 }
 
+/** The rate at which a new cluster creates and places many VMs. */
+export async function placeMany(): Promise<Figure> {
+  const cluster = await roomyCluster();
+  try {
+    const assigned = await Assigned.open(cluster.host(1).socket);
+    const beganMs = performance.now();
+    await createVms(
+      cluster.hosts.map(({ socket }) => socket),
+      'many',
+      MANY_VMS,
+    );
+    await assigned.reaches(MANY_VMS);
+    const value = round((MANY_VMS * 1000) / (performance.now() - beganMs), 0);
+    assigned.close();
+    return { name: `${MANY_VMS} VMs created and placed`, value, unit: '/s', aim: 'at least 1000' };
+  } finally {
+    await cluster.destroy();
+  }
+}
+
 /** Time to place 1,000 pending VMs, and to create and place 1,000, compared with 1,000 plain writes. */
 export async function benchPlacing(): Promise<Figure[]> {
+  const many = await placeMany();
   const cluster = await roomyCluster();
   try {
     const leader = await cluster.leader();
@@ -120,6 +142,7 @@ export async function benchPlacing(): Promise<Figure[]> {
       { name: `${name}, per second`, value: round((VMS / median(list)) * 1000, 0), unit: '1/s' },
     ];
     return [
+      many,
       ...figure(`${VMS} plain writes through the same log, ${IN_FLIGHT} in flight`, writes),
       ...figure(`${VMS} VMs that wait, from the hosts' opening to all placed`, placed),
       ...figure(`${VMS} VMs created, ${IN_FLIGHT} in flight, and placed`, created),

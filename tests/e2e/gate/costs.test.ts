@@ -17,9 +17,9 @@ type Counts = Work & { ticks: number };
 
 /** About a quarter above the counts of this build. */
 const LIMITS = {
-  tick: { calls: 1, allocatedBytes: 1, writeCalls: 1, writtenBytes: 1 },
-  write: { calls: 1, allocatedBytes: 1, writeCalls: 1, writtenBytes: 1 },
-  read: { calls: 1, allocatedBytes: 1, writeCalls: 1, writtenBytes: 1 },
+  tick: { calls: 2_500, allocatedBytes: 75_000, writeCalls: 8, writtenBytes: 150 },
+  write: { calls: 3_750, allocatedBytes: 130_000, writeCalls: 4, writtenBytes: 6_600 },
+  read: { calls: 1_000, allocatedBytes: 31_000, writeCalls: 1.3, writtenBytes: 630 },
 };
 /** Requests that go out with one system call, so that they arrive as one batch on any machine. */
 const BATCH = 100;

@@ -63,7 +63,8 @@ export function applyAnnotate(tx: Transaction, command: ClusterCommand<'annotate
       { name, count },
     );
   }
-  const next = { ...object, annotations: count === 0 ? undefined : annotations };
+  const { annotations: _, ...rest } = object;
+  const next = count === 0 ? rest : { ...rest, annotations };
   if (next.kind === 'vm') tx.put(next);
   else if (next.kind === 'project') tx.put(next);
   else tx.put(next);

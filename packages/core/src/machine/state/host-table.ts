@@ -2,10 +2,14 @@
 import type { Host } from '../../model/host.ts';
 import { same } from './difference.ts';
 
-/** What decides whether and how the others talk to a host. The reachability of voters decides when one can be cut off. */
-function asMember({ peerId, addresses, membership, removed, settings, facts, reachable }: Host): unknown {
-  const counts = membership !== 'learner' || settings.role !== 'agent';
-  return [peerId, addresses, membership, removed, settings.role, facts?.commandFormats, counts && reachable];
+/** Whether the others talk to both in the same way. */
+function isSameMember(a: Host, b: Host): boolean {
+  if (a.peerId !== b.peerId || a.membership !== b.membership || a.removed !== b.removed) return false;
+  return (
+    a.settings.role === b.settings.role &&
+    same(a.addresses, b.addresses) &&
+    same(a.facts?.commandFormats, b.facts?.commandFormats)
+  );
 }
 
 /** All hosts. */
@@ -13,6 +17,7 @@ export class HostTable {
   readonly #byId = new Map<number, Host>();
   readonly #idByName = new Map<string, number>();
   readonly #idByPeer = new Map<string, number>();
+  readonly #removed = new Set<number>();
   #version = 0;
   /** Like {@link version}, but only for changes that concern connections. */
   membersVersion = 0;
@@ -54,7 +59,9 @@ export class HostTable {
     this.#idByName.set(host.name, host.id);
     this.#idByPeer.set(host.peerId, host.id);
     this.#version += 1;
-    if (before === undefined || !same(asMember(before), asMember(host))) this.membersVersion += 1;
+    if (host.removed !== undefined) this.#removed.add(host.id);
+    // The reachability of the others decides when a removed voter can be cut off.
+    if (before === undefined || this.#removed.size > 0 || !isSameMember(before, host)) this.membersVersion += 1;
     return before;
   }
 
@@ -67,6 +74,7 @@ export class HostTable {
   }
 
   #unname(host: Host): void {
+    this.#removed.delete(host.id);
     this.#idByName.delete(host.name);
     this.#idByPeer.delete(host.peerId);
   }

@@ -36,7 +36,7 @@ function canonical(value: Readonly<Record<string, unknown>>, before: unknown): o
   let copy: Record<string, unknown> | undefined;
   for (const key in value) {
     const part = value[key];
-    if (!hasParts(part)) continue;
+    if (!hasParts(part) || part === past?.[key]) continue;
     const ordered = canonical(part, past?.[key]);
     if (ordered === part) continue;
     copy ??= { ...value };

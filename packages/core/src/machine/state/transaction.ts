@@ -58,7 +58,7 @@ export class Transaction {
 
   /** Adds an object, or replaces the one with the same name. */
   put<T extends Subject>(next: T): T {
-    return this.#keep(Object.assign({}, next, { modifiedIndex: this.index }));
+    return this.#keep({ ...next, modifiedIndex: this.index });
   }
 
   /** Like {@link Transaction.put}, for an object that the caller just created. */
