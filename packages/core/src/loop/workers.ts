@@ -36,13 +36,19 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   VmWorker,
 ];
 
+/** A run looks at every VM of the host. So with many VMs the workers rest between runs, for a tick per so many. */
+const REST = { vmsPerTick: 200, ticksMax: 10 };
+
 /** All workers of a host. Most inputs concern none of them, and then a flush does not ask each one. */
 export class Workers {
   readonly #all: AnyWorker[] = [];
   #mayBeDue = true;
+  readonly #hostId: number;
+  #restTicks = 0;
   #isAlone: boolean | undefined;
 
   constructor(host: WorkerHost) {
+    this.#hostId = host.id;
     for (const Kind of WORKERS) this.#all.push(new Kind(host, this.find));
   }
 
@@ -63,17 +69,23 @@ export class Workers {
 
   /** Call this when the lease changes which VMs may run. */
   leaseChanged(): void {
+    this.#restTicks = 0;
     this.#mayBeDue = true;
     this.find(VmWorker).wake();
   }
 
   tick(): void {
+    this.#restTicks = Math.max(0, this.#restTicks - 1);
     this.#mayBeDue = true;
     for (const worker of this.#all) worker.tick();
   }
 
   run(turn: WholeTurn): void {
-    if (!this.#mayBeDue && turn.alone === this.#isAlone) return;
+    if (this.#restTicks > 0 || (!this.#mayBeDue && turn.alone === this.#isAlone)) return;
+    this.#restTicks = Math.min(
+      REST.ticksMax,
+      Math.floor(turn.state.indexes.onHost(this.#hostId).size / REST.vmsPerTick),
+    );
     this.#mayBeDue = false;
     this.#isAlone = turn.alone;
     // A run may wake a worker that has had its turn.

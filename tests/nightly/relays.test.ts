@@ -2,8 +2,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { HostView } from '@n3x/core/api/schemas';
 import t from 'tap';
-import { Cluster, type Host, N3XD, until } from './cluster.ts';
-import { ReleasedBuild } from './released.ts';
+import { Cluster, type Host, N3XD, until } from '../e2e/cluster.ts';
+import { ReleasedBuild } from '../e2e/released.ts';
 
 t.setTimeout(20 * 60_000);
 
