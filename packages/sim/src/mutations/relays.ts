@@ -45,7 +45,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'lost-feed-stays-lost', summary: 'a relay never sends a feed again' },
-    ...{ budget: 30, workload: 'relay-clients', profile: 'one-by-one', hosts: 3, durationMs: 40_000 },
+    ...{ budget: 200, workload: 'relay-clients', profile: 'one-by-one', hosts: 3 },
     rewrites: [{ find: "wants === 'again' &&", replace: 'false &&' }],
   },
   {
