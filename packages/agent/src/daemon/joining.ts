@@ -31,7 +31,11 @@ const HOSTS_MAX = 1_000;
 const GROUPED_TOKENS_SINCE = 3;
 
 /** Decides through the log whether a host may join. That also uses up the token, exactly once. */
-export async function acceptJoin(shell: LoopShell, request: JoinRequest, peerId: string): Promise<JoinResponse> {
+export async function acceptJoin(
+  shell: Pick<LoopShell, 'state' | 'command'> & { readonly status: Pick<LoopShell['status'], 'confState'> },
+  request: JoinRequest,
+  peerId: string,
+): Promise<JoinResponse> {
   const { cluster } = shell.state;
   if (cluster === undefined)
     throw new N3xError(ERROR_CODES.notInitialised, 'this member has no state yet: try again in a moment');

@@ -37,7 +37,7 @@ export class QuorumView {
 
   /**
    * Updates the view. A leader counts only while it hears from a quorum, so that no write goes into a log that nobody
-   * follows. `leader` is the one that this host or its relay hears from.
+   * follows. This host or its relay hears from `leader`.
    */
   judge(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, leader: NodeId, nowMs: number): void {
     const isThere = consensus.isLeader

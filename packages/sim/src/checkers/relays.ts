@@ -1,4 +1,4 @@
-/** In a large cluster, agents cost the leader nothing of their own. */
+/** In a large cluster, the leader has no connections to agents, and does not replicate to them. */
 
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';

@@ -42,8 +42,8 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'illness-by-the-wall-clock', summary: 'the wall clock tells how long a guest is unhealthy', ...COMMON },
     rewrites: [
       {
-        find: 'worker.handle(input, this.#nowMs);',
-        replace: 'worker.handle(input, worker === this.#vms ? this.#wallMs : this.#nowMs);',
+        find: 'workers.handle(input, this.#nowMs);',
+        replace: "workers.handle(input, ['observed', 'driverDone'].includes(input.type) ? this.#wallMs : this.#nowMs);",
       },
       {
         find: '      nowMs,\n      bootMs: lease.nowMs,',

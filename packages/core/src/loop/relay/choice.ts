@@ -102,7 +102,7 @@ export class RelayChoice {
 
   /**
    * The best comes first. The leader is the last of the working ones. Among the others, a spare prefers another zone than
-   * that of `relay`, and then a hash spreads the agents.
+   * `relay` has, and then a hash spreads the agents.
    */
   #ranked(view: RelayView, relay = NONE): NodeId[] {
     const isNear = (id: NodeId): number => Number(view.zoneOf(id) === view.zoneOf(relay));

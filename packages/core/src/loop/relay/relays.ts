@@ -111,7 +111,7 @@ export class Relays {
       this.#parts.transport.send(message.type === 'leaseRenew' ? (this.following?.choice.relay ?? to) : to, message);
   }
 
-  /** `leader` is the one that this host hears from. */
+  /** `leader` is none unless this host hears from it. */
   tick(nowMs: number, leader: NodeId): void {
     this.#nowMs = nowMs;
     this.following?.tick(nowMs);
