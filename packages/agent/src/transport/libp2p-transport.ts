@@ -1,4 +1,6 @@
 /** The daemon's transport: messages of Raft and snapshots over libp2p streams, only between members. */
+
+import type { BackoffLimits } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { same } from '@n3x/core/machine/state/difference';
 import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
@@ -60,6 +62,7 @@ export class Libp2pTransport implements TransportPort {
   #checked = 0;
   #stated: readonly PeerAddress[] | undefined;
   #addresses: readonly string[] = [];
+  #movedAtMs = Number.NEGATIVE_INFINITY;
   /** Until when it keeps links that `#dialling` does not ask for. */
   readonly #heldMs = new Map<NodeId, number>();
   readonly #news: AddressNews;
@@ -190,6 +193,7 @@ export class Libp2pTransport implements TransportPort {
     // Agents know only the old addresses, so their server must dial them.
     if (this.#dialling?.answers && !same(addresses, this.#addresses))
       for (const id of this.#links.keys()) this.#heldMs.set(id, now + HOLD_MS);
+    if (this.#addresses.length > 0 && !same(addresses, this.#addresses)) this.#movedAtMs = now;
     this.#addresses = addresses;
     for (const link of this.#links.values()) link.doubt(now);
     this.#news.announce(addresses);
@@ -264,19 +268,23 @@ export class Libp2pTransport implements TransportPort {
     link.moved();
   }
 
+  /** An agent that has changed its own key or addresses is no part of a crowd, and must be back within its lease. */
+  #backoff(): BackoffLimits {
+    const hasChanged = performance.now() - Math.max(this.#movedAtMs, this.#options.node.rekeyedAtMs) < HOLD_MS;
+    const crowd = this.#dialling?.answers === false && !hasChanged ? this.#byId.size : 0;
+    const { backoffFirstMs, backoffLastMs } = this.#tuning;
+    return [Math.max(backoffFirstMs, crowd * CROWD_MS.first), Math.max(backoffLastMs, crowd * CROWD_MS.last)];
+  }
+
   #newLink(peer: PeerAddress): PeerLink {
     const compareKeys = (): void => void this.#keys.ask(this.peer(peer.id) ?? peer);
-    const crowd = this.#dialling?.answers === false ? this.#byId.size : 0;
     return new PeerLink({
       node: this.#options.node,
       peer,
       hello: this.#hello,
       log: this.#options.log,
-      tuning: {
-        ...this.#tuning,
-        backoffFirstMs: Math.max(this.#tuning.backoffFirstMs, crowd * CROWD_MS.first),
-        backoffLastMs: Math.max(this.#tuning.backoffLastMs, crowd * CROWD_MS.last),
-      },
+      tuning: this.#tuning,
+      backoff: () => this.#backoff(),
       onConnected: (connected) => this.#options.onPeer(peer.id, connected),
       onSuperseded: () => this.#options.onSuperseded?.(peer.id),
       onUnknown: () => {

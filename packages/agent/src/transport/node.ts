@@ -88,6 +88,8 @@ function newLibp2p(
 
 /** The running libp2p node of a host. */
 export class PeerNode {
+  /** Monotonic time at which the last change of its key began. */
+  rekeyedAtMs = Number.NEGATIVE_INFINITY;
   #libp2p: Libp2p;
   readonly #gate: Gate;
   readonly #listeners = new Set<Listener>();
@@ -164,6 +166,7 @@ export class PeerNode {
   async rekey(identity: Identity): Promise<void> {
     if (this.#stopped) return;
     const options = { ...this.#options, identity };
+    this.rekeyedAtMs = performance.now();
     this.#kept = this.addresses();
     const next = await newLibp2p(options, this.#kept, this.#gate, this.#dialled);
     for (const connection of this.#libp2p.getConnections()) connection.abort(new Error('this host changes its key'));

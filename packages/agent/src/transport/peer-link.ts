@@ -5,7 +5,7 @@
  */
 
 import type { Connection } from '@libp2p/interface';
-import { backoffDelay } from '@n3x/core/base/backoff';
+import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import { decodeHello, encodeHello, type Hello, isControl, MAX_HELLO_BYTES, PING, PONG } from '@n3x/core/wire/hello';
 import { WireError } from '@n3x/core/wire/wire-error';
@@ -24,6 +24,8 @@ export interface PeerLinkOptions {
   readonly hello: Hello;
   readonly log: Log;
   readonly tuning: TransportTuning;
+  /** The pauses between attempts, as they are now. */
+  backoff(): BackoffLimits;
   /** Called when the connection to the peer opens or closes. */
   onConnected(connected: boolean): void;
   /** The authenticated peer now belongs to a recovered version of this host's cluster. */
@@ -192,7 +194,7 @@ export class PeerLink {
       const ended = await this.#session();
       if (this.#closed) return;
       attempts = this.#sessions > sessions ? 1 : attempts + 1;
-      const pause = backoffDelay(attempts, [tuning.backoffFirstMs, tuning.backoffLastMs]);
+      const pause = backoffDelay(attempts, this.#options.backoff());
       this.#report(errorText(ended));
       const strangers = otherKeys(ended);
       if (strangers !== 'none') this.#options.onOtherKey();
