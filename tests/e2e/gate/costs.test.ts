@@ -15,9 +15,9 @@ const KINDS = ['calls', 'allocatedBytes', 'writeCalls', 'writtenBytes'] as const
 type Work = Record<(typeof KINDS)[number], number>;
 type Counts = Work & { ticks: number };
 
-/** About a quarter above the counts of this build. */
+/** About a quarter above the counts of this build. Threads also write to wake each other, so system calls have more room. */
 const LIMITS = {
-  tick: { calls: 2_500, allocatedBytes: 75_000, writeCalls: 8, writtenBytes: 150 },
+  tick: { calls: 2_500, allocatedBytes: 75_000, writeCalls: 4, writtenBytes: 150 },
   write: { calls: 3_750, allocatedBytes: 130_000, writeCalls: 4, writtenBytes: 6_600 },
   read: { calls: 1_000, allocatedBytes: 31_000, writeCalls: 1.3, writtenBytes: 630 },
 };
@@ -29,7 +29,14 @@ const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
 for (const host of cluster.hosts) {
   host.prefix = ['env', `N3X_COUNTS=${host.socket}.counts`];
-  host.nodeFlags = ['--import', join(import.meta.dirname, 'counting.mjs')];
+  // Each task of the garbage collector would wake the event loop with a write.
+  host.nodeFlags = [
+    '--no-incremental-marking',
+    '--no-minor-gc-task',
+    '--single-threaded-gc',
+    '--import',
+    join(import.meta.dirname, 'counting.mjs'),
+  ];
   // An election on a busy machine would be counted too.
   await host.configure('[raft]\nelection_ticks = 60');
 }

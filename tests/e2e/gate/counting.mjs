@@ -1,5 +1,5 @@
 /** Loaded into an n3xd. Each connection to the socket `N3X_COUNTS` gets the work since the last one. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { Session } from 'node:inspector/promises';
 import { createServer } from 'node:net';
 import { GCProfiler, getHeapStatistics } from 'node:v8';
@@ -11,7 +11,13 @@ await session.post('Profiler.enable');
 await session.post('Profiler.startPreciseCoverage', { callCount: true });
 
 const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
-const io = (name) => Number(new RegExp(`${name}: (\\d+)`).exec(readFileSync('/proc/self/io', 'utf8'))[1]);
+/** By thread, because the totals of a process include the programs that it has run. */
+const io = (name) =>
+  sum(
+    readdirSync('/proc/self/task').map((id) =>
+      Number(new RegExp(`${name}: (\\d+)`).exec(readFileSync(`/proc/self/task/${id}/io`, 'utf8'))[1]),
+    ),
+  );
 const look = () => ({ heap: getHeapStatistics().used_heap_size, writeCalls: io('syscw'), writtenBytes: io('wchar') });
 const collections = new GCProfiler();
 collections.start();
