@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -45,8 +45,12 @@ async function startsOf(state: string): Promise<number> {
   ]);
   const ended = once(child, 'exit');
   try {
-    await until('swtpm listens', WAIT_MS, async () => existsSync(socket));
-    await using stream = connect(socket);
+    // The socket exists a moment before swtpm listens on it.
+    await using stream = await until('swtpm listens', WAIT_MS, async () => {
+      const attempt = connect(socket);
+      await once(attempt, 'connect');
+      return attempt;
+    });
     stream.write(READ_CLOCK);
     const [answer] = await once(stream, 'data');
     return answer.readUInt32BE(26);

@@ -7,11 +7,16 @@ import { bootMs } from '../base/boot-clock.ts';
 import { childEnvironment, execDetached, signalGroup } from '../base/exec.ts';
 import { readProcess } from '../base/process-identity.ts';
 import { FenceDirectory } from '../drivers/fence/fence-directory.ts';
+import { WatchdogProcess } from '../drivers/fence/watchdog-process.ts';
 import { Fencing } from './fencing.ts';
 
 /** Long enough for a few files and a process to be made. */
 const SOON_MS = 5_000;
 const LATER_MS = 600_000;
+
+const until = async (condition: () => Promise<boolean>) => {
+  while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 20));
+};
 
 t.test('a new membership uses its own dead-man’s switch, and the previous one fires', async (t) => {
   const base = await mkdtemp(join(tmpdir(), 'n3x-fencing-'));
@@ -35,9 +40,6 @@ t.test('a new membership uses its own dead-man’s switch, and the previous one 
     });
     t.teardown(() => signalGroup(pid, 'SIGKILL'));
     return pid;
-  };
-  const until = async (condition: () => Promise<boolean>) => {
-    while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 20));
   };
 
   await fencing.turnTo(await open('a'));
@@ -84,4 +86,32 @@ t.test('looking for former switches does not disturb the removal of one', async 
   } finally {
     await fencing.close();
   }
+});
+
+t.test('a freeze is reported even if its VM was removed before n3xd looked', async (t) => {
+  const base = await mkdtemp(join(tmpdir(), 'n3x-fencing-'));
+  t.teardown(() => rm(base, { recursive: true }));
+  const directory = await FenceDirectory.open(join(base, 'run'), join(base, 'vms'), join(base, 'units'), 'a');
+  await using none = await openFile('/dev/null', 'r+');
+  const { pid = 0 } = await execDetached(['sleep', '1000'], {
+    cwd: '/',
+    env: childEnvironment(),
+    stdio: [none.fd, none.fd, none.fd],
+  });
+  t.teardown(() => signalGroup(pid, 'SIGKILL'));
+  const startTicks = (await readProcess(pid))?.startTicks ?? '';
+  await directory.keepFreezing('web', { pid, startTicks, id: '', graceMs: 0 });
+  await new WatchdogProcess(directory).arm(bootMs());
+  await until(() => directory.has('fired'));
+  await directory.unlistProcess('web');
+
+  const said: string[] = [];
+  const journal = { log: (_: string, event: string) => void said.push(event), fatal: () => t.fail('not fatal') };
+  const fencing = new Fencing(directory, 'direct', journal, () => undefined);
+  for (const [index, afterMs] of [LATER_MS, 0].entries()) {
+    fencing.port.arm(bootMs() + afterMs);
+    await until(async () => said.length > index);
+  }
+  await fencing.close();
+  t.same(said, ['fence.fired', 'fence.ranOut'], 'and only once');
 });

@@ -345,9 +345,11 @@ export class FenceDirectory {
     return names.length > 0;
   }
 
-  /** Whether the switch has frozen any VM that was not thawed since. */
-  async hasFrozenAny(): Promise<boolean> {
-    return ((await unlessMissing(readdir(join(this.path, FROZEN)))) ?? []).length > 0;
+  /** Whether the switch has frozen a VM since the last call, or one is still frozen. */
+  async takeFreezes(): Promise<boolean> {
+    const hasFrozen = await this.has('froze');
+    await this.remove('froze');
+    return hasFrozen || ((await unlessMissing(readdir(join(this.path, FROZEN)))) ?? []).length > 0;
   }
 
   /** Whether it was the switch that stopped this process of a VM, and not a user. */

@@ -67,9 +67,10 @@ export class HostFence implements FencePort {
     const { directory } = this.#options;
     const fired = await directory.read('fired');
     if (fired === undefined) return;
-    const hasHit = (await directory.putEndedAside()) || (await directory.hasFrozenAny());
+    const hasKilled = await directory.putEndedAside();
+    const hasFrozen = await directory.takeFreezes();
     await directory.remove('fired');
-    this.#options.onFired(Number(fired) * 10, hasHit);
+    this.#options.onFired(Number(fired) * 10, hasKilled || hasFrozen);
   }
 
   #lookAfter(deadlineMs: number): void {

@@ -18,6 +18,7 @@
 #   freezes/VM    `PID START RUN GRACE`: the process of a VM that is to be frozen, the id that its other processes have in
 #                 their environment, or `-`, and for how long after the deadline it runs on
 #   frozen/VM     that PID, written before it is frozen. STATE/VM/switch-froze is a link with the same text
+#   froze         made when a VM was frozen. Unlike frozen/VM, it outlasts the VM, until n3xd has reported it
 #   ended         what was killed: a line `PID START` for each process, written before it is killed. So n3xd knows for
 #                 certain which VMs have not ended by themselves
 # STATE/VM/switch says the same of processes, with lines `kill|spare PID START BOOT [VALUE]`. A line with
@@ -194,6 +195,7 @@ freeze() {
   done
   for pid in $([ -z "$waiting" ] || having environ "$waiting"); do kept="$kept$pid "; done
   [ -n "$fresh" ] || return 0
+  { true >"$directory/froze"; } 2>/dev/null
   # Aside, because this disk may hang.
   for one in $fresh; do ln -sfT "${one#*:}" "$state/${one%:*}/switch-froze"; done &
 }
