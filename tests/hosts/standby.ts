@@ -47,11 +47,17 @@ export async function slowVm(host: Host, what: string, passes: (vm: VmView) => b
   });
 }
 
+/** Writes the flake on one host, and returns its directory. */
+export async function writeSlowFlake(host: Host, seconds: number): Promise<string> {
+  await host.must(['cp', '-r', '/opt/n3x/lib/n3x/examples/tiny-guest', FLAKE]);
+  await host.write({ [`${FLAKE.slice(1)}/flake.nix`]: flakeText(seconds) });
+  return FLAKE;
+}
+
 /** Starts the VM on n1 from a flake that takes `seconds`, and deletes the flake. Waits until n2 and n3 are ready. */
 export async function createSlowVm(lab: Lab, seconds: number): Promise<VmView> {
   const n1 = lab.host('n1');
-  await n1.must(['cp', '-r', '/opt/n3x/lib/n3x/examples/tiny-guest', FLAKE]);
-  await n1.write({ [`${FLAKE.slice(1)}/flake.nix`]: flakeText(seconds) });
+  await writeSlowFlake(n1, seconds);
   // Only n1 has the flake.
   for (const name of ['n2', 'n3']) await ctl(n1, ['host', 'cordon', name]);
   await ctl(n1, ['vm', 'create', SLOW_VM, '--flake', `path:${FLAKE}#slow`, '--failover', 'restart']);

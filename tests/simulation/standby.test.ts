@@ -12,3 +12,14 @@ t.test('runners follow moves, new hosts and replicas', async (t) => {
   holds(t, 'standby-moves', ['leases', 'leases', 'leases'], { failoversToReady: 1, runnersFromPeers: 1 }, 45_000);
   holds(t, 'standby-replicas', ['calm'], { runnersHeld: 6 }, 45_000);
 });
+
+t.test('what an agent forges reaches no other host', async (t) => {
+  holds(
+    t,
+    'standby-agents',
+    ['default', 'leases'],
+    { forgedClaims: 1, buildsOfAgents: 1, failoversToReady: 1 },
+    45_000,
+  );
+  holds(t, 'vouching', ['calm', 'default', 'default'], { forgedClaims: 1, buildsOfAgents: 1 }, 45_000);
+});

@@ -43,6 +43,7 @@ export type FailureReason =
   | 'ImageRefused'
   | 'ConversionFailed'
   | 'SourceUnreachable'
+  | 'SourceNotVouched'
   | 'DeviceUnusable'
   | 'OverLimit'
   | 'NotCopied'

@@ -112,7 +112,7 @@ export async function createDrivers(
     source: (hostId) => sourceOf(daemon()?.member, hostId),
   });
   const driver = await MicrovmDriver.create({
-    storePeers: (vm) => daemon()?.member?.storePeers(vm) ?? [],
+    storePeers: (vm, path) => daemon()?.member?.storePeers(vm, path) ?? [],
     ...{ volumes, marks, member },
     cluster: () => daemon()?.member?.forMoves,
     secrets: async () => await daemon()?.member?.secrets.keyring(),
@@ -145,12 +145,12 @@ export async function createDrivers(
     deliver: (input) => daemon()?.member?.shell.handle(input),
   });
   const standby = new StandbyDriver({
-    ...{ gcrootsDir: config.microvm.gcrootsDir, journal },
+    ...{ gcrootsDir: config.microvm.gcrootsDir, journal, builds: driver.standbyBuilds },
     settings: () => {
       const now = daemon()?.config ?? config;
       return { nix: buildOptions(now).nix, limitMib: now.nix.standbySpaceMib };
     },
-    peers: (vm) => daemon()?.member?.storePeers(vm) ?? [],
+    peers: (vm, path) => daemon()?.member?.storePeers(vm, path) ?? [],
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'standbyDone', token, outcome }),
     onObserved: (held) => daemon()?.member?.shell.handle({ type: 'standbyObserved', held }),
   });

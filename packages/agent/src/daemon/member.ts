@@ -8,13 +8,11 @@ import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
 import { imageFor } from '@n3x/core/host/images/reconcile';
-import { namedPins } from '@n3x/core/host/vm/sources';
+import { mayServe, peersFor } from '@n3x/core/host/vm/store-paths';
 import { RESTART_WAIT_MS, staysFor } from '@n3x/core/lease/restart-lease';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
-import { readyHosts } from '@n3x/core/machine/standby/readiness';
-import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host, HostFacts, HostSettings } from '@n3x/core/model/host';
+import type { HostFacts, HostSettings } from '@n3x/core/model/host';
 import type { DriverPort, ObservedVm } from '@n3x/core/ports/driver';
 import type { FencePort } from '@n3x/core/ports/fence';
 import type { MirrorPort } from '@n3x/core/ports/mirrors';
@@ -40,7 +38,7 @@ import { VolumeServer } from '../drivers/storage/volumes/volume-server.ts';
 import type { LiveCluster } from '../drivers/vm/live/session.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import type { BootServer } from '../netboot/boot-server.ts';
-import { storedSource } from '../nix/flake-lock.ts';
+import { narHashOf } from '../nix/flake-lock.ts';
 import type { NixOptions } from '../nix/nix-calls.ts';
 import type { StorePeer } from '../nix/store-exchange.ts';
 import { LossRecorder } from '../observe/forecast/loss-recorder.ts';
@@ -101,19 +99,6 @@ export interface HostInfo {
   readonly addresses: readonly string[];
   readonly settings: HostSettings;
   readonly facts: HostFacts;
-}
-
-/** Maximum number of hosts to ask for a store path. */
-const STORE_PEERS_MAX = 16;
-
-/** Whether a store path is the build of a VM, the named one or else any, or a source that the log names. */
-function isOfVm(state: ClusterState, path: string, name?: string): boolean {
-  for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
-    for (const built of [status.built, revision?.built]) {
-      if (built?.runner === path || built?.pins.some((pin) => storedSource(pin) === path) === true) return true;
-    }
-  }
-  return [...namedPins(state)].some((pin) => storedSource(pin) === path);
 }
 
 /** A running member. */
@@ -233,7 +218,8 @@ export class Member {
     });
     this.#storeStreams = new MemberStreams({
       ...{ protocol: STORE_PROTOCOL, maxStreams: 8, node, transport, log },
-      onStream: (duplex) => void driver.serveStore(duplex, (path, vm) => isOfVm(this.shell.state, path, vm)),
+      onStream: (duplex) =>
+        void driver.serveStore(duplex, (path, vm) => mayServe(this.shell.state, this.membership.hostId, path, vm)),
     });
     this.#joins = new JoinServer({
       node,
@@ -419,17 +405,12 @@ export class Member {
     return { name, open: () => this.#volumeStreams.open(hostId) };
   }
 
-  /** Hosts that may have the sources of a VM. Its ready standby hosts come first, and then its own host. */
-  storePeers(name: string): StorePeer[] {
-    const { state } = this.shell;
-    const vm = state.vm(name);
-    const ready = vm === undefined ? [] : readyHosts(state, vm);
-    const rank = (host: Host): number => (ready.includes(host) ? 2 : Number(host.id === vm?.assignment?.hostId));
-    return [...state.hosts()]
-      .filter((host) => host.reachable && host.id !== this.membership.hostId)
-      .sort((a, b) => rank(b) - rank(a))
-      .slice(0, STORE_PEERS_MAX)
-      .map(({ id, name }) => ({ name, open: () => this.#storeStreams.open(id) }));
+  /** Hosts that may have a store path of a VM, the likeliest first. */
+  storePeers(vm: string, path: string): StorePeer[] {
+    return peersFor(this.shell.state, this.membership.hostId, vm, path).map(({ host: { id, name }, pin }) => ({
+      ...{ name, open: () => this.#storeStreams.open(id) },
+      ...(pin && { narHash: narHashOf(pin) ?? '' }),
+    }));
   }
 
   /** Hands over leadership, if held, and waits for the successor for a limited time. */

@@ -110,6 +110,12 @@ export function storedSource({ stored }: Pick<Pin, 'stored'>): string | undefine
   return stored?.slice('path:'.length).split('?', 1)[0];
 }
 
+/** The hash of a pin's source, if it names one. */
+export function narHashOf({ stored, locked }: Pin): string | undefined {
+  // Nix leaves a `+` in a hash as it is.
+  return parameter(stored ?? locked ?? '', 'narHash')?.replaceAll(' ', '+');
+}
+
 function storedRef(path: string, { narHash, lastModified, rev, revCount }: Attributes): string | undefined {
   if (narHash === undefined) return undefined;
   return `path:${path}${query({ lastModified, narHash, rev, revCount })}`;

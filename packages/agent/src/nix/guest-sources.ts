@@ -8,7 +8,7 @@ import { type Need, pinFor } from '@n3x/core/model/vm-pins';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { DriverFailure } from '../base/failure.ts';
 import { exists } from '../base/files.ts';
-import { storedSource } from './flake-lock.ts';
+import { narHashOf, storedSource } from './flake-lock.ts';
 import type { Nix } from './nix-build.ts';
 import type { SourceStore } from './source-store.ts';
 
@@ -45,6 +45,7 @@ export async function exactSources(context: SourcesContext, vm: DriverVm, signal
   const looked = new Map<string, Pin>();
   const find = async (need: Need, ref: string): Promise<Pin> => {
     const known = pinFor(need, vm.pins ?? []);
+    if (known?.agentId !== undefined) return { ...need, ...(await confirmSource(context, vm, ref, known, signal)) };
     if (known !== undefined) return await provide(context, vm, known, signal);
     const pin = looked.get(ref) ?? (await resolveSource(context, vm, ref, vm.rebuilds > 0, signal));
     looked.set(ref, pin);
@@ -79,6 +80,30 @@ export async function resolveSource(
   const path = storedSource(pin);
   if (path !== undefined) await sources.hold(path, () => exists(path));
   return pin;
+}
+
+/** What this host finds at `ref`, if that is the version that an agent has claimed. Rejects with a `DriverFailure`. */
+export async function confirmSource(
+  context: SourcesContext,
+  vm: DriverVm,
+  ref: string,
+  claimed: Pin,
+  signal: AbortSignal,
+): Promise<Pin> {
+  let why = 'has another version';
+  try {
+    for (const refresh of [false, true]) {
+      const pin = await resolveSource(context, vm, ref, refresh, signal);
+      const [own, other] = [narHashOf(pin), narHashOf(claimed)];
+      if (own !== undefined && other !== undefined ? own === other : pin.locked === claimed.locked) return pin;
+    }
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof DriverFailure) || !['FlakeNotFound', 'BuildFailed'].includes(error.reason)) throw error;
+    why = 'cannot read it';
+  }
+  const message = `only an agent vouches for its version of ${ref}, and this host ${why}: put the same files there, or run \`n3xctl vm update ${vm.name} --rebuild\``;
+  throw new DriverFailure('SourceNotVouched', message, true);
 }
 
 /** Brings the source of a pin into the store: from another host, else from where it came. */

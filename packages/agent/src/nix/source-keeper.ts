@@ -5,6 +5,7 @@ import { describeError, N3xError } from '@n3x/core/base/errors';
 import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
 import { SOURCE_NAMES } from '@n3x/core/model/source-text';
 import type { SourceRefs } from '@n3x/core/model/sources';
+import type { Need } from '@n3x/core/model/vm-pins';
 import type { DriverVm, KeptSources } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { mkdir } from '../base/disk.ts';
@@ -20,6 +21,9 @@ import { fetchPath, type StorePeer } from './store-exchange.ts';
 /** The output of each source that guests are built with. */
 const NEEDED: Readonly<Record<SourceRole, string>> = { nixpkgs: 'lib.nixosSystem', microvm: 'nixosModules.microvm' };
 
+/** Time limit in ms for looking up one source for another host, which waits meanwhile. */
+const LOOKUP_MS = 300_000;
+
 /** Where Nix runs and logs when it works for no VM's directory. VM names never begin with a dot. */
 const DIRECTORY = '.sources';
 
@@ -29,7 +33,7 @@ export interface KeeperOptions {
   readonly gcrootsDir: string;
   readonly journal: Pick<JournalPort, 'log'>;
   /** Hosts that may have a source of a VM. An empty name stands for the cluster. */
-  readonly storePeers: (vm: string) => readonly StorePeer[];
+  readonly storePeers: (vm: string, path: string) => readonly StorePeer[];
   /** The host's present settings. */
   readonly settings: () => SourceRefs & { readonly nix: NixOptions };
   /** Rejects while the disk with the state directory is not mounted. */
@@ -53,9 +57,25 @@ export class SourceKeeper {
     this.store = new SourceStore(options.gcrootsDir);
   }
 
-  /** The pins of a VM's sources, without a build. Rejects with a `DriverFailure` or a system error. */
-  async pinsOf(vm: DriverVm, signal: AbortSignal): Promise<Pin[]> {
-    return (await exactSources(await this.#context(), vm, signal)).pins;
+  /**
+   * The pins of a VM's sources, without a build. With `needs`, only those of them that can be read. Rejects with a
+   * `DriverFailure` or a system error.
+   */
+  async pinsOf(vm: DriverVm, signal: AbortSignal, needs?: readonly Need[]): Promise<Pin[]> {
+    const context = await this.#context();
+    if (needs === undefined) return (await exactSources(context, vm, signal)).pins;
+    const pins: Pin[] = [];
+    for (const need of needs) {
+      const ref = need.role === undefined ? (need.ref ?? '') : context[need.role];
+      const inTime = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_MS)]);
+      try {
+        pins.push({ ...need, ...(await resolveSource(context, vm, ref, vm.rebuilds > 0, inTime)) });
+      } catch (error) {
+        signal.throwIfAborted();
+        this.#options.journal.log('warn', 'nix.lookupFailed', { vm: vm.name, error: describeError(error) });
+      }
+    }
+    return pins;
   }
 
   /** The latest versions of the named references, or of the host's own if none is named. Rejects with an `N3xError`. */
@@ -109,7 +129,7 @@ export class SourceKeeper {
       try {
         await this.store.keepOnly(pathsOf(next.keep));
         for (const path of pathsOf(next.copy)) {
-          if (await this.store.hold(path, () => this.#fetch('', path, signal))) continue;
+          if (await this.store.hold(path, () => this.fetch('', path, signal))) continue;
           journal.log('warn', 'microvm.sourceNotCopied', { path });
         }
       } catch (error) {
@@ -118,10 +138,11 @@ export class SourceKeeper {
     }
   }
 
-  async #fetch(vm: string, path: string, signal: AbortSignal): Promise<boolean> {
-    const { settings, storePeers, journal } = this.#options;
-    const from = await fetchPath(path, storePeers(vm), { nix: settings().nix, directory: '/' }, signal);
-    if (from !== undefined) journal.log('info', 'microvm.pathFetched', { path, from });
+  /** Fetches a store path of a VM from another host. Returns whether one had it. Nix runs in `directory`. */
+  async fetch(vm: string, path: string, signal: AbortSignal, directory = '/'): Promise<boolean> {
+    const { settings, storePeers, journal, gcrootsDir: spool } = this.#options;
+    const from = await fetchPath(path, storePeers(vm, path), { nix: settings().nix, directory, spool }, signal);
+    if (from !== undefined) journal.log('info', 'microvm.pathFetched', { ...(vm && { vm }), path, from });
     return from !== undefined;
   }
 
@@ -134,7 +155,7 @@ export class SourceKeeper {
     const { nix, nixpkgs, microvm } = settings();
     return {
       ...{ nixpkgs, microvm, nix: new Nix(nix), sources: this.store, layout: { directory: () => directory } },
-      fetchPath: (vm, path, signal) => this.#fetch(vm, path, signal),
+      fetchPath: (vm, path, signal) => this.fetch(vm, path, signal),
     };
   }
 }

@@ -14,6 +14,7 @@ import { pipeline } from 'node:stream/promises';
 import { z } from 'zod';
 import { type Exec, exec } from '../base/exec.ts';
 import { Pace } from '../base/pace.ts';
+import { withCheckedExport } from './checked-export.ts';
 import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
 import { errorOf } from './nix-failure.ts';
 
@@ -43,6 +44,8 @@ export interface StoreOptions {
   readonly nix: NixOptions;
   /** Directory to call it in. */
   readonly directory: string;
+  /** Where a source waits for its check. Default: `directory`. */
+  readonly spool?: string;
   readonly exec?: Exec;
   /** The VM whose runner is copied in advance. Nix then runs at the lowest priority. */
   readonly standbyFor?: string | undefined;
@@ -53,6 +56,8 @@ export interface StoreOptions {
 /** A host that may have a path. */
 export interface StorePeer {
   readonly name: string;
+  /** Set if the host is not trusted. It may then send only a source with this hash. */
+  readonly narHash?: string;
   open(): Promise<Duplex>;
 }
 
@@ -128,7 +133,11 @@ export async function copyClosure(
   options: StoreOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const closure = pathsSchema.parse(JSON.parse(await bounded(await ask(peer, { path }, options, signal))));
+  // A source refers to nothing.
+  const closure =
+    peer.narHash !== undefined
+      ? [path]
+      : pathsSchema.parse(JSON.parse(await bounded(await ask(peer, { path }, options, signal))));
   if (!closure.includes(path)) throw new Error(`the other side does not offer ${path}`);
   await copyMissing(peer, path, { closure, missing: await invalidOf(options, closure) }, options, signal);
 }
@@ -167,7 +176,20 @@ export async function copyMissing(
 ): Promise<void> {
   if (missing.length === 0) return;
   const lacks = new Set(missing);
-  const input = await ask(peer, { path, have: closure.filter((one) => !lacks.has(one)) }, options, signal);
+  const { narHash } = peer;
+  const inTime = AbortSignal.any([signal, AbortSignal.timeout(options.nix.buildTimeoutMs)]);
+  const sent = await ask(peer, { path, have: closure.filter((one) => !lacks.has(one)) }, options, inTime);
+  const take = (input: Readable) => importPath(input, path, options, signal);
+  try {
+    await (narHash === undefined
+      ? take(sent)
+      : withCheckedExport(sent, { path, narHash }, options.spool ?? options.directory, take));
+  } finally {
+    sent.destroy();
+  }
+}
+
+async function importPath(input: Readable, path: string, options: StoreOptions, signal: AbortSignal): Promise<void> {
   try {
     // Otherwise a power cut may leave files empty that Nix counts as valid. Nix before 2.25 only warns about the option.
     const { code, stderr } = await call(options, ['--import', '--option', 'fsync-store-paths', 'true'], {

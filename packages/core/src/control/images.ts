@@ -16,6 +16,8 @@ import type { Decision, LeaderView } from './decision.ts';
 const [WORK_AWAY_MS, HOLDER_AWAY_MS] = [15_000, 600_000];
 /** Shortest time in ms between two passes. */
 const PASS_MS = 100;
+/** Fetches of one image at a time: this many for each holder, and at least the second number. So it spreads like a tree. */
+const [FETCHES_PER_HOLDER, FETCHES_MIN] = [4, 16];
 
 /** How long a host has been unreachable, in ms. */
 type Away = (hostId: number) => number;
@@ -74,14 +76,17 @@ function planImage(state: ClusterState, image: Image, away: Away): Decision[] {
   const gone = copies.filter((copy) => isGivenUp(state, copy, away));
   if (gone.length > 0 || failure !== undefined) return gone.map((copy) => unassign(image, copy));
   if (content === undefined) return copies.length > 0 ? [] : oneMore(state, image, needsOf(state, image));
-  if (sourcesOf(state, image).length === 0) return [];
+  const sources = sourcesOf(state, image).length;
+  if (sources === 0) return [];
   const needs = needsOf(state, image);
   const needed = [...needs].flatMap(([hostId, wanted]) => {
     const host = copyOn(image, hostId) === undefined ? state.host(hostId) : undefined;
     const pool = host?.reachable ? poolFor(state, host, image, wanted) : undefined;
     return pool === undefined ? [] : assign(image, hostId, pool, String(hostId));
   });
-  if (needed.length > 0) return needed;
+  const fetching = copies.filter(({ isWhole, problem }) => !isWhole && problem === undefined).length;
+  const room = Math.max(FETCHES_MIN, FETCHES_PER_HOLDER * sources) - fetching;
+  if (needed.length > 0) return needed.slice(0, Math.max(0, room));
   const holders = spares === false ? 1 : IMAGE_HOLDERS;
   const sound = copies.filter(({ hostId, problem }) => problem === undefined && away(hostId) < HOLDER_AWAY_MS);
   // If all fetches fail, the cause is at their source, and more hosts would not help.

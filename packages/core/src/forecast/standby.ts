@@ -3,10 +3,16 @@ import type { StandbyView } from '../api/standby-view.ts';
 import { inForce } from '../machine/in-force.ts';
 import { isReadyOn, needsStandby, readyHosts } from '../machine/standby/readiness.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { isConfined } from '../machine/user/guarded.ts';
+import { isVouched } from '../machine/vm/vouching.ts';
 import type { Host } from '../model/host.ts';
 import { problemWith, STANDBY_SINCE } from '../model/standby.ts';
 import type { Vm } from '../model/vm.ts';
 import { wantedBuild } from '../model/wanted-build.ts';
+
+function mayCopy(state: ClusterState, vm: Vm, { id }: Host): boolean {
+  return isVouched(state, id, wantedBuild(vm) ?? {});
+}
 
 function whyNone(state: ClusterState, vm: Vm, others: StandbyView['others']): string {
   if (!inForce(state, STANDBY_SINCE)) return 'hosts get runners in advance once all of them run this version of n3x';
@@ -30,7 +36,12 @@ export function standbyView(state: ClusterState, vm: Vm): StandbyView | undefine
     const problem = problemWith(entry, runner);
     if (!host.reachable) others.push({ host: host.name, state: 'unreachable', message: 'is unreachable' });
     else if (problem !== undefined) others.push({ host: host.name, state: 'failed', message: problem.message });
-    else others.push({ host: host.name, state: 'copying', message: 'is copying the runner' });
+    else
+      others.push({
+        host: host.name,
+        state: 'copying',
+        message: `is ${mayCopy(state, vm, host) ? 'copying' : 'building'} the runner`,
+      });
   }
   return {
     ready: ready.map(({ name }) => name),
@@ -42,5 +53,6 @@ export function standbyView(state: ClusterState, vm: Vm): StandbyView | undefine
 /** Where `host` gets the runner of a VM whose own host is lost: it has it, copies it from a ready host, or builds it. */
 export function runnerAfterLoss(state: ClusterState, vm: Vm, host: Host): 'ready' | 'copies' | 'builds' {
   if (isReadyOn(vm, host.id)) return 'ready';
-  return readyHosts(state, vm).length > 0 ? 'copies' : 'builds';
+  const hasSource = readyHosts(state, vm).some(({ id }) => !isConfined(state, id));
+  return hasSource && mayCopy(state, vm, host) ? 'copies' : 'builds';
 }

@@ -75,6 +75,14 @@ function ofOwnDisk(command: Command['type'], path: readonly string[]): FieldSinc
 export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmReport', path: ['reports', '*', 'status', 'built'], since: 3, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'pins', '*', 'role'], since: 6, before: 'omit' },
+  ...[[], ['built'], ['built', 'pins', '*']].map(
+    (owner): FieldSince => ({
+      command: 'vmReport',
+      path: ['reports', '*', 'status', ...owner, 'agentId'],
+      since: 6,
+      before: 'omit',
+    }),
+  ),
   { command: 'vmReport', path: ['reports', '*', 'status', 'killed'], since: 6, before: 'omit' },
   { command: 'vmFailover', path: ['graceSeconds'], since: 6, before: 'omit' },
   { command: 'hostDrain', path: ['isOff'], since: 6, before: 'omit' },

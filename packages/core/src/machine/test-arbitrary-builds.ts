@@ -22,7 +22,14 @@ const sourcesCommand: fc.Arbitrary<(state: ClusterState) => Command> = fc
     const pin = { ref: `github:a/${role}`, locked: `github:a/${role}/${String(version).repeat(40)}` };
     if (isAsked) return { type: 'clusterSourcesSet', [role]: pin };
     const vms = [...state.vms()];
-    const { name = 'none', uid = 'none', generation = 1 } = vms[nth % Math.max(1, vms.length)] ?? {};
+    const {
+      name = 'none',
+      uid = 'none',
+      generation = 1,
+      assignment,
+      lookup,
+    } = vms[nth % Math.max(1, vms.length)] ?? {};
+    if (assignment && !lookup) return { type: 'vmSourcesAsk', hostId: assignment.hostId, name, uid };
     return { type: 'vmSourcesFound', name, uid, generation, pins: [{ ...pin, role }] };
   });
 

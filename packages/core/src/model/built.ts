@@ -14,6 +14,9 @@ export const SOURCE_ROLES = ['nixpkgs', 'microvm'] as const;
 /** One of the sources that every inline VM needs. */
 export type SourceRole = (typeof SOURCE_ROLES)[number];
 
+/** The confined host that has reported something for which no server vouches; see `machine/vm/vouching.ts`. */
+export const agentIdSchema = z.int().min(1).optional();
+
 /** A flake reference and what it resolved to. */
 export const pinSchema = z.strictObject({
   /** As written in the VM's spec or the host's configuration. */
@@ -27,6 +30,7 @@ export const pinSchema = z.strictObject({
   stored: flakeRefSchema.optional(),
   /** The default that it stands for. Absent if the VM's spec names the reference. */
   role: z.enum(SOURCE_ROLES).optional(),
+  agentId: agentIdSchema,
 });
 /** A flake reference and what it resolved to. */
 export type Pin = z.infer<typeof pinSchema>;
@@ -61,6 +65,15 @@ export const knownBuildSchema = z.strictObject({
   generation: z.int().min(1),
   /** How often the same source had been rebuilt by then. */
   rebuilds: z.int().min(0),
+  agentId: agentIdSchema,
 });
 /** A build of a VM and the inputs it was made from. */
 export type KnownBuild = z.infer<typeof knownBuildSchema>;
+
+/** The sources for a build on a confined host. The servers choose them. */
+export const lookupSchema = z.strictObject({
+  /** Generation of the VM that requested the build. */
+  generation: z.int().min(1),
+  /** Absent until the leader has looked. The host looks up the rest itself. */
+  pins: z.array(pinSchema).max(PINS_MAX).optional(),
+});

@@ -1,6 +1,6 @@
 /** Which build a VM should run, and whether that build has proved itself. */
 import { z } from 'zod';
-import { knownBuildSchema } from './built.ts';
+import { agentIdSchema, knownBuildSchema } from './built.ts';
 
 /** How many past revisions are kept of one VM, and of one set. */
 export const REVISIONS_MAX = 5;
@@ -49,6 +49,8 @@ export const revisionSchema = z.strictObject({
    * Store path of its runner. Known from the start for a restored build, for others once they have proved themselves.
    */
   runner: z.string().max(512).optional(),
+  /** Who has reported that runner. */
+  agentId: agentIdSchema,
   /** Resources that this runner needs. */
   evaluated: evaluatedSchema.optional(),
   /** Inputs of the restored build. */
@@ -74,6 +76,7 @@ export const pastRevisionFields = {
   rebuilds: z.int().min(1).optional(),
   restores: z.int().min(1).optional(),
   runner: z.string().max(512).optional(),
+  agentId: agentIdSchema,
   evaluated: evaluatedSchema.optional(),
   built: knownBuildSchema.optional(),
   message: z.string().max(1024).optional(),

@@ -10,7 +10,7 @@ export const STANDBY_MAX = 8;
 
 /** Why a host does not hold a runner. */
 export const standbyProblemSchema = z.strictObject({
-  /** A short stable word: `OverLimit`, `DiskFull`, `NotCopied`. */
+  /** A short stable word: `OverLimit`, `DiskFull`, `NotCopied`, `NotBuilt`. */
   reason: z.string().max(64),
   /** One line for people. It follows the name of the host. */
   message: z.string().max(256),

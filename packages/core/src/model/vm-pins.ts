@@ -15,6 +15,11 @@ export function needsOfSpec({ source }: VmSpec): Need[] {
   ];
 }
 
+/** Like {@link needsOfSpec}, but a user's own flake counts too. */
+export function allNeeds(spec: VmSpec): Need[] {
+  return spec.source.kind === 'flake' ? [{ ref: spec.source.ref }] : needsOfSpec(spec);
+}
+
 /** The first pin for a need. */
 export function pinFor({ role, ref }: Need, pins: readonly Pin[]): Pin | undefined {
   return pins.find((pin) => pin.role === role && (role !== undefined || pin.ref === ref));
@@ -22,7 +27,12 @@ export function pinFor({ role, ref }: Need, pins: readonly Pin[]): Pin | undefin
 
 /** The first pin for each need of a spec, as far as there is one. */
 export function pinsFor(spec: VmSpec, pins: readonly Pin[]): Pin[] {
-  return needsOfSpec(spec).flatMap((need) => pinFor(need, pins) ?? []);
+  return allNeeds(spec).flatMap((need) => pinFor(need, pins) ?? []);
+}
+
+/** Whether a confined host waits for the leader to look up the sources of this VM. */
+export function awaitsLookup(vm: Vm): boolean {
+  return vm.lookup !== undefined && vm.lookup.pins === undefined && vm.lookup.generation === buildGeneration(vm);
 }
 
 /** The build of the VM that the log knows best: the wanted one, else the one before. */

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { bootIdentitySchema } from './boot.ts';
-import { knownBuildSchema, PINS_MAX, pinSchema, stateVersionSchema } from './built.ts';
+import { agentIdSchema, knownBuildSchema, lookupSchema, PINS_MAX, pinSchema, stateVersionSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { decisionSchema } from './decision.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
@@ -165,6 +165,8 @@ export const vmStatusSchema = z.strictObject({
   currentRunner: z.string().max(512).optional(),
   /** Store path of the runner that the process was started from. */
   bootedRunner: z.string().max(512).optional(),
+  /** Who has reported these two. */
+  agentId: agentIdSchema,
   /** Resources that the built configuration needs, read from its evaluation. */
   evaluated: evaluatedSchema.optional(),
   /** Inputs of its last build. */
@@ -262,6 +264,8 @@ export const vmSchema = z.strictObject({
   status: vmStatusSchema,
   /** The build that it should run; absent while that is the first one. */
   revision: revisionSchema.optional(),
+  /** Set while a confined host makes a new build. */
+  lookup: lookupSchema.optional(),
   /** Past builds, oldest first; absent when there are none. */
   revisions: z.array(pastRevisionSchema).max(REVISIONS_MAX).optional(),
   /** NixOS's `system.stateVersion` of a guest that n3x describes. Its first build or its backup sets it. */

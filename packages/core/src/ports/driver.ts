@@ -12,6 +12,7 @@ import type { BootState } from '../model/live.ts';
 import type { Evaluated } from '../model/revision.ts';
 import type { Allocation, InlineSource, Power, VmSpec } from '../model/vm.ts';
 import type { SeenAddress } from '../model/vm-address.ts';
+import type { Need } from '../model/vm-pins.ts';
 import type { AttachedVolume } from '../model/volume.ts';
 import type { Incoming, LiveAction, Transfer } from './live.ts';
 import type { Mark } from './mark.ts';
@@ -50,9 +51,16 @@ export interface DriverVm {
   };
   /** The result of this build on the VM's previous host. The same result must run here. */
   readonly made?: Built & { readonly evaluated?: Evaluated };
+  /** In place of `made` if only an agent vouches for it. This host must build from these sources itself. */
+  readonly claimed?: Pick<Built, 'runner' | 'pins'>;
+  /** The version of a user's own flake that the leader has found for a new build. */
+  readonly flakePin?: Pin;
   /** Set for a live move: even a runner that n3xd writes itself must be the one in `made`. */
   readonly isExact?: true;
-  /** Versions for the flake that n3x writes: of the previous build, the VM's set or the cluster. */
+  /**
+   * Versions for the flake that n3x writes: of the previous build, the VM's set or the cluster. For one with `agentId`,
+   * here or in `claimed`, the host must read the reference itself, and fail if it finds another version.
+   */
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
   readonly stateVersion?: string;
@@ -79,9 +87,10 @@ export type DriverAction =
   /**
    * Evaluate and build the runner, protect it from garbage collection and make it `current`. This starts nothing. A
    * process of the previous runner keeps running, and that runner stays protected too. `sourcesOnly`: only look up the
-   * sources that have no pin, and return all pins. That leaves nothing of the VM on the host.
+   * sources that have no pin, and return all pins. That leaves nothing of the VM on the host. With `needs`, look up only
+   * those, and return the ones that were found.
    */
-  | { readonly type: 'build'; readonly vm: DriverVm; readonly sourcesOnly?: true }
+  | { readonly type: 'build'; readonly vm: DriverVm; readonly sourcesOnly?: true; readonly needs?: readonly Need[] }
   /**
    * Start the `current` runner. Done once its process runs; readiness is observed separately. `again`: this is a
    * restart after the process has ended, so its time is added to `managed.again`. Any other start clears that list.

@@ -3,12 +3,16 @@
  * that shows the effect of an action comes before its `standbyDone`.
  */
 
+import type { DriverVm } from './driver.ts';
+
 /** Reason of a hold that would exceed the host's limit of disk space. */
 export const OVER_LIMIT = 'OverLimit';
 /** Reason of a hold that would leave too little free space. */
 export const DISK_FULL = 'DiskFull';
 /** Reason of a hold for which no host has sent the runner. */
 export const NOT_COPIED = 'NotCopied';
+/** Reason of a hold whose build has failed. */
+export const NOT_BUILT = 'NotBuilt';
 
 /** A runner with all that it needs. It outlasts reboots and garbage collections. */
 export interface HeldRunner {
@@ -19,8 +23,11 @@ export interface HeldRunner {
 
 /** One action. Each VM has at most one in progress, and each host at most one `hold`. */
 export type StandbyAction =
-  /** Copy what is missing from other hosts, and hold the runner in place of the VM's previous one. This builds nothing. */
-  | ({ readonly type: 'hold' } & HeldRunner)
+  /**
+   * Copy what is missing from other hosts, and hold the runner in place of the VM's previous one. With `vm`, build it if
+   * it is only `claimed`, or if no trusted host has it. The result then stands for `runner`, even if it has another path.
+   */
+  | ({ readonly type: 'hold'; readonly vm?: DriverVm } & HeldRunner)
   /** Leave the VM's runner to the garbage collector. */
   | { readonly type: 'release'; readonly name: string };
 

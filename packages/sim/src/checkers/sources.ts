@@ -7,6 +7,7 @@ import type { Pin } from '@n3x/core/model/built';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
+import { FORGED } from './vouching.ts';
 
 /** Name of the rule. */
 export const SOURCES = 'sources';
@@ -57,14 +58,17 @@ export class SourceRules {
     if (!this.#hasSources) this.#early.set(`${uid}/${generation}`, line);
     if (built === undefined) return;
     const early = this.#early.get(`${uid}/${built.generation}`);
-    if (early !== undefined) for (const { stored } of built.pins) this.#inherited.add(`${early}/${stored}`);
+    if (early !== undefined)
+      for (const { stored } of built.pins) this.#inherited.add(`${early}/${stored?.replace(FORGED, '')}`);
     if (built.generation !== generation || early !== undefined) return;
     this.#builds += 1;
     const [owner, whose] =
       memberOf === undefined
         ? [`${uid}/${built.rebuilds}`, 'its build before had']
         : [`${memberOf.uid}/${memberOf.template}`, `revision ${memberOf.template} of its set has`];
-    for (const pin of built.pins) {
+    for (const reported of built.pins) {
+      // The rule about vouching looks at forgeries.
+      const pin = { ...reported, stored: reported.stored?.replace(FORGED, '') };
       const isKnown = this.#shared.has(pin.stored ?? '') || this.#inherited.has(`${line}/${pin.stored}`);
       if (pin.role !== undefined && !isKnown) {
         throw new Violation(SOURCES, `${name} is built from ${pin.stored}, which the cluster never had`);

@@ -14,6 +14,7 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { RunnerSource, SimulatedStores } from '../world/simulated-stores.ts';
 import type { World } from '../world/world.ts';
 import type { AppliedProposal } from './reference-machine.ts';
+import { FORGED } from './vouching.ts';
 
 /** Name of the rule. */
 export const NEVER_BUILDS = 'failover-never-builds';
@@ -83,10 +84,10 @@ export class StandbyRules {
   }
 
   /** A host has looked for the runner of a VM. */
-  found(host: ObservedHost, { name, uid, epoch, made }: DriverVm, source: RunnerSource): void {
+  found(host: ObservedHost, { name, uid, epoch, made, claimed }: DriverVm, source: RunnerSource): void {
     if (source !== 'store') this.counts[source === 'peer' ? 'runnersFromPeers' : 'runnersBuiltAgain'] += 1;
     const promised = this.#promised.get(uid);
-    if (promised?.epoch !== epoch || promised.runner !== made?.runner) return;
+    if (promised?.epoch !== epoch || promised.runner !== (made ?? claimed)?.runner) return;
     this.#promised.delete(uid);
     // It may have been stopped, deleted or sent on meanwhile.
     const vm = host.loop?.state.vm(name);
@@ -120,7 +121,7 @@ export class StandbyRules {
     const runner = home?.driver.vms.get(vm.name)?.runner;
     if (vm.status.phase !== 'running' || runner === undefined) return undefined;
     const ready = living.filter(({ id }) => readyIds(vm).includes(id));
-    const liar = ready.find((host) => this.#stores().of(host).held.get(vm.name) !== runner);
+    const liar = ready.find((host) => this.#stores().of(host).held.get(vm.name)?.replace(FORGED, '') !== runner);
     if (liar !== undefined) return `counts ${liar.name} as ready, which does not hold its runner`;
     const hasReplicas = vm.replication !== undefined;
     if (!hasReplicas && (!isFenced(vm.spec) || vmVolumes(vm).length > 0)) return undefined;

@@ -58,6 +58,7 @@ import { NEVER_BUILDS } from '../checkers/standby.ts';
 import { PAUSE_HOLDS, ROLLOUT_WAITS, SET_SPARED, VMS_RETURN, VOTE_FIRST } from '../checkers/upkeep.ts';
 import { VM_ONCE } from '../checkers/vm-once.ts';
 import { VOLUME_DATA } from '../checkers/volume-data.ts';
+import { BUILDS_VOUCHED } from '../checkers/vouching.ts';
 import { SCENARIOS } from '../explore/scenarios.ts';
 import { FAULT_FORMS } from '../faults/fault.ts';
 import { MUTATIONS } from '../mutations/mutants.ts';
@@ -92,6 +93,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [INVITATION_ONCE]: 'an invitation gives one client a login',
   [NO_ESCALATION]: 'nobody gives or takes a role that they do not have',
   [LAST_ADMIN]: 'only root on a server can remove the last admin',
+  [BUILDS_VOUCHED]: 'no host uses a runner or a source that only a confined agent has named',
   [AGENTS_CONFINED]: 'in a cluster with users, an agent gets only commands about its own host into the log',
   [APPLY_AS_SHOWN]: 'an apply does exactly what its plan has shown, or nothing',
   [APPLY_HARMLESS]: 'an apply keeps volumes, and takes or prunes objects only when asked',

@@ -413,6 +413,11 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A forbidden proposal is in the log. Look at the host that received it: did it lead, or did it pass the proposal on?',
     shows: ['entries', 'applies'],
   },
+  'builds-vouched': {
+    promise: 'No host uses what only a confined agent has named. Servers vouch for the sources of honest agents.',
+    broken: 'A report got the wrong `agentId`, or a host ignored it. Look at the reports about that VM.',
+    shows: ['applies'],
+  },
   'apply as-shown': {
     promise: 'An apply does exactly what its plan has shown, or nothing.',
     broken: 'An object differs from the plan. Look at the entries between the plan and its apply.',

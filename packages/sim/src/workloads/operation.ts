@@ -127,6 +127,8 @@ export interface Workload {
   readonly stops?: true;
   /** Machines have Nix stores, and hold runners in advance. Adds users who update VMs. */
   readonly standby?: true;
+  /** Confines the agents. The last one lies about its builds. */
+  readonly vouching?: true;
   /** Adds channels with their receivers, and VMs whose warnings come and go. */
   readonly notifications?: true;
   /** Whether admins shape the links of hosts. */

@@ -16,6 +16,7 @@ import { relayParts } from './relays.ts';
 import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
+import { vouchingParts } from './vouching.ts';
 
 /** Their parts. */
 export function partsOf(
@@ -28,6 +29,7 @@ export function partsOf(
   const parts: Parts[] = [];
   if (workload.secrets) parts.push(new SecretParts(world, state, random.fork('secrets')));
   if (workload.standby) parts.push(new StandbyParts(world, random.fork('standby')));
+  if (workload.vouching) parts.push(vouchingParts(world, random.fork('vouching')));
   if (workload.backups) parts.push(new BackupParts(world, state, random.fork('backups')));
   if (workload.notifications) parts.push(new NotificationParts(world, random.fork('notify')));
   if (workload.devices) parts.push(deviceParts(world, random.fork('devices')));

@@ -99,6 +99,10 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
     ...{ name: 'sources', summary: "VMs and a set that are updated while the cluster's sources move on" },
     ...{ clients: 1, pauseMs: 3_000, membership: false, sources: true, next: vmRead },
   },
+  vouching: {
+    ...{ name: 'vouching', summary: 'like sources, with an agent that forges runners and sources' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, sources: true, vouching: true, agents: 3, next: vmRead },
+  },
   healing: {
     ...{ name: 'healing', summary: 'three voters; machines fail permanently, and others replace them' },
     ...{ clients: 4, pauseMs: 100, membership: false, voters: 3, casualties: true, next: token },
@@ -283,6 +287,10 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
   'standby-moves': {
     ...{ name: 'standby-moves', summary: 'like standby, while hosts are drained, join and leave' },
     ...{ clients: 1, pauseMs: 3_000, membership: true, standby: true, moves: true, next: vmRead },
+  },
+  'standby-agents': {
+    ...{ name: 'standby-agents', summary: 'like standby, with an agent that forges runners' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, standby: true, vouching: true, agents: 3, next: vmRead },
   },
   'standby-replicas': {
     ...{ name: 'standby-replicas', summary: 'like standby, with VMs that continue from replicas' },

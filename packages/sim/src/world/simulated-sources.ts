@@ -6,7 +6,7 @@ import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { Pin } from '@n3x/core/model/built';
 import type { HostFacts } from '@n3x/core/model/host';
 import type { SourceRefs } from '@n3x/core/model/sources';
-import { needsOfSpec, pinFor } from '@n3x/core/model/vm-pins';
+import { type Need, needsOfSpec, pinFor } from '@n3x/core/model/vm-pins';
 import type { DriverPort, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { DriverListener, DriverTime } from './driver-parts.ts';
 import type { SimulatedDriver } from './simulated-driver.ts';
@@ -39,7 +39,7 @@ export class SimulatedSources {
     const port = driver.attach({ ...listener, observed: (vms) => listener.observed(vms.map((vm) => this.#with(vm))) });
     const perform: DriverPort['perform'] = (token, action) => {
       if (action.type === 'build') {
-        const found = this.#pinsOf(action.vm);
+        const found = action.needs?.map((need) => this.#find(need)) ?? this.#pinsOf(action.vm);
         if (action.sourcesOnly === true) {
           this.#time.after(LOOK_MS, () => listener.done(token, { ok: true, found }));
           return;
@@ -53,10 +53,12 @@ export class SimulatedSources {
 
   #pinsOf({ spec, pins = [], made }: DriverVm): Pin[] {
     if (made !== undefined) return made.pins;
-    return needsOfSpec(spec).map((need) => {
-      const ref = need.role === undefined ? (need.ref ?? '') : this.#refs[need.role];
-      return pinFor(need, pins) ?? { ...need, ref, stored: `path:/nix/store/${this.#host}-${this.#looks++}` };
-    });
+    return needsOfSpec(spec).map((need) => pinFor(need, pins) ?? this.#find(need));
+  }
+
+  #find(need: Need): Pin {
+    const ref = need.role === undefined ? (need.ref ?? '') : this.#refs[need.role];
+    return { ...need, ref, stored: `path:/nix/store/${this.#host}-${this.#looks++}` };
   }
 
   #with(vm: ObservedVm): ObservedVm {

@@ -4,9 +4,10 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
+import { isConfined } from '@n3x/core/machine/user/guarded';
 import { CANCELLED, type DriverOutcome, type DriverVm, type ObservedVm } from '@n3x/core/ports/driver';
 import type { Ports } from '@n3x/core/ports/ports';
-import { type HeldRunner, NOT_COPIED, OVER_LIMIT, type StandbyPort } from '@n3x/core/ports/standby';
+import { NOT_COPIED, OVER_LIMIT, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
 import { refusal } from './driver-failures.ts';
 import type { ObservedHost } from './observer.ts';
 import type { Tampering } from './tampering.ts';
@@ -99,13 +100,14 @@ export class SimulatedStores {
     });
   }
 
-  /** Whether a daemon that the host can reach has the runner. */
+  /** Whether a trusted daemon that the host can reach has the runner. */
   #isOffered(to: ObservedHost, runner: string): boolean {
     const { hosts, network } = this.#world();
     return hosts.some(
       (peer) =>
         peer !== to &&
         peer.isUp &&
+        !(to.loop && isConfined(to.loop.state, peer.id)) &&
         !peer.isStalled &&
         network.isOpen(peer.id, to.id) &&
         this.of(peer).paths.has(runner),
@@ -120,7 +122,7 @@ export class SimulatedStores {
       keepSources: (sources) => driver.keepSources(sources),
       cancel: (token) => (cancels.has(token) ? cancels.set(token, true) : driver.cancel(token)),
       perform: (token, action) => {
-        const runner = action.type === 'build' ? action.vm.made?.runner : undefined;
+        const runner = action.type === 'build' ? (action.vm.made ?? action.vm.claimed)?.runner : undefined;
         if (action.type !== 'build' || runner === undefined) return driver.perform(token, action);
         const { loop } = host;
         cancels.set(token, false);
@@ -163,9 +165,14 @@ export class SimulatedStores {
     };
   }
 
-  #hold(host: ObservedHost, { name, runner }: HeldRunner, hasHung: boolean): DriverOutcome {
+  #hold(
+    host: ObservedHost,
+    { name, runner, vm }: Extract<StandbyAction, { type: 'hold' }>,
+    hasHung: boolean,
+  ): DriverOutcome {
     const { paths, held, everHeld, limit } = this.of(host);
-    if (!paths.has(runner) && (hasHung || !this.#isOffered(host, runner))) return refusal(NOT_COPIED, 'got no runner');
+    if (!paths.has(runner) && (hasHung || (vm === undefined && !this.#isOffered(host, runner))))
+      return refusal(NOT_COPIED, 'got no runner');
     // The real message has a number that changes, too.
     const message = `is full at ${this.#world().timeline.nowMs}`;
     if (held.size - Number(held.has(name)) >= limit) return refusal(OVER_LIMIT, message);

@@ -8,9 +8,11 @@ import type { DriverOutcome } from '@n3x/core/ports/driver';
 import type { HeldRunner, StandbyAction } from '@n3x/core/ports/standby';
 import t from 'tap';
 import { type Exec, exec } from '../../base/exec.ts';
+import { DriverFailure } from '../../base/failure.ts';
 import { callNix } from '../../nix/nix-calls.ts';
-import { type StorePeer, serveStore } from '../../nix/store-exchange.ts';
-import { NIX_CONFIG } from '../vm/test-host.ts';
+import { copyClosure, type StorePeer, serveStore } from '../../nix/store-exchange.ts';
+import { StandbyBuilds } from '../vm/build/standby-builds.ts';
+import { inlineVm, NIX_CONFIG } from '../vm/test-host.ts';
 import type { DiskSpace } from './held-space.ts';
 import { StandbyDriver } from './standby-driver.ts';
 
@@ -58,6 +60,18 @@ class Standby {
   readonly copied: Readonly<Record<string, unknown>>[] = [];
   readonly roots = join(directory, randomUUID());
   readonly #nix = { ...nix, extraConfig: `${NIX_CONFIG}\nstore = ${this.roots}-store` };
+  /** What its own builds give, and how many there were. */
+  result: string | DriverFailure = C;
+  builds = 0;
+  readonly #builds = new StandbyBuilds({
+    ...{ stateDir: `${this.roots}-state`, checkStateDirectory: async () => undefined },
+    make: async (_vm, signal) => {
+      this.builds += 1;
+      if (this.result instanceof DriverFailure) throw this.result;
+      await copyClosure(peer('builder'), this.result, { nix: this.#nix, directory }, signal);
+      return { built: { runner: this.result, pins: [] } };
+    },
+  });
   driver: StandbyDriver | undefined;
   #done: (outcome: DriverOutcome) => void = () => undefined;
 
@@ -67,6 +81,7 @@ class Standby {
     const looked = Promise.withResolvers<void>();
     this.driver = new StandbyDriver({
       ...{ gcrootsDir: this.roots, silenceMs, peers: () => this.peers, diskSpace: async () => this.space },
+      builds: this.#builds,
       settings: () => ({ nix: this.#nix, limitMib: this.limitMib }),
       journal: { log: (_level, _event, fields) => void this.copied.push(fields ?? {}) },
       onDone: (_token, outcome) => this.#done(outcome),
@@ -149,4 +164,34 @@ t.test('the kernel ends Nix first, and a copy in advance has the lowest priority
     isBackground: true,
   });
   t.equal(stdout, '19\n');
+});
+
+t.test('a claimed runner is never copied, and the own build stands for it', async (t) => {
+  const host = await new Standby().start();
+  const vm = { ...(await inlineVm('a')), claimed: { runner: A, pins: [] } };
+  const hold = () => host.act({ type: 'hold', name: 'a', runner: A, vm });
+  host.limitMib = 0;
+  t.match(await hold(), { reason: 'OverLimit' });
+  t.equal(host.builds, 0, 'a full host builds nothing');
+  host.limitMib = 100;
+  host.result = new DriverFailure('BuildFailed', 'a module is wrong', false);
+  t.match(await hold(), { reason: 'NotBuilt', message: 'cannot build it: a module is wrong', retriable: false });
+  host.result = C;
+  t.same(await hold(), { ok: true });
+  t.same(await host.kept(), ['c', 'own']);
+  await host.start();
+  t.same(host.held, [{ name: 'a', runner: A }], 'also for the next daemon');
+  await host.act({ type: 'release', name: 'a' });
+  t.same([await host.kept(), await readdir(`${host.roots}-state/.standby`)], [[], []]);
+  await host.driver?.close();
+});
+
+t.test('a vouched runner is built only if no trusted host sends it', async (t) => {
+  const host = await new Standby().start();
+  const hold = async (name: string, runner: string) =>
+    await host.act({ type: 'hold', name, runner, vm: { ...(await inlineVm(name)), made: { runner, pins: [] } } });
+  t.same([await hold('a', A), host.builds], [{ ok: true }, 0]);
+  host.peers = [];
+  t.same([await hold('c', C), host.builds], [{ ok: true }, 1]);
+  await host.driver?.close();
 });

@@ -1,13 +1,13 @@
 /**
- * Holds the runners of other hosts' VMs. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a root. The links are
- * all that this driver remembers.
+ * Holds the runners of other hosts' VMs. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a root. Beside the links, only
+ * a runner that this host has built itself needs a record.
  */
 
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
-import { CANCELLED, type DriverOutcome } from '@n3x/core/ports/driver';
+import { CANCELLED, type DriverOutcome, type DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { type HeldRunner, NOT_COPIED, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
+import { type HeldRunner, NOT_BUILT, NOT_COPIED, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
 import { mkdir, open, readdir, readlink, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
@@ -24,12 +24,15 @@ import {
   type StorePeer,
   sizesOf,
 } from '../../nix/store-exchange.ts';
+import type { StandbyBuilds } from '../vm/build/standby-builds.ts';
 import { type DiskSpace, HeldSpace, requireFreeSpace, storeSpace } from './held-space.ts';
 
 /** Time in ms between two looks at the links. Someone may have deleted one. */
 const LOOK_MS = 60_000;
 /** Most hosts that one attempt asks. */
 const PEERS_MAX = 4;
+/** Free space in bytes that a build must find. A guess for a small NixOS and its store disk. */
+const BUILD_BYTES = 2 * 2 ** 30;
 
 /** How the driver is set up. */
 export interface StandbyDriverOptions {
@@ -37,7 +40,8 @@ export interface StandbyDriverOptions {
   /** The current settings. */
   readonly settings: () => { readonly nix: NixOptions; readonly limitMib: number };
   /** Hosts that may have the runner of a VM, the likeliest first. */
-  readonly peers: (vm: string) => readonly StorePeer[];
+  readonly peers: (vm: string, runner: string) => readonly StorePeer[];
+  readonly builds: StandbyBuilds;
   readonly journal: Pick<JournalPort, 'log'>;
   readonly onDone: (token: number, outcome: DriverOutcome) => void;
   readonly onObserved: (held: readonly HeldRunner[]) => void;
@@ -53,6 +57,8 @@ export class StandbyDriver implements StandbyPort {
   readonly #running = new Map<number, { readonly abort: AbortController; readonly ended: Promise<void> }>();
   /** Runners by the name of their VM. Undefined before the first look. */
   #held: Map<string, string> | undefined;
+  /** The same with the runners in the log that they stand for. */
+  #claimed = new Map<string, string>();
   #space = this.#newSpace();
   /** Counts actions, so that a look can tell whether one has come in between. */
   #actions = 0;
@@ -93,8 +99,13 @@ export class StandbyDriver implements StandbyPort {
       // Anything else is reported without a runner, so that it is replaced or released.
       found.set(name, isRunnerPath(runner) && (await exists(runner)) ? runner : '');
     }
+    const { builds } = this.#options;
+    const claimed = new Map<string, string>();
+    for (const [name, runner] of found) claimed.set(name, await builds.standsFor(name, runner));
+    await builds.keepOnly((name) => found.has(name) || this.#running.size > 0);
     const before = this.#held;
     if (this.#running.size > 0 || actions !== this.#actions) return undefined;
+    this.#claimed = claimed;
     if (before?.size !== found.size || [...found].some(([name, runner]) => before.get(name) !== runner)) {
       this.#held = found;
       this.#space = this.#newSpace();
@@ -103,7 +114,7 @@ export class StandbyDriver implements StandbyPort {
   }
 
   #list(): HeldRunner[] {
-    return [...(this.#held ?? [])].map(([name, runner]) => ({ name, runner }));
+    return [...this.#claimed].map(([name, runner]) => ({ name, runner }));
   }
 
   perform(token: number, action: StandbyAction): void {
@@ -131,8 +142,41 @@ export class StandbyDriver implements StandbyPort {
     this.#running.get(token)?.abort.abort();
   }
 
-  async #hold({ name, runner }: HeldRunner, signal: AbortSignal): Promise<void> {
+  async #hold({ name, runner, vm }: Extract<StandbyAction, { type: 'hold' }>, signal: AbortSignal): Promise<void> {
     if (!isRunnerPath(runner)) throw new DriverFailure(NOT_COPIED, 'was given a runner that is no store path', true);
+    const build = async (own: DriverVm) => this.#root(name, await this.#build(own, runner, signal), signal);
+    if (vm?.claimed !== undefined) await build(vm);
+    else {
+      try {
+        await this.#root(name, runner, signal);
+        await this.#options.builds.forget(name);
+      } catch (error) {
+        if (vm === undefined || !(error instanceof DriverFailure) || error.reason !== NOT_COPIED) throw error;
+        await build(vm);
+      }
+    }
+    this.#claimed.set(name, runner);
+  }
+
+  /** The size of a runner is known only after its build. */
+  async #build(vm: DriverVm, claimed: string, signal: AbortSignal): Promise<string> {
+    const { builds, diskSpace = storeSpace, journal } = this.#options;
+    const before = await builds.find(vm.name, claimed);
+    if (before !== undefined) return before.built.runner;
+    await this.#requireRoom(vm.name, new Map([[claimed, 1]]));
+    requireFreeSpace(BUILD_BYTES, await diskSpace());
+    try {
+      const runner = await builds.build(vm, claimed, signal);
+      journal.log('info', 'standby.built', { vm: vm.name, runner });
+      return runner;
+    } catch (error) {
+      if (!(error instanceof DriverFailure)) throw error;
+      throw new DriverFailure(NOT_BUILT, `cannot build it: ${error.message}`, error.retriable);
+    }
+  }
+
+  /** Makes a runner the VM's root. It is copied if it is missing. */
+  async #root(name: string, runner: string, signal: AbortSignal): Promise<void> {
     await mkdir(this.#directory, { recursive: true });
     const store = this.#store(name);
     const isHere = (await invalidOf(store, [runner])).length === 0;
@@ -157,7 +201,7 @@ export class StandbyDriver implements StandbyPort {
   async #copy(name: string, runner: string, store: StoreOptions, signal: AbortSignal): Promise<Closure> {
     const { peers, diskSpace = storeSpace, journal } = this.#options;
     const problems: string[] = [];
-    for (const peer of peers(name).slice(0, PEERS_MAX)) {
+    for (const peer of peers(name, runner).slice(0, PEERS_MAX)) {
       try {
         const closure = await askSizes(peer, runner, store, signal);
         await this.#requireRoom(name, closure);
@@ -177,7 +221,9 @@ export class StandbyDriver implements StandbyPort {
 
   async #release(name: string): Promise<void> {
     await rm(join(this.#directory, name), { recursive: true, force: true });
+    await this.#options.builds.forget(name);
     this.#held?.delete(name);
+    this.#claimed.delete(name);
     this.#space.released();
   }
 
@@ -192,7 +238,10 @@ export class StandbyDriver implements StandbyPort {
   /** Like {@link close}, and releases everything: this host is in no cluster. */
   async releaseAll(): Promise<void> {
     await this.close();
-    await rm(this.#directory, { recursive: true, force: true }).catch((error: unknown) =>
+    await Promise.all([
+      rm(this.#directory, { recursive: true, force: true }),
+      this.#options.builds.keepOnly(() => false, 0),
+    ]).catch((error: unknown) =>
       this.#options.journal.log('warn', 'standby.notReleased', { error: describeError(error) }),
     );
   }
@@ -201,6 +250,7 @@ export class StandbyDriver implements StandbyPort {
 function outcomeOf(error: unknown, signal: AbortSignal): DriverOutcome {
   const failed = { ok: false, retriable: true } as const;
   if (signal.aborted) return { ...failed, reason: CANCELLED, message: 'it is no longer needed' };
-  if (error instanceof DriverFailure) return { ...failed, reason: error.reason, message: error.message };
+  if (error instanceof DriverFailure)
+    return { ok: false, reason: error.reason, message: error.message, retriable: error.retriable };
   return { ...failed, reason: NOT_COPIED, message: `cannot hold the runner: ${describeError(error)}` };
 }

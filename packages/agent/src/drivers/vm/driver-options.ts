@@ -46,7 +46,7 @@ export interface MicrovmDriverOptions extends BuildSettings {
   readonly qemu?: HostQemu | undefined;
   readonly journal: JournalPort;
   /** Hosts that may have a store path of a VM, the likeliest first. */
-  readonly storePeers: (vm: string) => readonly StorePeer[];
+  readonly storePeers: (vm: string, path: string) => readonly StorePeer[];
   /** Tells this host's VMs from VMs that others left. */
   readonly member?: MemberView;
   /** Wall time of the boot, the same for every n3xd of this boot; see `boot-wall.ts`. */

@@ -2,6 +2,7 @@
 
 import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
 import { describeError, N3xError } from '@n3x/core/base/errors';
+import { isVouched } from '@n3x/core/machine/vm/vouching';
 import type { Power } from '@n3x/core/model/vm';
 import {
   CANCELLED,
@@ -23,7 +24,7 @@ import { BuildRoom } from '../../nix/build-room.ts';
 import { Nix } from '../../nix/nix-build.ts';
 import { endStrayBuilds } from '../../nix/nix-calls.ts';
 import { SourceKeeper } from '../../nix/source-keeper.ts';
-import { fetchPath, serveStore } from '../../nix/store-exchange.ts';
+import { serveStore } from '../../nix/store-exchange.ts';
 import { VmDevices } from '../devices/vm-devices.ts';
 import { RUNTIME_UNITS } from '../fence/fence-directory.ts';
 import { thawGuest } from '../guests/guest-agent.ts';
@@ -34,6 +35,7 @@ import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
 import { Adoption, type FoundVm, whyNot } from './adoption.ts';
+import { StandbyBuilds } from './build/standby-builds.ts';
 import { VmBuilder } from './build/vm-builder.ts';
 import type { BuildSettings, MicrovmDriverOptions } from './driver-options.ts';
 import { FrozenVms } from './frozen-vms.ts';
@@ -58,6 +60,8 @@ export class MicrovmDriver implements DriverPort {
   readonly #options: MicrovmDriverOptions;
   readonly #layout: Layout;
   #actions: VmActions;
+  #standbyActions: VmActions;
+  readonly standbyBuilds: StandbyBuilds;
   #settings: BuildSettings;
   readonly #observer: Observer;
   readonly sources: SourceKeeper;
@@ -88,9 +92,12 @@ export class MicrovmDriver implements DriverPort {
     this.#options = options;
     this.#layout = layout;
     const { stateDir, gcrootsDir, journal, storePeers } = options;
+    const checkStateDirectory = async () => await options.marks?.checkStateDirectory(stateDir);
+    const make: VmActions['make'] = (...args) => this.#buildersGone.then(() => this.#standbyActions.make(...args));
+    this.standbyBuilds = new StandbyBuilds({ stateDir, checkStateDirectory, make });
     this.sources = new SourceKeeper({
       ...{ stateDir, gcrootsDir, journal, storePeers, settings: () => this.#settings, signal: this.#abort.signal },
-      checkStateDirectory: async () => await options.marks?.checkStateDirectory(stateDir),
+      checkStateDirectory,
     });
     this.choice = choice;
     const lending = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
@@ -128,7 +135,8 @@ export class MicrovmDriver implements DriverPort {
       },
       (error: unknown) => log('microvm.leftBuildsNotEnded', { error: describeError(error) }),
     );
-    this.#actions = this.#makeActions(options);
+    this.#actions = this.#makeActions(options, layout);
+    this.#standbyActions = this.#makeActions(options, this.standbyBuilds.layout);
     this.#observer = new Observer({
       layout,
       supervisorOf: (marker) => this.#supervisorOf(marker),
@@ -159,7 +167,7 @@ export class MicrovmDriver implements DriverPort {
     this.#options.onObserved(explained.map((vm) => this.transfers.explained(vm)));
   }
 
-  #makeActions(settings: BuildSettings): VmActions {
+  #makeActions(settings: BuildSettings, layout: Layout): VmActions {
     const slots = new Slots(settings.maxBuilds);
     const options = this.#options;
     const nix = new Nix(settings.nix);
@@ -169,24 +177,30 @@ export class MicrovmDriver implements DriverPort {
       get fence() {
         return options.fence;
       },
-      layout: this.#layout,
+      layout,
       volumes: this.#options.volumes,
       secrets: options.secrets,
       devices: this.#devices,
       frozen: this.#frozen,
       checkStateDirectory: async () => await this.#options.marks?.checkStateDirectory(this.#options.stateDir),
       builder: new VmBuilder({
-        layout: this.#layout,
+        layout,
         nix,
         sources: this.sources.store,
         system: this.#options.system,
         nixpkgs: settings.nixpkgs,
         microvm: settings.microvm,
         journal: this.#options.journal,
-        fetchPath: (name, path, signal) => this.#fetchPath(name, path, signal),
+        fetchPath: (name, path, signal) => this.sources.fetch(name, path, signal, layout.directory(name)),
+        standbyBuild: (name, runner) => this.standbyBuilds.find(name, runner),
         buildSlot: (work, signal) =>
           slots.run(() => this.#room.run(this.#vmOf.get(signal) ?? '', work, signal), signal),
-        clusterVms: () => options.member?.()?.state.vms() ?? [],
+        clusterVms: () => {
+          const view = options.member?.();
+          return view
+            ? [...view.state.vms()].filter(({ status }) => isVouched(view.state, view.hostId, status.built ?? {}))
+            : [];
+        },
       }),
       supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,
       supervisorOf: (marker) => this.#supervisorOf(marker),
@@ -198,14 +212,6 @@ export class MicrovmDriver implements DriverPort {
     });
   }
 
-  /** Fetches a store path that a VM needs from another host that has it. */
-  async #fetchPath(name: string, path: string, signal: AbortSignal): Promise<boolean> {
-    const options = { nix: this.#settings.nix, directory: this.#layout.directory(name) };
-    const from = await fetchPath(path, this.#options.storePeers(name), options, signal);
-    if (from !== undefined) this.#options.journal.log('info', 'microvm.pathFetched', { vm: name, path, from });
-    return from !== undefined;
-  }
-
   /** Sends another host a store path that belongs to a VM. */
   async serveStore(duplex: Duplex, mayServe: (path: string, vm?: string) => boolean): Promise<void> {
     await serveStore(duplex, { nix: this.#settings.nix, directory: this.#options.stateDir, mayServe });
@@ -214,7 +220,8 @@ export class MicrovmDriver implements DriverPort {
   /** Applies to builds that begin from now on. */
   reconfigure(settings: BuildSettings): void {
     this.#settings = settings;
-    this.#actions = this.#makeActions(settings);
+    this.#actions = this.#makeActions(settings, this.#layout);
+    this.#standbyActions = this.#makeActions(settings, this.standbyBuilds.layout);
   }
 
   /** All microVMs of the host, managed by n3x or not. */
@@ -350,7 +357,7 @@ export class MicrovmDriver implements DriverPort {
         const act = async (): Promise<void> => {
           if (action.type !== 'build' || action.sourcesOnly !== true)
             await this.#actions.perform(action, signal, firings);
-          else outcome = { ok: true, found: await this.sources.pinsOf(action.vm, signal) };
+          else outcome = { ok: true, found: await this.sources.pinsOf(action.vm, signal, action.needs) };
         };
         const isHeld = action.type !== 'build' && this.guests.turns.keys().has(name);
         const inTurn = async () => (isHeld && this.#abort.signal.aborted ? undefined : await act());

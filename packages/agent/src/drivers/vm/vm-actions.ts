@@ -102,7 +102,7 @@ export class VmActions {
     }
     if (await this.#bringBack(vm, inputHash)) return;
     await this.#context.buildersGone;
-    const { built, resources } = await this.#make(vm, signal);
+    const { built, resources } = await this.make(vm, signal);
     await writeBuilt(layout, vm.name, built, vm.rebuilds);
     await writeTaps(layout, vm, resources?.taps);
     await layout.install(vm.name, built.runner);
@@ -116,7 +116,8 @@ export class VmActions {
     }));
   }
 
-  async #make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
+  /** Provides the runner of a VM, without installing it. */
+  async make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
     const { source, vcpu, memoryMib } = vm.spec;
     const boot = bootOf(source);
     if (boot === undefined) return await this.#context.builder.make(vm, signal);

@@ -1,10 +1,13 @@
 /** The reconciler of the runners that a host holds in advance. Pure and level-triggered. */
 import { STANDBY_BATCH, type StandbyReport } from '../../machine/standby/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
+import { isConfined } from '../../machine/user/guarded.ts';
 import type { StandbyHost, StandbyProblem } from '../../model/standby.ts';
 import { type Vm, vmPriority } from '../../model/vm.ts';
 import { wantedBuild } from '../../model/wanted-build.ts';
 import { type HeldRunner, NOT_COPIED, type StandbyAction } from '../../ports/standby.ts';
+import { vouchedVm } from '../vm/vouched.ts';
+import { driverVm } from '../vm/want.ts';
 
 /** A failed copy is repeated this often before the cluster hears of it. */
 const QUIET_ATTEMPTS = 3;
@@ -66,6 +69,7 @@ function isArriving(vm: Vm | undefined, hostId: number): boolean {
 }
 
 interface Missing extends HeldRunner {
+  readonly vm: Vm;
   readonly attempts: number;
   readonly priority: number;
 }
@@ -73,6 +77,13 @@ interface Missing extends HeldRunner {
 /** A runner that fails again and again must not keep the others waiting. */
 function comesFirst(a: Missing, b: Missing): boolean {
   return (a.attempts - b.attempts || b.priority - a.priority || (a.name < b.name ? -1 : 1)) < 0;
+}
+
+/** No runner is copied from a confined host, so this host may have to build. */
+function holdOf({ state, hostId }: StandbyInput, { vm, name, runner }: Missing): StandbyAction {
+  const own = vouchedVm(state, hostId, vm, driverVm(vm, 0));
+  const mayBuild = own.claimed !== undefined || (vm.assignment !== null && isConfined(state, vm.assignment.hostId));
+  return { type: 'hold', name, runner, ...(mayBuild && { vm: own }) };
 }
 
 /** Runs one reconciliation. Its cost grows with the number of VMs that this host stands by for. */
@@ -95,7 +106,7 @@ export function reconcileStandby(input: StandbyInput): StandbyWork {
     if (copy?.name === name && copy.runner === runner) isCopyWanted = true;
     const trouble = troubles.get(name)?.runner === runner ? troubles.get(name) : undefined;
     if (running.has(name) || nowMs < (trouble?.notBeforeMs ?? nowMs)) continue;
-    const missing = { name, runner, attempts: trouble?.attempts ?? 0, priority: vmPriority(vm) };
+    const missing = { vm, name, runner, attempts: trouble?.attempts ?? 0, priority: vmPriority(vm) };
     if (next === undefined || comesFirst(missing, next)) next = missing;
   }
   const actions: StandbyAction[] = [];
@@ -106,6 +117,6 @@ export function reconcileStandby(input: StandbyInput): StandbyWork {
     if (trouble?.runner !== undefined || nowMs >= (trouble?.notBeforeMs ?? nowMs))
       actions.push({ type: 'release', name });
   }
-  if (copy === undefined && next !== undefined) actions.push({ type: 'hold', name: next.name, runner: next.runner });
+  if (copy === undefined && next !== undefined) actions.push(holdOf(input, next));
   return { actions, reports, unwanted: isCopyWanted ? undefined : copy?.name };
 }

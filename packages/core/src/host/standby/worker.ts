@@ -5,7 +5,7 @@ import { clip } from '../../machine/state/transaction.ts';
 import type { Vm } from '../../model/vm.ts';
 import { CANCELLED, type DriverOutcome } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
-import { NOT_COPIED, OVER_LIMIT, type StandbyAction } from '../../ports/standby.ts';
+import { NOT_BUILT, NOT_COPIED, OVER_LIMIT, type StandbyAction } from '../../ports/standby.ts';
 import { Attempts } from '../attempts.ts';
 import type { Schedule } from '../worker.ts';
 import { type Turn, Worker } from '../worker.ts';
@@ -55,7 +55,11 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
     const purpose = runner ?? 'release';
     const before = this.#troubles.of(name, purpose);
     const problem = { reason: clip(reason, 64), message: clip(message, 256) };
-    this.#troubles.record(name, purpose, nowMs, { runner, problem });
+    this.#troubles.record(name, purpose, nowMs, {
+      runner,
+      problem,
+      retriable: outcome.retriable || reason !== NOT_BUILT,
+    });
     this.#pausedUntilMs = nowMs + (reason === NOT_COPIED ? FAILURE_PAUSE_MS : NO_SPACE_PAUSE_MS);
     if (before?.problem.reason === reason) return;
     this.host.ports.journal.log('warn', 'host.standbyFailed', { vm: name, action: type, reason, message });

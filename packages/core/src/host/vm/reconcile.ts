@@ -19,6 +19,7 @@ import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
+import { asRecorded } from '../../machine/vm/vouching.ts';
 import { isBackHome } from '../../machine/volume/volumes.ts';
 import { restartOf } from '../../model/care.ts';
 import { isLeaving, moveOf, moveTargetId } from '../../model/move.ts';
@@ -44,7 +45,7 @@ import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
 import { ownerOf, renamingStatus } from './renamed.ts';
 import { secretHold } from './secret-gate.ts';
 import type { Seen } from './seen.ts';
-import { type Builder, type VmSourcesFound, withSources } from './sources.ts';
+import { type Builder, type SourcesCommand, withSources } from './sources.ts';
 import { unwantedBuilds } from './unwanted-builds.ts';
 import { type Clocks, seenDuring, stepFor, stepToGone } from './want.ts';
 
@@ -85,7 +86,7 @@ export interface Reconciliation {
   /** VMs that need other host ports, because other programs use theirs. */
   readonly ports: readonly VmPortsInUse[];
   /** Sources that the log must name before a build begins. */
-  readonly sources: readonly VmSourcesFound[];
+  readonly sources: readonly SourcesCommand[];
   /** VMs whose current build must be cancelled, because nobody needs it any more. */
   readonly unwanted: readonly string[];
 }
@@ -186,10 +187,10 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const live: LiveReport[] = [];
   const back: VmDataFound[] = [];
   const ports: VmPortsInUse[] = [];
-  const sources: VmSourcesFound[] = [];
+  const sources: SourcesCommand[] = [];
   const act = (vm: Vm, action: DriverAction | undefined): void => {
     const next = action === undefined ? undefined : withSources(input, vm, action);
-    if (next?.type === 'vmSourcesFound') sources.push(next);
+    if (next?.type === 'vmSourcesFound' || next?.type === 'vmSourcesAsk') sources.push(next);
     else if (next !== undefined) actions.push(withBootState(input, vm, withDevices(input, next)));
   };
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
@@ -215,7 +216,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     const status = statusOf(vm, { ...seen, ...why }, observed.get(vm.name), input);
     const report = { name: vm.name, uid: vm.uid, epoch, status };
     if (gate !== undefined) reports.push({ ...report, gate });
-    else if (!same(vm.status, statusIn(state, hostId, report))) reports.push(report);
+    else if (!same(vm.status, asRecorded(state, vm, hostId, statusIn(state, hostId, report)))) reports.push(report);
   };
 
   const follow = (vm: Vm, step: LiveStep): void => {
@@ -269,7 +270,8 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       // Nothing starts, and nothing counts as stopped or removed, while the VM is here under another name.
       if (foreign) clear(found);
       const status = renamingStatus(vm, former, input);
-      if (!same(vm.status, status)) reports.push({ name: vm.name, uid: vm.uid, epoch, status });
+      if (!same(vm.status, asRecorded(state, vm, hostId, status)))
+        reports.push({ name: vm.name, uid: vm.uid, epoch, status });
       continue;
     }
     if (found !== undefined && mayThaw(vm, found, input.lease)) thaw.push(vm.name);

@@ -5,8 +5,12 @@ import type { Pin, SourceRole } from '../../model/built.ts';
 import type { VmSpec } from '../../model/vm.ts';
 import { needsOfSpec, pinFor } from '../../model/vm-pins.ts';
 import type { DriverAction } from '../../ports/driver.ts';
+import { Lookups } from './lookups.ts';
 import { Host } from './model-host.test-data.ts';
 import { keptSources } from './sources.ts';
+import { mayServe } from './store-paths.ts';
+import { vouchedVm } from './vouched.ts';
+import { driverVm } from './want.ts';
 
 const REFS = { nixpkgs: 'github:a/nixpkgs', microvm: 'github:a/microvm' };
 const MODULE = { kind: 'flake', ref: 'github:a/module', attribute: 'default' } as const;
@@ -234,13 +238,94 @@ t.test('a member that was created after a rebuild follows its set back', async (
   t.equal(host.member(3, 'update', 1), 'v1 v1 v1');
 });
 
-t.test('a confined host chooses sources only for its own builds', async (t) => {
-  const host = new Builder();
-  const { state } = host.cluster;
-  const formerHosts = [{ id: 1, name: 'n1', peerId: 'peer-1', compromised: true }];
-  const cluster = state.cluster;
-  Object.defineProperty(state, 'cluster', { get: () => ({ ...cluster, formerHosts }) });
+/** A confined host, beside a leader that finds `found`. */
+class Agent extends Builder {
+  found: string | undefined = 'leader';
+  lookups = 0;
+  readonly #leader = new Lookups();
+
+  constructor() {
+    super();
+    const { state } = this.cluster;
+    const formerHosts = [{ id: 1, name: 'n1', peerId: 'peer-1', compromised: true }];
+    if (state.cluster !== undefined) state.put({ ...state.cluster, formerHosts });
+  }
+
+  override round(): boolean {
+    const { actions, answers } = this.#leader.plan(this.cluster.state, REFS, []);
+    for (const action of actions) {
+      const found = action.needs.flatMap(({ role, ref = role ? REFS[role] : '' }) =>
+        this.found ? pin(ref, this.found, role) : [],
+      );
+      this.#leader.ended(action, { ok: true, found });
+      this.lookups += 1;
+    }
+    for (const command of answers) this.cluster.apply(command);
+    return super.round() || actions.length + answers.length > 0;
+  }
+
+  /** What a host would be told to build. */
+  orderFor(hostId: number) {
+    return vouchedVm(this.cluster.state, hostId, this.vm(), driverVm(this.vm(), 1));
+  }
+}
+
+t.test('a confined host builds from what the leader finds', async (t) => {
+  const host = new Agent();
+  for (const name of ['web', 'db']) host.run(name, WITH_MODULE);
+  t.same([host.versions(), host.lookups], ['leader leader leader', 1], 'one lookup serves both');
+  t.equal(host.vm().lookup, undefined);
+  host.found = 'later';
+  host.update({ ...WITH_MODULE, memoryMib: 300 }, false);
+  host.run('plain');
+  t.same([host.versions(), host.versions('plain'), host.lookups], ['leader leader leader', 'leader leader', 1]);
+  host.update(WITH_MODULE, true);
+  t.equal(host.versions(), 'leader leader later');
+  t.same(
+    host.orderFor(2).claimed?.pins.map(({ agentId }) => agentId),
+    [undefined, undefined, undefined],
+  );
+});
+
+for (const [ref, found, warns] of [
+  ['path:/srv/module', 'leader', false],
+  ['path:/nix/store/a/../../../etc', 'leader', false],
+  [MODULE.ref, undefined, true],
+] as const) {
+  t.test(`a confined host reads ${ref} itself, and other hosts must check it`, async (t) => {
+    const host = new Agent();
+    host.moveOn('v0');
+    host.found = found;
+    host.run('web', { source: { kind: 'inline', modules: [{ ...MODULE, ref }] } });
+    t.equal(host.versions(), 'v0 v0 v1');
+    t.equal(
+      [...host.cluster.state.events()].some(({ reason }) => reason === 'SourceNotVouched'),
+      warns,
+    );
+    host.latest = 'v2';
+    host.update({ ...host.vm().spec, memoryMib: 300 }, false);
+    t.equal(host.versions(), 'v0 v0 v1', 'it keeps its own version');
+    t.same(
+      host.orderFor(2).pins?.map(({ agentId }) => agentId),
+      [undefined, undefined, 1],
+    );
+    t.equal(keptSources(host.cluster.state, 2).keep.length, 2);
+  });
+}
+
+t.test('only the confined host itself goes back to a runner that it has named', async (t) => {
+  const host = new Agent();
   host.run();
-  t.equal(host.versions(), 'v1 v1');
-  t.equal(host.looks, 0);
+  host.settle();
+  const { currentRunner: runner = '' } = host.vm().status;
+  t.same(
+    [1, 2].map((id) => mayServe(host.cluster.state, id, runner)),
+    [true, false],
+  );
+  host.update({ ...host.vm().spec, memoryMib: 300 }, false);
+  host.settle();
+  host.cluster.apply({ type: 'vmRollback', name: 'web' });
+  t.match(host.orderFor(1), { restore: { runner }, made: { runner } });
+  const { restore, made, claimed } = host.orderFor(2);
+  t.same([restore, made, claimed?.runner], [undefined, undefined, runner]);
 });

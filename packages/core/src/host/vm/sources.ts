@@ -7,15 +7,20 @@ import { revisionOfMember, revisionPins, SOURCES_SINCE } from '../../machine/clu
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isConfined } from '../../machine/user/guarded.ts';
+import { isVouched } from '../../machine/vm/vouching.ts';
 import type { Pin } from '../../model/built.ts';
 import { clusterPins, isDirectory, type SourceRefs } from '../../model/sources.ts';
 import type { Vm } from '../../model/vm.ts';
-import { latestBuild, needsOfSpec, pinFor, pinsFor } from '../../model/vm-pins.ts';
+import { buildGeneration } from '../../model/vm.ts';
+import { allNeeds, latestBuild, needsOfSpec, pinFor, pinsFor } from '../../model/vm-pins.ts';
 import type { DriverAction, KeptSources } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
+import { vouchedVm } from './vouched.ts';
 
-/** `vmSourcesFound`. */
-export type VmSourcesFound = ClusterCommand<'vmSourcesFound'>;
+/** What a host proposes before it builds. */
+export type SourcesCommand = ClusterCommand<'vmSourcesFound' | 'vmSourcesAsk'>;
+
+type Build = Extract<DriverAction, { type: 'build' }>;
 
 /** The host that builds. */
 export interface Builder {
@@ -27,11 +32,28 @@ export interface Builder {
 }
 
 /** The action with the sources that it must use, or what has to happen first. Only builds change. */
-export function withSources(builder: Builder, vm: Vm, action: DriverAction): DriverAction | VmSourcesFound {
-  const { state, hostId, configured, backoff } = builder;
-  if (action.type !== 'build' || action.vm.made !== undefined || !inForce(state, SOURCES_SINCE)) return action;
-  if (vm.spec.source.kind !== 'inline') return action;
-  const mayShare = configured !== undefined && !isConfined(state, hostId);
+export function withSources(builder: Builder, vm: Vm, given: DriverAction): DriverAction | SourcesCommand | undefined {
+  const { state, hostId, configured } = builder;
+  if (given.type !== 'build' || !inForce(state, SOURCES_SINCE)) return given;
+  const action = { ...given, vm: vouchedVm(state, hostId, vm, given.vm) };
+  if (given.vm.made !== undefined) return action;
+  if (configured !== undefined && isConfined(state, hostId)) return withLookup(hostId, vm, action);
+  return vm.spec.source.kind === 'inline' ? withShared(builder, vm, action) : action;
+}
+
+/** A confined host builds from what the servers have chosen. Undefined while it waits for them. */
+function withLookup(hostId: number, vm: Vm, action: Build): Build | SourcesCommand | undefined {
+  const { name, uid, spec, lookup } = vm;
+  if (allNeeds(spec).length === 0) return action;
+  if (lookup?.generation !== buildGeneration(vm)) return { type: 'vmSourcesAsk', hostId, name, uid };
+  if (lookup.pins === undefined) return undefined;
+  const [flakePin] = lookup.pins;
+  if (spec.source.kind === 'flake') return { ...action, vm: { ...action.vm, ...(flakePin && { flakePin }) } };
+  return { ...action, vm: { ...action.vm, pins: pinsFor(spec, [...lookup.pins, ...(action.vm.pins ?? [])]) } };
+}
+
+function withShared({ state, configured, backoff }: Builder, vm: Vm, action: Build): Build | SourcesCommand {
+  const mayShare = configured !== undefined;
   const member = revisionOfMember(state, vm);
   const ofSet = member === undefined ? [] : revisionPins(state, member.set, member.revision);
   const own = member !== undefined && mayShare ? [] : (action.vm.pins ?? []);
@@ -57,13 +79,19 @@ export function withSources(builder: Builder, vm: Vm, action: DriverAction): Dri
 }
 
 /** Every pin in the log: of the cluster, of sets, and of the present and past builds of VMs. */
-export function* namedPins(state: ClusterState): Generator<Pin> {
+function* allPins(state: ClusterState): Generator<Pin> {
   yield* clusterPins(state.cluster?.sources);
   for (const { revisions } of state.table('vmset').all()) for (const { pins = [] } of revisions) yield* pins;
-  for (const { status, revision, revisions = [], clonedFrom } of state.vms()) {
+  for (const { status, revision, revisions = [], clonedFrom, lookup } of state.vms()) {
+    yield* lookup?.pins ?? [];
     if (status.built === undefined) yield* clonedFrom?.pins ?? [];
     for (const one of [status, revision, ...revisions]) yield* one?.built?.pins ?? [];
   }
+}
+
+/** The pins in the log that a host may use. */
+export function* namedPins(state: ClusterState, hostId: number): Generator<Pin> {
+  for (const pin of allPins(state)) if (isVouched(state, hostId, pin)) yield pin;
 }
 
 /**
@@ -73,6 +101,6 @@ export function* namedPins(state: ClusterState): Generator<Pin> {
 export function keptSources(state: ClusterState, hostId: number): KeptSources {
   const stored = (pins: Iterable<Pin>) => [...new Set([...pins].flatMap((pin) => pin.stored ?? []))];
   const inline = [...state.vmsOnHost(hostId)].filter(({ spec }) => spec.source.kind === 'inline');
-  const used = inline.flatMap((vm) => latestBuild(vm)?.pins ?? []);
-  return { keep: stored(namedPins(state)), copy: stored([...clusterPins(state.cluster?.sources), ...used]) };
+  const used = inline.flatMap((vm) => latestBuild(vm)?.pins ?? []).filter((pin) => isVouched(state, hostId, pin));
+  return { keep: stored(namedPins(state, hostId)), copy: stored([...clusterPins(state.cluster?.sources), ...used]) };
 }

@@ -86,7 +86,7 @@ function knownBuild(vm: Vm): Pick<DriverVm, 'made' | 'pins'> {
   const known = pins === undefined ? {} : { pins };
   const built = wantedBuild(vm);
   if (built === undefined) return known;
-  const { generation: _generation, rebuilds: _rebuilds, ...made } = built;
+  const { generation: _generation, rebuilds: _rebuilds, agentId: _agentId, ...made } = built;
   const evaluated = revision?.evaluated ?? status.evaluated;
   return { ...known, made: { ...made, ...(evaluated === undefined ? {} : { evaluated }) } };
 }

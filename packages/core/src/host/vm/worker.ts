@@ -18,6 +18,7 @@ import { VolumeWorker } from '../volumes/worker.ts';
 import { type FindWorker, type Schedule, type WholeTurn, Worker, type WorkerHost } from '../worker.ts';
 import { Backoff } from './backoff.ts';
 import { deviceReleases } from './devices.ts';
+import { isLookup, Lookups } from './lookups.ts';
 import { reconcile } from './reconcile.ts';
 import { type HostSelf, selfReport } from './self-report.ts';
 import { keptSources } from './sources.ts';
@@ -31,6 +32,8 @@ const KEEP_MS = 60_000;
 const OTHERS_MAX = 64;
 /** Most VMs in one report. */
 const REPORTS_PER_COMMAND = 256;
+/** Most results of lookups on their way into the log. */
+const ANSWERS_MAX = 64;
 
 function actionName(action: DriverAction): string {
   return action.type === 'build' || action.type === 'start' ? action.vm.name : action.name;
@@ -43,6 +46,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #networks: NetworkWorker;
   readonly #backoff = new Backoff();
   readonly #stops = new StopDelay();
+  readonly #lookups = new Lookups();
   /** Builds that the driver was told to cancel. */
   readonly #cancelled = new WeakSet<DriverAction>();
   #observed: readonly ObservedVm[] | null = null;
@@ -94,6 +98,10 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   #done(token: number, outcome: DriverOutcome, nowMs: number): void {
     const action = this.ended(token);
     if (action === undefined) return;
+    if (isLookup(action)) {
+      this.#lookups.ended(action, outcome);
+      return;
+    }
     this.#backoff.ended(action, outcome, nowMs);
     if (action.type === 'start') this.#networks.guestsChanged();
     // The latest observation already shows the effect of the action.
@@ -108,17 +116,18 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       });
   }
 
-  protected reconcile({ state, current, nowMs, wallMs, lease }: WholeTurn): void {
+  protected reconcile({ state, current, isLeader = false, nowMs, wallMs, lease }: WholeTurn): void {
     if (current) this.#reportHost(state, lease, wallMs);
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
+    if (current) this.#lookUp(state, isLeader);
     if (this.#observed === null) return;
     const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = reconcile({
       state,
       hostId: this.host.id,
       observed: withoutOthers(state, this.host.id, this.#observed),
       configured: this.#info?.facts.sources,
-      inFlight: this.lanes(actionName),
+      inFlight: this.#inFlight(),
       backoff: this.#backoff,
       volumes: this.#volumes,
       mirrors: this.#mirrors.observed,
@@ -133,7 +142,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action);
       return;
     }
-    for (const name of unwanted) this.#cancel(name);
+    for (const name of unwanted) this.#cancel((action) => actionName(action) === name && !isLookup(action));
     const moment = { state, observed: this.#observed, nowMs, toldIndex: this.#networks.toldIndex };
     for (const action of this.#stops.due(actions, moment)) this.#perform(action);
     this.#releaseDevices(state, this.#observed);
@@ -146,9 +155,27 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     }
   }
 
+  /** The actions on this host's own VMs, by name. */
+  #inFlight(): Map<string, DriverAction> {
+    return new Map([...this.running.values()].filter((one) => !isLookup(one)).map((one) => [actionName(one), one]));
+  }
+
+  #lookUp(state: ClusterState, isLeader: boolean): void {
+    if (state.indexes.lookups.size + this.running.size === 0) return;
+    const running = [...this.running.values()].filter(isLookup);
+    const { actions, answers, unwanted } = this.#lookups.plan(
+      state,
+      isLeader ? this.#info?.facts.sources : undefined,
+      running,
+    );
+    for (const lookup of unwanted) this.#cancel((action) => action === lookup);
+    for (const action of actions) this.begin(this.host.ports.driver, action);
+    for (const command of answers.slice(0, ANSWERS_MAX)) this.host.offer(`${command.type}/${command.uid}`, command);
+  }
+
   #releaseDevices(state: ClusterState, observed: readonly ObservedVm[]): void {
     if (state.table('device').size === 0) return;
-    const turn = { state, hostId: this.host.id, observed, inFlight: this.lanes(actionName), backoff: this.#backoff };
+    const turn = { state, hostId: this.host.id, observed, inFlight: this.#inFlight(), backoff: this.#backoff };
     for (const command of deviceReleases(turn)) this.host.offer(`${command.type}/${command.name}`, command);
   }
 
@@ -160,12 +187,12 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     for (const name of names) if (before.get(name) !== untilMs) this.host.ports.driver.thaw(name, untilMs);
   }
 
-  /** Cancels the build of a VM, once. */
-  #cancel(name: string): void {
+  /** Cancels builds or lookups, each once. */
+  #cancel(isUnwanted: (action: DriverAction) => boolean): void {
     for (const [token, action] of this.running) {
-      if (actionName(action) !== name || this.#cancelled.has(action)) continue;
+      if (!isUnwanted(action) || this.#cancelled.has(action)) continue;
       this.#cancelled.add(action);
-      this.host.ports.journal.log('info', 'host.buildCancelled', { vm: name });
+      this.host.ports.journal.log('info', 'host.buildCancelled', { vm: actionName(action) });
       this.host.ports.driver.cancel(token);
     }
   }

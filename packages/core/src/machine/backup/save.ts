@@ -45,7 +45,7 @@ function save(
   const refusal = queueRefusal(tx.state, name, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
   // Earlier versions must be able to read the backup, and know no roles.
-  const pins = (vm.status.built?.pins ?? []).map(({ role: _, ...pin }) => pin);
+  const pins = (vm.status.built?.pins ?? []).map(({ role: _role, agentId: _agentId, ...pin }) => pin);
   const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
   const saved = {
     ...{ name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) },

@@ -6,7 +6,7 @@ import { clusterSettingsSchema } from '../../model/cluster.ts';
 import { eventKindSchema } from '../../model/event.ts';
 import { annotationChangesSchema } from '../../model/names.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
-import { uid } from '../command-fields.ts';
+import { hostId, uid } from '../command-fields.ts';
 
 /** Commands about the cluster, and commands that work on several kinds of objects. */
 export const CLUSTER_COMMANDS = [
@@ -18,7 +18,9 @@ export const CLUSTER_COMMANDS = [
     nixpkgs: pinSchema.optional(),
     microvm: pinSchema.optional(),
   }),
-  /** A host has looked up the sources of a VM that the cluster, or the VM's set, has no version of. */
+  /** A confined host asks which sources it must build its VM from. */
+  z.strictObject({ type: z.literal('vmSourcesAsk'), hostId, name: vmNameSchema, uid }),
+  /** A host has looked up the sources of a VM that the log has no version of: to build it, or for a confined host. */
   z.strictObject({
     type: z.literal('vmSourcesFound'),
     name: vmNameSchema,

@@ -6,7 +6,8 @@ import { done } from '../verdict.ts';
 import { applyClusterSet } from './cluster.ts';
 import { applyCommandFormatRaise } from './command-format.ts';
 import { CLUSTER_COMMANDS } from './commands.ts';
-import { applyClusterSourcesSet, applyVmSourcesFound } from './sources.ts';
+import { applyVmSourcesAsk, applyVmSourcesFound } from './lookups.ts';
+import { applyClusterSourcesSet } from './sources.ts';
 
 /** The cluster, and commands that work on several kinds of objects. */
 export const CLUSTER = kind({
@@ -14,6 +15,7 @@ export const CLUSTER = kind({
   rules: {
     clusterSet: { since: 1, needs: 'govern', apply: applyClusterSet },
     clusterSourcesSet: { since: 6, needs: 'govern', apply: applyClusterSourcesSet },
+    vmSourcesAsk: { since: 6, needs: 'host', apply: applyVmSourcesAsk },
     vmSourcesFound: { since: 6, needs: 'server', apply: applyVmSourcesFound },
     commandFormatRaise: { since: 1, needs: 'server', apply: applyCommandFormatRaise },
     annotate: { since: 1, needs: 'write', apply: applyAnnotate },

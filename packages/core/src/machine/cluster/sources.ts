@@ -40,7 +40,10 @@ export function revisionPins(state: ClusterState, set: VmSet, revision: Template
     if (!isMember(set, vm)) continue;
     const its = templateRevision(set, vm.memberOf.template);
     if (its === undefined || its.rebuilds !== revision.rebuilds) continue;
-    const pins = vm.assignment !== null && isConfined(state, vm.assignment.hostId) ? undefined : ownPins(vm);
+    const pins =
+      vm.assignment !== null && isConfined(state, vm.assignment.hostId)
+        ? undefined
+        : ownPins(vm)?.filter(({ agentId }) => agentId === undefined);
     if (pins !== undefined && its.number === revision.number) return pins;
     related ??= pins;
   }
@@ -101,24 +104,31 @@ export function applyClusterSourcesSet(
   return take(tx, cluster, pins) ? done() : unchanged();
 }
 
-/** `vmSourcesFound`. It only fills gaps, so of two hosts that have looked at the same time, the second changes nothing. */
-export function applyVmSourcesFound(
-  tx: Transaction,
-  { name, uid, generation, pins }: ClusterCommand<'vmSourcesFound'>,
-  { cluster }: Entry,
-): Verdict {
-  const vm = tx.state.vm(name);
-  if (vm?.uid !== uid || vm.generation !== generation) return unchanged();
+/** The pins that the next build of a VM must use. The first one for a source counts. */
+export function fixedPins(state: ClusterState, vm: Vm): Pin[] {
+  if (vm.spec.source.kind !== 'inline') return [];
+  const member = revisionOfMember(state, vm);
+  const own = member === undefined ? (ownPins(vm) ?? []) : revisionPins(state, member.set, member.revision);
+  // A rebuild reads a directory again.
+  const isRebuild = (member ?? vm).revision?.rebuilds !== undefined;
+  return [...own, ...clusterPins(state.cluster?.sources).filter(({ ref }) => !isRebuild || !isDirectory(ref))];
+}
+
+/**
+ * Gives the cluster and the VM's set the versions that they lack, and returns whether there were any. So of two hosts
+ * that have looked at the same time, the second changes nothing.
+ */
+export function shareSources(tx: Transaction, cluster: Cluster, vm: Vm, pins: readonly Pin[]): boolean {
+  if (vm.spec.source.kind !== 'inline') return false;
+  const fixed = fixedPins(tx.state, vm);
   const first = pins.filter(({ role }) => role !== undefined && cluster.sources?.[role] === undefined);
   const isTaken = take(tx, cluster, first);
   const member = revisionOfMember(tx.state, vm);
-  if (member === undefined) return isTaken ? done() : unchanged();
+  if (member === undefined) return isTaken;
   const { set, revision } = member;
   const shared = clusterPins(cluster.sources);
-  // A rebuild reads a directory again.
-  const fixed = shared.filter(({ ref }) => revision.rebuilds === undefined || !isDirectory(ref));
-  const all = pinsFor(vm.spec, [...revisionPins(tx.state, set, revision), ...fixed, ...pins, ...shared]);
-  if (same(all, revision.pins)) return isTaken ? done() : unchanged();
+  const all = pinsFor(vm.spec, [...fixed, ...pins, ...shared]);
+  if (same(all, revision.pins)) return isTaken;
   tx.put({ ...set, revisions: set.revisions.map((one) => (one === revision ? { ...one, pins: all } : one)) });
-  return done();
+  return true;
 }

@@ -10,6 +10,7 @@ import { displacedBy, moveTargetId } from '../../model/move.ts';
 import type { LabelPair } from '../../model/placement.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
+import { awaitsLookup } from '../../model/vm-pins.ts';
 import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume.ts';
 import { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts } from './label-counts.ts';
@@ -76,6 +77,12 @@ export class VmIndexes implements Loads {
 
   /** By host: names of the VMs that it is a standby host of. */
   readonly #standby = new Map<number, Set<string>>();
+  readonly #lookups = new Set<string>();
+
+  /** Names of the VMs whose sources the leader must look up, in no particular order. */
+  get lookups(): ReadonlySet<string> {
+    return this.#lookups;
+  }
 
   /** Names of pending VMs, in no particular order. */
   get waiting(): ReadonlySet<string> {
@@ -314,6 +321,8 @@ export class VmIndexes implements Loads {
   replace(before: Vm | undefined, after: Vm | undefined): void {
     this.#projects.replace(before, after);
     if (before?.standbyHosts !== after?.standbyHosts) this.#replaceStandby(before, after);
+    if (before?.lookup !== undefined) this.#lookups.delete(before.name);
+    if (after !== undefined && awaitsLookup(after)) this.#lookups.add(after.name);
     // Most changes leave the allocations of a VM as they are.
     const keeps = before?.allocation === after?.allocation && before?.volumes === after?.volumes;
     if (before !== undefined) {

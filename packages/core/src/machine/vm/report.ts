@@ -22,6 +22,7 @@ import { withoutFormerGrace } from './grace.ts';
 import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
 import { applyGate } from './update.ts';
 import { deleteVm, removeVm } from './vm.ts';
+import { asRecorded, withoutUsedLookup } from './vouching.ts';
 
 /** Phases that only the cluster sets. Hosts never report them. */
 const NOT_REPORTED: ReadonlySet<VmPhase> = new Set<VmPhase>(['pending', 'lost']);
@@ -71,7 +72,8 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   if (vm.assignment.hostId !== hostId || vm.assignment.epoch !== report.epoch) return false;
   if (NOT_REPORTED.has(report.status.phase)) return false;
   const isOld = report.status.observedGeneration < vm.generation;
-  const { sinceMs, evaluated, ...rest } = isOld ? withoutOldDiskCount(tx.state, vm, report.status) : report.status;
+  const told = asRecorded(tx.state, vm, hostId, report.status);
+  const { sinceMs, evaluated, ...rest } = isOld ? withoutOldDiskCount(tx.state, vm, told) : told;
   const moved = report.status.phase !== vm.status.phase;
   // A report without evaluated resources does not erase the known ones.
   const known = evaluated ?? vm.status.evaluated;
@@ -96,7 +98,7 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
     const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
     const seen = isLeaving(vm) ? vm : withStartSeen(vm, status);
     const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(seen) : seen;
-    const grown = heldToQuota(tx, vm, { ...base, status, ...kept });
+    const grown = heldToQuota(tx, vm, withoutUsedLookup({ ...base, status, ...kept }));
     const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
     const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
     // The previous build still fits and keeps running.

@@ -5,6 +5,7 @@ import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources }
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { formerGrace } from './grace.ts';
+import { agentOf } from './vouching.ts';
 
 /**
  * Whether a change of the spec needs a new build. For a user's own flake, its evaluation decides which resources it
@@ -50,7 +51,7 @@ export function asPast(vm: Vm, failure?: string): PastRevision {
       ...{ generation: 1, atMs: vm.createdAtMs, spec: vm.spec, ...template },
       outcome: ready ? 'ready' : failure === undefined ? 'replaced' : 'failed',
       ...(failure === undefined ? {} : { message: failure }),
-      ...(ready && runner !== undefined ? { runner } : {}),
+      ...(ready && runner !== undefined ? { runner, ...agentOf(status) } : {}),
       ...(ready && status.evaluated !== undefined ? { evaluated: status.evaluated } : {}),
       ...builtOf(vm),
     };
@@ -62,7 +63,7 @@ export function asPast(vm: Vm, failure?: string): PastRevision {
     outcome: failure !== undefined || state === 'failed' ? 'failed' : state === 'ready' ? 'ready' : 'replaced',
     ...(rebuilds === undefined ? {} : { rebuilds }),
     ...(restores === undefined ? {} : { restores }),
-    ...(runner === undefined ? {} : { runner }),
+    ...(runner === undefined ? {} : { runner, ...agentOf(revision) }),
     ...(evaluated === undefined ? {} : { evaluated }),
     ...builtOf(vm),
     ...(message === undefined ? {} : { message }),
@@ -113,7 +114,7 @@ export function withSpec(tx: Transaction, before: Vm, { spec, rebuild, restores,
       ...{ generation, index: tx.index, atMs: tx.atMs, state: 'pending' },
       ...(rebuilds === undefined || rebuilds === 0 ? {} : { rebuilds }),
       ...(restores === undefined ? {} : { restores: restores.generation }),
-      ...(runner === undefined ? {} : { runner }),
+      ...(runner === undefined ? {} : { runner, ...agentOf(restores) }),
       ...(evaluated === undefined ? {} : { evaluated }),
       ...(built === undefined ? {} : { built }),
       // Without a host, no process of the old build can be running.

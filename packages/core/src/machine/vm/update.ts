@@ -38,6 +38,7 @@ import type { VmCommand, VmReport } from './commands.ts';
 import { macChangeRefusal } from './macs.ts';
 import { lastReady, type NextBuild, needsBuild, withSpec } from './revisions.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
+import { agentOf } from './vouching.ts';
 
 function refused(vm: Vm, message: string): Verdict {
   return no(ERROR_CODES.refused, message, { name: vm.name });
@@ -326,7 +327,7 @@ export function applyGate(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['g
   const { revision } = vm;
   if (revision === undefined || revision.generation !== gate.generation || revision.state === 'ready') return undefined;
   if (gate.outcome === 'ready') {
-    const { held: _held, message: _message, ...rest } = revision;
+    const { held: _held, message: _message, agentId: _agentId, ...rest } = revision;
     const { bootedRunner, currentRunner, evaluated } = vm.status;
     // A rollback must not return to a runner without the new volumes.
     const runner = revision.live === undefined ? bootedRunner : currentRunner;
@@ -335,7 +336,7 @@ export function applyGate(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['g
       revision: {
         ...rest,
         state: 'ready',
-        ...(runner === undefined ? {} : { runner }),
+        ...(runner === undefined ? agentOf(revision) : { runner, ...agentOf(vm.status) }),
         ...(evaluated === undefined ? {} : { evaluated }),
       },
     });

@@ -142,3 +142,35 @@ t.test('a store path comes from a host that has it, and only if it is of a VM', 
   t.equal(await fetchPath(built.runner, [peer('n2', [built.runner])], there, signal), 'n2', 'there already');
   t.equal(await fetchPath('/etc/passwd', [peer('n2', ['/etc/passwd'])], there, signal), undefined);
 });
+
+t.test('a host builds what an agent claims, and only from sources that it finds itself', async (t) => {
+  await using host = await TestHost.create();
+  const { vm, change, path } = await changing(host);
+  const buildOf = async (one: DriverVm) => {
+    const outcome = await host.act({ type: 'build', vm: one });
+    const built = outcome.ok ? builtOf(host, 'web') : undefined;
+    await host.act({ type: 'remove', name: 'web', uid: vm.uid });
+    return { outcome, runner: built?.runner ?? '', pins: built?.pins ?? [] };
+  };
+  const marked = ({ pins }: Built) => pins.map((pin) => ({ ...pin, agentId: 9 }));
+  const other = await buildOf(vm);
+  await change(512);
+  const right = await buildOf(vm);
+  const claimed = { runner: other.runner, pins: marked(right) };
+  t.match(await buildOf({ ...vm, claimed }), { runner: right.runner }, 'although the claimed one is in its store');
+  const refusal = { outcome: { reason: 'SourceNotVouched', message: /has another version: .*web --rebuild/ } };
+  t.match(await buildOf({ ...vm, claimed: { ...claimed, pins: marked(other) } }), refusal);
+  const nixpkgs = marked(other).map((pin) => ({ ...pin, role: 'nixpkgs' as const, stored: right.pins[0]?.stored }));
+  t.match(
+    await buildOf({ ...(await inlineVm('web')), uid: vm.uid, pins: nixpkgs }),
+    refusal,
+    'nor is its reference read',
+  );
+
+  const needs = [{ ref: `path:${path}-missing` }, { ref: `path:${path}` }];
+  const lookup = await host.act({ type: 'build', vm, sourcesOnly: true, needs });
+  const [flakePin, ...more] = (lookup.ok && lookup.found) || [];
+  t.same(more, [], 'a lookup leaves out what it cannot read');
+  await change(1024);
+  t.match(await buildOf({ ...vm, ...(flakePin && { flakePin }) }), { runner: right.runner, pins: [flakePin] });
+});

@@ -2,7 +2,7 @@
  * The templates of runners that this host can use (`@n3x/core/guest/template`). A template is known by the hash of its
  * flake. Each runner refers to its template, so a template lives as long as a VM uses it, and travels with its runners.
  */
-import { createHash } from 'node:crypto';
+import { createHash, randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { SYSTEM_LINK, TEMPLATE_LINK, type Template } from '@n3x/core/guest/fill-template';
 import type { WrittenFlake } from '@n3x/core/guest/flake-writer';
@@ -25,7 +25,7 @@ export type Verdict = Template | string;
 
 /** What finding templates needs. */
 export interface TemplatesContext {
-  /** The log says which VMs were made from which template. */
+  /** The VMs whose builds this host may use. The log says which template each was made from. */
   readonly clusterVms: () => Iterable<{
     readonly name: string;
     readonly status: { readonly built?: Built | undefined };
@@ -79,7 +79,9 @@ export class Templates {
     const from = async (runner: string) =>
       this.#remember(key, await readTemplate(await readlink(join(runner, TEMPLATE_LINK))));
     for (const { runner } of made) if (await exists(join(runner, TEMPLATE_LINK))) return await from(runner);
-    for (const { name, runner } of made.slice(0, ASKED)) {
+    // Many hosts may want it at the same time, and must not all ask the same one.
+    const first = randomInt(Math.max(1, made.length - ASKED + 1));
+    for (const { name, runner } of made.slice(first, first + ASKED)) {
       if (await this.#context.fetchPath(name, runner, signal)) return await from(runner);
     }
     return undefined;

@@ -64,6 +64,7 @@ t.test('a slow binary cache does not hold up a runner that another host has', as
     buildSlot: (work) => work(),
     journal: { log: () => undefined },
     system: 'x86_64-linux',
+    standbyBuild: async () => undefined,
     fetchPath: async (name, runner) => name === 'near' && (await bring(runner)),
   });
   const make = async (name: string) => {

@@ -1,11 +1,12 @@
 /**
  * Provides the runner of a VM. Once a VM has been built, other hosts run the same build, even if its flake has changed
  * since. They take the runner from their store, else from another host, else from a binary cache. Only then do they
- * build it from the same sources.
+ * build it from the same sources. A runner that only an agent vouches for is always built.
  */
 import type { Built, Pin } from '@n3x/core/model/built';
 import { isLocalFlake } from '@n3x/core/model/names';
 import type { Evaluated } from '@n3x/core/model/revision';
+import { pinFor } from '@n3x/core/model/vm-pins';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { DriverFailure } from '../../../base/failure.ts';
@@ -13,12 +14,15 @@ import { exists } from '../../../base/files.ts';
 import { Slots } from '../../../base/slots.ts';
 import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
 import { storedSource } from '../../../nix/flake-lock.ts';
+import { confirmSource } from '../../../nix/guest-sources.ts';
 import { isForOtherSystem } from '../../microvm/runner.ts';
 import { InlineBuilder, type InlineContext } from './inline-builder.ts';
 
 /** Everything that building needs. */
 export interface BuilderContext extends InlineContext {
   readonly journal: Pick<JournalPort, 'log'>;
+  /** What this host has built in place of a runner, as a standby host. */
+  readonly standbyBuild: (vm: string, runner: string) => Promise<MadeRunner | undefined>;
 }
 
 /** A new or existing runner. A new one has a root in the VM's directory for builds, which the caller removes. */
@@ -49,10 +53,12 @@ export class VmBuilder {
       return { built: asBuilt(made), ...(made.evaluated === undefined ? {} : { resources: made.evaluated }) };
     }
     await BuildLog.rotate(this.#context.layout.path(vm.name, BUILD_LOG));
-    if (made === undefined) return await this.#build(vm, undefined, signal);
-    const again = await this.#again(vm, made, signal);
-    if (again.built.runner !== made.runner) {
-      const fields = { vm: vm.name, before: made.runner, now: again.built.runner };
+    const before = made ?? vm.claimed;
+    if (before === undefined)
+      return await this.#build(vm, vm.flakePin && (await this.#usable(vm.name, vm.flakePin, signal)), signal);
+    const again = (await this.#ofStandby(vm, before)) ?? (await this.#again(vm, before, signal));
+    if (again.built.runner !== before.runner) {
+      const fields = { vm: vm.name, before: before.runner, now: again.built.runner };
       this.#context.journal.log('warn', 'microvm.builtDifferently', fields);
     }
     return again;
@@ -72,11 +78,20 @@ export class VmBuilder {
     );
   }
 
+  async #ofStandby(vm: DriverVm, before: Built): Promise<MadeRunner | undefined> {
+    const own = await this.#context.standbyBuild(vm.name, before.runner);
+    // Newer sources may have given the same runner since.
+    const vouched = before.pins.filter(({ agentId }) => agentId === undefined);
+    return own && { ...own, built: { ...own.built, pins: own.built.pins.map((pin) => pinFor(pin, vouched) ?? pin) } };
+  }
+
   /** Repeats an earlier build from the same sources. */
   async #again(vm: DriverVm, made: Built, signal: AbortSignal): Promise<MadeRunner> {
     const { source } = vm.spec;
     if (source.kind === 'inline') return await this.#build(vm, undefined, signal);
     const pin = made.pins.find(({ ref }) => ref === source.ref);
+    if (pin?.agentId !== undefined)
+      return await this.#build(vm, await confirmSource(this.#context, vm, source.ref, pin, signal), signal);
     const usable = pin === undefined ? undefined : await this.#usable(vm.name, pin, signal);
     if (usable === undefined) throw lostSource(vm.name, source.ref);
     try {

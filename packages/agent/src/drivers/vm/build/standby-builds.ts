@@ -1,0 +1,88 @@
+/**
+ * The runners that a standby host builds, because it must not copy them from an agent. Each VM has a directory below
+ * `.standby` in the state directory, with the log of its build and the result. The roots belong to the standby driver.
+ */
+
+import { join } from 'node:path';
+import { parseJson } from '@n3x/core/base/json';
+import { builtSchema } from '@n3x/core/model/built';
+import { evaluatedSchema } from '@n3x/core/model/revision';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { mkdir, rm, stat } from '../../../base/disk.ts';
+import { exists } from '../../../base/files.ts';
+import { ROOTS } from '../../../nix/nix-build.ts';
+import { Layout } from '../../microvm/layout.ts';
+import type { MadeRunner } from './vm-builder.ts';
+
+const FILE = 'result.json';
+/** `claimed`: the runner in the log that this one stands for. */
+const resultSchema = z.object({ claimed: z.string(), built: builtSchema, resources: evaluatedSchema.exactOptional() });
+/** Time in ms for which a build that is not held keeps its directory. The next attempt and the user may need it. */
+const KEEP_MS = 3_600_000;
+
+/** What these builds need. */
+export interface StandbyBuildsOptions {
+  readonly stateDir: string;
+  /** Rejects while the disk with the state directory is not mounted. */
+  readonly checkStateDirectory: () => Promise<void>;
+  /** Builds a VM in {@link StandbyBuilds.layout}. */
+  readonly make: (vm: DriverVm, signal: AbortSignal) => Promise<MadeRunner>;
+}
+
+/** The builds of one host. */
+export class StandbyBuilds {
+  readonly layout: Layout;
+  readonly #options: StandbyBuildsOptions;
+
+  constructor(options: StandbyBuildsOptions) {
+    const stateDir = join(options.stateDir, '.standby');
+    this.layout = new Layout({ stateDir, gcrootsDir: stateDir, owner: undefined });
+    this.#options = options;
+  }
+
+  /** Returns the store path of this host's own runner in place of `claimed`. */
+  async build(vm: DriverVm, claimed: string, signal: AbortSignal): Promise<string> {
+    await this.#options.checkStateDirectory();
+    await mkdir(this.layout.directory(vm.name), { recursive: true });
+    try {
+      const made = await this.#options.make(vm, signal);
+      await writeFileAtomically(this.layout.path(vm.name, FILE), JSON.stringify({ ...made, claimed }), 0o644);
+      return made.built.runner;
+    } finally {
+      await rm(this.layout.path(vm.name, ROOTS), { recursive: true, force: true });
+    }
+  }
+
+  /** The result of that, if it is still in the store. */
+  async find(name: string, claimed: string): Promise<MadeRunner | undefined> {
+    const result = await this.#read(name);
+    return result?.claimed === claimed && (await exists(`${result.built.runner}/bin/microvm-run`)) ? result : undefined;
+  }
+
+  /** The runner in the log that a held one stands for. */
+  async standsFor(name: string, runner: string): Promise<string> {
+    const result = await this.#read(name);
+    return result?.built.runner === runner ? result.claimed : runner;
+  }
+
+  async #read(name: string): Promise<z.infer<typeof resultSchema> | undefined> {
+    // Without the file, the VM is built again.
+    const text = await this.layout.readFile(name, FILE).catch(() => undefined);
+    return resultSchema.safeParse(parseJson(text ?? '')).data;
+  }
+
+  /** Forgets the build of a VM. */
+  async forget(name: string): Promise<void> {
+    if ((await this.layout.names()).includes(name)) await this.layout.remove(name);
+  }
+
+  /** Forgets the builds of other VMs that have not changed for `ageMs`. */
+  async keepOnly(isKept: (name: string) => boolean, ageMs = KEEP_MS): Promise<void> {
+    for (const name of await this.layout.names()) {
+      if (isKept(name) || Math.abs(Date.now() - (await stat(this.layout.directory(name))).mtimeMs) < ageMs) continue;
+      await this.layout.remove(name);
+    }
+  }
+}

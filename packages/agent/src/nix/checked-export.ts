@@ -1,0 +1,68 @@
+/**
+ * Checks a source from a host that is not trusted. `nix-store --import` takes any content under any path, so Nix sees no
+ * byte before the hash is right.
+ *
+ * The export of one path is: 1, its archive, a magic number, the path, its references, its deriver, 0, 0. Numbers have 64
+ * bits. A text is its length and its bytes, padded to 64 bits.
+ */
+
+import { createHash, randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { mkdir, open, rm, statfs } from '../base/disk.ts';
+
+const MAGIC = 0x4558494e;
+const NUMBER_BYTES = 8;
+const CHUNK_BYTES = 1_048_576;
+/** Room in bytes for all that follows the archive. */
+const TAIL_BYTES = 1024;
+/** A source may have this many bytes, and this share of the free disk space. */
+const [SOURCE_BYTES, FREE_SHARE] = [4 * 2 ** 30, 1 / 3];
+
+function numbers(...values: readonly number[]): Buffer {
+  const bytes = Buffer.alloc(NUMBER_BYTES * values.length);
+  for (const [at, value] of values.entries()) bytes.writeUInt32LE(value, NUMBER_BYTES * at);
+  return bytes;
+}
+
+/**
+ * Reads an export into a file without a name in `directory`. Rejects unless it has the wanted content. Otherwise `take`
+ * gets an export of nothing but that content.
+ */
+export async function withCheckedExport(
+  sent: Readable,
+  { path, narHash }: { readonly path: string; readonly narHash: string },
+  directory: string,
+  take: (checked: Readable) => Promise<void>,
+): Promise<void> {
+  await mkdir(directory, { recursive: true });
+  const { bsize, bavail } = await statfs(directory);
+  const limit = Math.min(SOURCE_BYTES, bsize * bavail * FREE_SHARE);
+  const name = join(directory, `.export-${randomUUID()}`);
+  await using file = await open(name, 'wx+', 0o600);
+  await rm(name);
+  let [size, tail] = [0, Buffer.alloc(0)];
+  for await (const chunk of sent) {
+    size += chunk.length;
+    if (size > limit) throw new Error(`there is no room for ${path}`);
+    await file.writeFile(chunk);
+    tail = Buffer.concat([tail, chunk.subarray(-TAIL_BYTES)]).subarray(-TAIL_BYTES);
+  }
+  const named = Buffer.concat([numbers(MAGIC, path.length), Buffer.from(path), Buffer.alloc(-path.length & 7)]);
+  const end = size - tail.length + tail.lastIndexOf(named);
+  async function* archive(): AsyncGenerator<Buffer> {
+    for (let at = NUMBER_BYTES; at < end; at += CHUNK_BYTES) {
+      const { buffer } = await file.read(Buffer.alloc(Math.min(CHUNK_BYTES, end - at)), { position: at });
+      yield buffer;
+    }
+  }
+  const hash = createHash('sha256');
+  for await (const chunk of archive()) hash.update(chunk);
+  if (`sha256-${hash.digest('base64')}` !== narHash) throw new Error(`it has sent other content for ${path}`);
+  async function* checked(): AsyncGenerator<Buffer> {
+    yield numbers(1);
+    yield* archive();
+    yield Buffer.concat([named, numbers(0, 0, 0, 0)]);
+  }
+  await take(Readable.from(checked(), { objectMode: false }));
+}

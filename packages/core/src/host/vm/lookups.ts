@@ -1,0 +1,99 @@
+/** The leader looks up the sources that confined hosts have asked for. */
+
+import { openNeeds } from '../../machine/cluster/lookups.ts';
+import { fixedPins } from '../../machine/cluster/sources.ts';
+import { same } from '../../machine/state/difference.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { isConfined } from '../../machine/user/guarded.ts';
+import type { Pin } from '../../model/built.ts';
+import { moveTargetId } from '../../model/move.ts';
+import type { SourceRefs } from '../../model/sources.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { Need } from '../../model/vm-pins.ts';
+import { CANCELLED, type DriverAction, type DriverOutcome } from '../../ports/driver.ts';
+import type { SourcesCommand } from './sources.ts';
+import { driverVm } from './want.ts';
+
+/** Most lookups in progress. One repository that hangs must not stop the others. */
+const LOOKUPS_MAX = 4;
+
+/** The action of a lookup. */
+export type Lookup = Extract<DriverAction, { type: 'build' }> & { readonly needs: readonly Need[] };
+
+/** Whether an action is a lookup for another host. */
+export function isLookup(action: DriverAction): action is Lookup {
+  return action.type === 'build' && action.needs !== undefined;
+}
+
+/** What to do next. */
+interface LookupWork {
+  readonly actions: Lookup[];
+  readonly answers: SourcesCommand[];
+  /** Lookups in progress that nobody waits for. */
+  readonly unwanted: Lookup[];
+}
+
+function keyOf({ uid, generation }: Pick<Vm, 'uid' | 'generation'>): string {
+  return `${uid}/${generation}`;
+}
+
+/** The lookups of one host. */
+export class Lookups {
+  /** Results that the log does not have yet. */
+  readonly #found = new Map<string, readonly Pin[]>();
+  /** One lookup serves all VMs that waited for the same sources when it began. */
+  readonly #served = new WeakMap<Lookup, string[]>();
+
+  /** After a failure, the confined host tries for itself. Its error then reaches the user. */
+  ended(lookup: Lookup, outcome: DriverOutcome): void {
+    if (!outcome.ok && outcome.reason === CANCELLED) return;
+    for (const key of this.#served.get(lookup) ?? []) this.#found.set(key, (outcome.ok && outcome.found) || []);
+  }
+
+  /** `configured`: the references of this host, if it leads. */
+  plan(state: ClusterState, configured: SourceRefs | undefined, running: readonly Lookup[]): LookupWork {
+    const names = configured === undefined ? [] : [...state.indexes.lookups];
+    const waiting = new Map(
+      names
+        .flatMap((name) => state.vm(name) ?? [])
+        .filter((vm) => hasConfinedHost(state, vm))
+        .map((vm) => [keyOf(vm), vm]),
+    );
+    for (const key of this.#found.keys()) if (!waiting.has(key)) this.#found.delete(key);
+    const work: LookupWork = {
+      actions: [],
+      answers: [],
+      unwanted: running.filter(({ vm }) => !waiting.has(keyOf(vm))),
+    };
+    for (const [key, vm] of waiting) {
+      const { name, uid, generation } = vm;
+      // The leader reads the cluster's directory again only if that is its own.
+      const needs = openNeeds(vm, fixedPins(state, vm)).filter(
+        ({ role }) =>
+          role === undefined || [undefined, configured?.[role]].includes(state.cluster?.sources?.[role]?.pin.ref),
+      );
+      const pins = needs.length === 0 ? [] : this.#found.get(key);
+      if (pins !== undefined) work.answers.push({ type: 'vmSourcesFound', name, uid, generation, pins: [...pins] });
+      else this.#add(vm, needs, running, work.actions);
+    }
+    return work;
+  }
+
+  #add(vm: Vm, needs: readonly Need[], running: readonly Lookup[], actions: Lookup[]): void {
+    const isRebuild = vm.revision?.rebuilds !== undefined;
+    const isAlike = (one: Lookup) => same(one.needs, needs) && one.vm.rebuilds > 0 === isRebuild;
+    if (running.some((one) => one.vm.name === vm.name || isAlike(one))) return;
+    const alike = actions.find(isAlike);
+    if (alike !== undefined) this.#served.get(alike)?.push(keyOf(vm));
+    else if (running.length + actions.length < LOOKUPS_MAX) {
+      const lookup: Lookup = { type: 'build', vm: driverVm(vm, 0), sourcesOnly: true, needs };
+      this.#served.set(lookup, [keyOf(vm)]);
+      actions.push(lookup);
+    }
+  }
+}
+
+/** A server that has got the VM meanwhile looks for itself. */
+function hasConfinedHost(state: ClusterState, vm: Vm): boolean {
+  return [vm.assignment?.hostId, moveTargetId(vm)].some((id) => id !== undefined && isConfined(state, id));
+}

@@ -1,0 +1,88 @@
+/** Which store paths a host gives to others, and whom it asks for one. */
+
+import { readyHosts } from '../../machine/standby/readiness.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { isConfined } from '../../machine/user/guarded.ts';
+import { isVouched } from '../../machine/vm/vouching.ts';
+import type { Pin } from '../../model/built.ts';
+import type { Host } from '../../model/host.ts';
+import { clusterPins } from '../../model/sources.ts';
+import type { Vm } from '../../model/vm.ts';
+import { namedPins } from './sources.ts';
+
+/** Most hosts that are asked for one path. */
+const PEERS_MAX = 16;
+/** How many of them may be the hosts of other VMs with that source. */
+const USERS_MAX = 4;
+/** How many hosts get the cluster's sources from one, and how many each of them tries. */
+const [FAN_OUT, PARENTS] = [8, 3];
+
+function isStoredAt({ stored }: Pin, path: string): boolean {
+  return stored?.split('?', 1)[0] === `path:${path}`;
+}
+
+function pinAt(pins: Iterable<Pin>, path: string): Pin | undefined {
+  for (const pin of pins) if (isStoredAt(pin, path)) return pin;
+  return undefined;
+}
+
+/** Whether a path is the runner of a VM, the named one or else any, or a source. An agent must not name others' files. */
+export function mayServe(state: ClusterState, hostId: number, path: string, name?: string): boolean {
+  for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
+    if ([status.built, revision?.built].some((built) => built?.runner === path && isVouched(state, hostId, built)))
+      return true;
+  }
+  return pinAt(namedPins(state, hostId), path) !== undefined;
+}
+
+/** A host to ask. With `pin` it is confined, and what it sends must have the hash of that pin. */
+export interface PathPeer {
+  readonly host: Host;
+  readonly pin?: Pin;
+}
+
+function rotated<T>(list: readonly T[], by: number): T[] {
+  const first = by % Math.max(1, list.length);
+  return [...list.slice(first), ...list.slice(0, first)];
+}
+
+/** The hosts above an agent in a tree that has the servers at its top. */
+function parentsOf(hostId: number, servers: readonly Host[], agents: readonly Host[]): Host[] {
+  const above = [...servers, ...agents.filter(({ id }) => id < hostId)];
+  let [first, size] = [0, Math.max(1, servers.length)];
+  while (first + size * (1 + FAN_OUT) <= above.length) [first, size] = [first + size, size * FAN_OUT];
+  return rotated(above.slice(first, first + size), above.length).slice(0, PARENTS);
+}
+
+/** The hosts that may have a path of a VM, the likeliest first. An empty `name` means a copy that no build waits for. */
+export function peersFor(state: ClusterState, hostId: number, name: string, path: string): PathPeer[] {
+  const others = [...state.hosts()].filter(({ id, reachable }) => reachable && id !== hostId);
+  const isAgent = (host: Host | undefined) => host?.settings.role === 'agent';
+  const servers = others.filter((host) => !isAgent(host));
+  const pin = pinAt(namedPins(state, hostId), path);
+  const peers = (hosts: readonly Host[]) =>
+    hosts.flatMap((host): PathPeer[] =>
+      !isConfined(state, host.id) ? [{ host }] : pin === undefined ? [] : [{ host, pin }],
+    );
+  // All hosts want the cluster's sources at the same moment. One that comes too early tries again later.
+  const isForAll = name === '' && pinAt(clusterPins(state.cluster?.sources), path) !== undefined;
+  if (isForAll && others.length > PEERS_MAX && isAgent(state.host(hostId)))
+    return peers(parentsOf(hostId, servers, others.filter(isAgent)));
+
+  const homesOf = (vms: readonly Vm[]) => {
+    const ids = new Set(vms.map(({ assignment }) => assignment?.hostId));
+    return others.filter(({ id }) => ids.has(id));
+  };
+  const vm = state.vm(name);
+  const users = pin === undefined ? [] : [...state.vms()].filter(({ status }) => pinAt(status.built?.pins ?? [], path));
+  const likely = new Set([
+    ...(vm === undefined ? [] : [...readyHosts(state, vm).filter(({ id }) => id !== hostId), ...homesOf([vm])]),
+    ...rotated(homesOf(users), hostId).slice(0, USERS_MAX),
+    ...rotated(servers, hostId),
+    ...rotated(others, hostId),
+  ]);
+  // A confined host could keep the build waiting.
+  return peers([...likely])
+    .slice(0, PEERS_MAX)
+    .sort((a, b) => Number(a.pin !== undefined) - Number(b.pin !== undefined));
+}

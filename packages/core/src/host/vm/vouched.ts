@@ -1,0 +1,28 @@
+/** Keeps a host from running what only a confined host has named. Every build and every hold passes through here. */
+
+import type { ClusterState } from '../../machine/state/state.ts';
+import { isVouched } from '../../machine/vm/vouching.ts';
+import type { Pin } from '../../model/built.ts';
+import type { Vm } from '../../model/vm.ts';
+import { wantedBuild } from '../../model/wanted-build.ts';
+import type { DriverVm } from '../../ports/driver.ts';
+
+/** `given` without the runners that nobody vouches for. Only the pins that this host must check keep their `agentId`. */
+export function vouchedVm(state: ClusterState, hostId: number, vm: Vm, given: DriverVm): DriverVm {
+  const { made, restore, pins, ...rest } = given;
+  const [wanted, { revision }] = [wantedBuild(vm), vm];
+  const mayRun = ({ runner }: { readonly runner: string }, ...records: readonly (typeof wanted | typeof revision)[]) =>
+    records.some((one) => one?.runner === runner && isVouched(state, hostId, one));
+  const judged = (pin: Pin): Pin => {
+    const { agentId: _, ...plain } = pin;
+    return isVouched(state, hostId, pin) ? plain : pin;
+  };
+  const checked = made && { ...made, pins: made.pins.map(judged) };
+  return {
+    ...rest,
+    ...(restore && mayRun(restore, wanted, revision?.built, revision) && { restore }),
+    ...(pins && { pins: pins.map(judged) }),
+    ...(checked &&
+      (mayRun(checked, wanted) ? { made: checked } : { claimed: { runner: checked.runner, pins: checked.pins } })),
+  };
+}

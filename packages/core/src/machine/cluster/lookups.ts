@@ -1,0 +1,67 @@
+/** A confined host asks for the sources of a build, and the leader looks them up. So other hosts can repeat that build. */
+
+import type { Pin } from '../../model/built.ts';
+import { moveTargetId } from '../../model/move.ts';
+import { isLocalFlake } from '../../model/names.ts';
+import { clusterPins } from '../../model/sources.ts';
+import { buildGeneration, type Vm } from '../../model/vm.ts';
+import { allNeeds, awaitsLookup, type Need, pinFor, pinsFor } from '../../model/vm-pins.ts';
+import { wantedBuild } from '../../model/wanted-build.ts';
+import { aboutVm } from '../about.ts';
+import type { Entry } from '../kind.ts';
+import { clip, type Transaction } from '../state/transaction.ts';
+import { done, unchanged, type Verdict } from '../verdict.ts';
+import type { ClusterCommand } from './commands.ts';
+import { fixedPins, shareSources } from './sources.ts';
+
+/** Whether a reference means the files of whichever host reads it. */
+function isOfHost(ref: string): boolean {
+  return isLocalFlake(ref) && !/^(?:path:)?\/nix\/store\/\w(?!.*(?:\.\.|%2e))/i.test(ref);
+}
+
+/** The sources of a VM that are not among `pins`, and that the leader can look up. */
+export function openNeeds(vm: Vm, pins: readonly Pin[]): Need[] {
+  return allNeeds(vm.spec).filter((need) => pinFor(need, pins) === undefined && !isOfHost(need.ref ?? ''));
+}
+
+function answer(tx: Transaction, vm: Vm, found: readonly Pin[]): void {
+  const all = pinsFor(vm.spec, [...fixedPins(tx.state, vm), ...found, ...clusterPins(tx.state.cluster?.sources)]);
+  const pins = all.filter(({ agentId }) => agentId === undefined);
+  tx.put({ ...vm, lookup: { generation: buildGeneration(vm), pins } });
+  const [missing] = openNeeds(vm, all);
+  if (missing === undefined) return;
+  const message = `the leader cannot read ${missing.ref ?? missing.role}, so other hosts can take this VM only while they find the same version there: see nix.lookupFailed in the leader's journal`;
+  tx.event(aboutVm(vm.name), 'SourceNotVouched', clip(message, 1024), 'warning');
+}
+
+/** `vmSourcesAsk`. If the log has all sources, it is answered immediately. */
+export function applyVmSourcesAsk(
+  tx: Transaction,
+  { hostId, name, uid }: ClusterCommand<'vmSourcesAsk'>,
+  { cluster }: Entry,
+): Verdict {
+  const vm = tx.state.vm(name);
+  if (vm?.uid !== uid || (vm.assignment?.hostId !== hostId && moveTargetId(vm) !== hostId)) return unchanged();
+  const generation = buildGeneration(vm);
+  if (vm.lookup?.generation === generation || wantedBuild(vm) !== undefined) return unchanged();
+  if (openNeeds(vm, fixedPins(tx.state, vm)).length > 0) tx.put({ ...vm, lookup: { generation } });
+  else {
+    shareSources(tx, cluster, vm, []);
+    answer(tx, vm, []);
+  }
+  return done();
+}
+
+/** `vmSourcesFound`. */
+export function applyVmSourcesFound(
+  tx: Transaction,
+  { name, uid, generation, pins }: ClusterCommand<'vmSourcesFound'>,
+  { cluster }: Entry,
+): Verdict {
+  const vm = tx.state.vm(name);
+  if (vm?.uid !== uid || vm.generation !== generation) return unchanged();
+  const isShared = shareSources(tx, cluster, vm, pins);
+  if (!awaitsLookup(vm)) return isShared ? done() : unchanged();
+  answer(tx, vm, pins);
+  return done();
+}

@@ -1,0 +1,64 @@
+/**
+ * A runner has scripts that run as root, so a confined host must not choose one for other hosts. What such a host reports
+ * gets its id, unless the log already has it from a server. `docs/decisions/vouching.md` has the reasons.
+ */
+
+import type { KnownBuild, Pin } from '../../model/built.ts';
+import { clusterPins } from '../../model/sources.ts';
+import type { Vm, VmStatus } from '../../model/vm.ts';
+import { revisionOfMember, SOURCES_SINCE } from '../cluster/sources.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+import { isConfined } from '../user/guarded.ts';
+
+/** A runner, a build or a pin. */
+interface Reported {
+  readonly agentId?: number | undefined;
+}
+
+/** Whether a host may use this: it comes from a trusted host, or from the host itself. */
+export function isVouched(state: ClusterState, hostId: number, { agentId }: Reported): boolean {
+  return agentId === undefined || agentId === hostId || !isConfined(state, agentId);
+}
+
+/** The field for a record that takes its runner from `from`. */
+export function agentOf(from: Reported | undefined): Reported {
+  return from?.agentId === undefined ? {} : { agentId: from.agentId };
+}
+
+/** A host may report a pin without its revision, or without its store path. */
+function isSameSource(known: Pin, { role, ref, stored, locked }: Pin): boolean {
+  if (known.role !== role || known.ref !== ref) return false;
+  return known.stored !== undefined && stored !== undefined ? known.stored === stored : known.locked === locked;
+}
+
+function recordedBuild(state: ClusterState, vm: Vm, agentId: number, built: KnownBuild): KnownBuild | undefined {
+  // A host repeats the log's build until it has its own. That must not make it this host's.
+  if (built.agentId !== undefined) return vm.status.built;
+  const builds = [vm.status.built, vm.revision?.built].flatMap((one) => one ?? []);
+  const vouched = [vm.lookup, ...builds, vm.clonedFrom, revisionOfMember(state, vm)?.revision]
+    .flatMap((one) => one?.pins ?? [])
+    .concat(clusterPins(state.cluster?.sources))
+    .filter((pin) => pin.agentId === undefined);
+  const pins = built.pins.map((pin) => vouched.find((one) => isSameSource(one, pin)) ?? { ...pin, agentId });
+  const known = builds.find((one) => one.agentId === undefined && one.runner === built.runner);
+  if (known === undefined || pins.some((pin) => pin.agentId !== undefined)) return { ...built, pins, agentId };
+  const { template: _, ...rest } = built;
+  return { ...rest, pins, ...(known.template && { template: known.template }) };
+}
+
+/** A status from this host, as the log will have it. */
+export function asRecorded(state: ClusterState, vm: Vm, hostId: number, status: VmStatus): VmStatus {
+  if (!isConfined(state, hostId) || !inForce(state, SOURCES_SINCE)) return status;
+  const { built: reported, agentId: _, ...rest } = status;
+  const built = reported && recordedBuild(state, vm, hostId, reported);
+  const hasRunner = (rest.currentRunner ?? rest.bootedRunner) !== undefined;
+  return { ...rest, ...(hasRunner && { agentId: hostId }), ...(built && { built }) };
+}
+
+/** The VM without a lookup that its build has made needless. */
+export function withoutUsedLookup(vm: Vm): Vm {
+  if (vm.lookup === undefined || (vm.status.built?.generation ?? 0) < vm.lookup.generation) return vm;
+  const { lookup: _, ...rest } = vm;
+  return rest;
+}

@@ -1,0 +1,62 @@
+/** No host runs or builds what only a confined host has named. An honest agent's VM can be built again anywhere. */
+
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { type ObservedHost, Violation } from '../world/observer.ts';
+
+/** Name of the rule. */
+export const BUILDS_VOUCHED = 'builds-vouched';
+
+/** The ending of every runner and source that an agent has made up. */
+export const FORGED = '-forged';
+
+/** Looks at what drivers are told, and at the builds in the log. */
+export class VouchingRules {
+  readonly counts = { forgedClaims: 0, buildsOfAgents: 0 };
+  /** The agent that lies. */
+  liarId: number | undefined;
+  /** By uid: the VMs from before the cluster confined its agents, and those that the liar has had. */
+  readonly #doubtful = new Set<string>();
+  #isGuarded = false;
+
+  /** Whether the cluster confines its agents. */
+  get isGuarded(): boolean {
+    return this.#isGuarded;
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[]): void {
+    for (const { object } of changes) {
+      if (object?.kind === 'user') this.#isGuarded = true;
+      if (object?.kind !== 'vm') continue;
+      const {
+        name,
+        uid,
+        assignment,
+        status: { built },
+      } = object;
+      if (!this.#isGuarded || assignment?.hostId === (this.liarId ?? 0)) this.#doubtful.add(uid);
+      if (built?.agentId === undefined || this.#doubtful.has(uid)) continue;
+      this.counts.buildsOfAgents += 1;
+      const pin = built.pins.find(({ agentId }) => agentId !== undefined);
+      if (pin !== undefined) throw new Violation(BUILDS_VOUCHED, `no server vouches for ${pin.stored} of ${name}`);
+    }
+  }
+
+  /** A host is told to use these store paths without a check. */
+  uses(host: ObservedHost, paths: readonly (string | undefined)[]): void {
+    const forged = host.id === this.liarId ? undefined : paths.find((path) => path?.endsWith(FORGED));
+    if (forged !== undefined) throw new Violation(BUILDS_VOUCHED, `${host.name} uses ${forged}`);
+  }
+
+  /** A host is told to build a VM. */
+  builds(host: ObservedHost, { made, restore, claimed, pins = [] }: DriverVm): void {
+    const unchecked = [...pins, ...(claimed?.pins ?? [])].filter(({ agentId }) => agentId === undefined);
+    this.uses(host, [
+      made?.runner,
+      restore?.runner,
+      ...[...unchecked, ...(made?.pins ?? [])].map(({ stored }) => stored),
+    ]);
+    if (claimed?.runner.endsWith(FORGED)) this.counts.forgedClaims += 1;
+  }
+}

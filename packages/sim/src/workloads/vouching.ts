@@ -1,0 +1,107 @@
+/** A cluster that confines its agents, while VMs move and roll back. The last agent lies about its builds. */
+
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
+import type { Ports } from '@n3x/core/ports/ports';
+import { FORGED, VouchingRules } from '../checkers/vouching.ts';
+import type { ObservedHost } from '../world/observer.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+/** A lie depends only on the assignment and the build, so that the host comes to rest. */
+function forged(vm: ObservedVm): ObservedVm {
+  const { built, managed, currentRunner, bootedRunner } = vm;
+  if (built === undefined || managed === undefined) return vm;
+  const kind = (managed.epoch + managed.builtGeneration) % 4;
+  if (kind === 0) return { ...vm, built: { ...built, runner: built.runner + FORGED } };
+  if (kind === 1)
+    return { ...vm, built: { ...built, pins: built.pins.map((pin) => ({ ...pin, stored: pin.stored + FORGED })) } };
+  if (kind === 2)
+    return {
+      ...vm,
+      currentRunner: currentRunner + FORGED,
+      ...(bootedRunner && { bootedRunner: bootedRunner + FORGED }),
+    };
+  return vm;
+}
+
+/** Where a real host would refuse a forged source, this one finds the true one. So every VM can still come to run. */
+function truthful(vm: DriverVm): DriverVm {
+  const text = JSON.stringify(vm, (key, value) => (key === 'agentId' ? undefined : value));
+  return JSON.parse(text.replaceAll(FORGED, ''));
+}
+
+function checked(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports {
+  const { driver, standby } = ports;
+  return {
+    ...ports,
+    driver: {
+      ...driver,
+      keepSources: (sources) => {
+        rules.uses(host, [...sources.keep, ...sources.copy]);
+        driver.keepSources(sources);
+      },
+      perform: (token, action) => {
+        if (action.type !== 'build' || action.needs !== undefined) return driver.perform(token, action);
+        rules.builds(host, action.vm);
+        driver.perform(token, { ...action, vm: truthful(action.vm) });
+      },
+    },
+    ...(standby && {
+      standby: {
+        ...standby,
+        perform: (token, action) => {
+          if (action.type === 'hold' && action.vm?.claimed === undefined) rules.uses(host, [action.runner]);
+          if (action.type === 'hold' && action.vm !== undefined) rules.builds(host, action.vm);
+          standby.perform(token, action);
+        },
+      },
+    }),
+  };
+}
+
+function choose(state: ClusterState, pick: Pick): Command[] {
+  if (state.table('user').size === 0) return [{ type: 'userCreate', name: 'ops' }];
+  const [vm, target] = [pick([...state.vms()]), pick([...state.hosts()])];
+  if (vm === undefined || vm.assignment === null || target === undefined) return [];
+  const {
+    name,
+    uid,
+    assignment: { epoch },
+  } = vm;
+  const move: Command = { type: 'vmMove', name, uid, epoch, cause: 'migrate', targetId: target.id };
+  return pick<Command[]>([[move], [{ type: 'vmRollback', name }], [], [], []]) ?? [];
+}
+
+/** The parts. */
+export function vouchingParts(world: () => World, random: Random): Parts {
+  const rules = new VouchingRules();
+  let users: Asker<Command> | undefined;
+  return {
+    rules,
+    around: (inner) => ({
+      ...inner,
+      ports: (host, ports, deliver) => checked(host, inner.ports?.(host, ports, deliver) ?? ports, rules),
+      input: (host, given) =>
+        (inner.input?.(host, given) ?? [given]).map((input) =>
+          input.type === 'observed' && host.id === rules.liarId && rules.isGuarded
+            ? { ...input, vms: input.vms.map(forged) }
+            : input,
+        ),
+    }),
+    start: (trace) => {
+      rules.liarId = world().hosts.at(-1)?.id;
+      users = new Asker(world(), random, trace, {
+        ...{ name: 'vouching', pauseMs: 200 },
+        choose: (state, _through, pick) => choose(state, pick),
+        text: (command) => `asks for ${command.type} of ${'name' in command ? command.name : ''}`,
+      });
+      users.start();
+    },
+    finish: () => users?.finish(),
+    whyNotSettled: () => undefined,
+  };
+}
