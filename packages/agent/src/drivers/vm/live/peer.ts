@@ -1,7 +1,7 @@
 /**
  * The words between the two daemons of a live move, in their order:
  *
- *     target   ready      its QEMU waits, with these CPU features. The `based` volumes have begun as snapshots
+ *     target   ready      its QEMU waits, with these CPU features and this store disk. The `based` volumes have begun as snapshots
  *     source   compare    QEMU notes all writes from now on, so those may be brought up to date
  *     target   compared
  *     source   memory     the disks are in step, and the memory follows
@@ -18,6 +18,7 @@ import type { Session } from './session.ts';
 const wordSchema = z.object({
   word: z.enum(['beat', 'failed', 'ready', 'compare', 'compared', 'memory', 'letGo']),
   features: z.record(z.string(), z.number()).default({}),
+  storeDisk: z.string().default(''),
   based: z.array(z.string()).default([]),
   pausedMs: z.number().min(0).max(3_600_000).default(0),
   problem: z.string().default(''),

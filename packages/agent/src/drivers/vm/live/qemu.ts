@@ -5,6 +5,7 @@ import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
 import { z } from 'zod';
 import { readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
+import { isRunnerPath } from '../../../nix/store-exchange.ts';
 import { Conversation } from '../../guests/conversation.ts';
 import { pathOf } from '../../microvm/qemu-monitor.ts';
 import type { Guest, Session } from './session.ts';
@@ -121,6 +122,13 @@ export class Qemu {
       // The next question meets any lasting error.
       await this.control.line(performance.now() + pauseMs).catch(() => undefined);
     }
+  }
+
+  /** The file of the disk with the guest's Nix store, if microvm.nix has given it one. */
+  async storeDisk(): Promise<string | undefined> {
+    const file = drivesSchema.parse(await this.ask('query-block')).find(({ device }) => device === 'store')
+      ?.inserted?.file;
+    return file !== undefined && isRunnerPath(file) ? file : undefined;
   }
 
   /** The feature bits of the guest's CPU, by their place in CPUID. */

@@ -16,6 +16,7 @@ import { Qemu, reaches } from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
 import { relay } from './relay.ts';
 import type { Guest, Session } from './session.ts';
+import { storeDiskHash } from './store-disk.ts';
 
 const [DISKS_SOCKET, MEMORY_SOCKET] = ['receive-disks.sock', 'receive-memory.sock'];
 /** Time limits in ms: for the source to accept a link, and for the work after it has let go. */
@@ -115,7 +116,8 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   for (const { uid } of drives) links.push(await dial(order, session, uid));
   for (const link of links) await join(link, DISKS_SOCKET);
   const based = copies.filter(({ isBased }) => isBased);
-  peer.say({ word: 'ready', features: await qemu.features(), based: based.map(({ volume }) => volume.uid) });
+  const storeDisk = await session.within(storeDiskHash(await qemu.storeDisk(), session.signal));
+  peer.say({ word: 'ready', storeDisk, features: await qemu.features(), based: based.map(({ volume }) => volume.uid) });
   await peer.hear('compare');
   for (const copy of based) await session.within(compare(order, session, copy));
   // Only the hand-over makes a copy count. So its record need not wait, and is no part of the pause.

@@ -8,6 +8,7 @@ import { PATIENCE_MS, Peer } from './peer.ts';
 import { Qemu, reaches } from './qemu.ts';
 import { MIB, type Sending } from './sending.ts';
 import type { Guest } from './session.ts';
+import { storeDiskHash } from './store-disk.ts';
 
 /** Time limits in ms: for the target to clone its replicas and start, for memory that does not flow, and for the pause. */
 const [READY_MS, STUCK_MS, PAUSE_MS] = [600_000, 30_000, 10_000];
@@ -70,9 +71,11 @@ export async function send(sending: Sending): Promise<void> {
 
   const isReady = session.limit(READY_MS, `${order.to} did not get ready`);
   const peer = new Peer(await sending.link('words'), order.to, session);
-  const { features, based } = await peer.hear('ready');
+  const ownDisk = await session.within(storeDiskHash(await qemu.storeDisk(), session.signal));
+  const { features, based, storeDisk } = await peer.hear('ready');
   isReady();
   refuseSmallerCpu(await qemu.features(), features, order.to);
+  if (storeDisk !== ownDisk) throw new Error(`${order.to} has another build of its store disk: move it cold`);
   const disks = new DiskSender(sending, qemu, peer, drives);
   await disks.copy(based);
 

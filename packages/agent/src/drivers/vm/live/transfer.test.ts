@@ -1,12 +1,15 @@
 /** The sender and the receiver, with the QEMU on the path. */
 
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
 import { startArguments } from '@n3x/core/runner/start-arguments';
 import t, { type Test } from 'tap';
 import { execPiped } from '../../../base/exec.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { usableModels } from '../../host/processor.ts';
 import { Qemu } from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
@@ -85,6 +88,23 @@ for (const [what, options, problem] of REFUSALS) {
     t.not(pair.receiver.transfer.phase, 'whole');
   });
 }
+
+t.test('two builds of a store disk may differ in their UUID, and in nothing else', async (t) => {
+  const file = join(await scratch(t), 'store.erofs');
+  const diskWith = async (offset: number, value = 1) => {
+    const bytes = Buffer.alloc(2 * 1_048_576).fill(value, offset, offset + 16);
+    bytes.write('e2e1f5e0', 1024, 'hex');
+    await writeFile(file, bytes);
+    const path = String(execFileSync('nix-store', ['--option', 'build-users-group', '', '--add', file])).trim();
+    return ['-drive', `id=store,format=raw,read-only=on,file=${path},if=none`, '-device', 'virtio-blk-pci,drive=store'];
+  };
+  const source = await diskWith(1072, 2);
+  const alike = await startPair(t, { source, target: await diskWith(1072) });
+  t.same([await alike.sent, await alike.received], [undefined, undefined]);
+  const other = await startPair(t, { source, target: await diskWith(1_048_576 + 1072) });
+  t.match(await other.sent, /^n2 has another build of its store disk/);
+  await isAsBefore(t, other);
+});
 
 t.test('links that break during the copy leave the guest as it was', async (t) => {
   const pair = await startPair(t, { mibPerSecond: 1 });
