@@ -95,7 +95,12 @@ export async function confirmSource(
     for (const refresh of [false, true]) {
       const pin = await resolveSource(context, vm, ref, refresh, signal);
       const [own, other] = [narHashOf(pin), narHashOf(claimed)];
-      if (own !== undefined && other !== undefined ? own === other : pin.locked === claimed.locked) return pin;
+      if (
+        own !== undefined && other !== undefined
+          ? own === other
+          : pin.locked !== undefined && pin.locked === claimed.locked
+      )
+        return pin;
     }
   } catch (error) {
     signal.throwIfAborted();

@@ -72,7 +72,7 @@ export type KnownBuild = z.infer<typeof knownBuildSchema>;
 
 /** The sources for a build on a confined host. The servers choose them. */
 export const lookupSchema = z.strictObject({
-  /** Generation of the VM that requested the build. */
+  /** Of the VM. After a failed build, any change makes the host ask again. */
   generation: z.int().min(1),
   /** Absent until the leader has looked. The host looks up the rest itself. */
   pins: z.array(pinSchema).max(PINS_MAX).optional(),

@@ -32,13 +32,20 @@ export function pinsFor(spec: VmSpec, pins: readonly Pin[]): Pin[] {
 
 /** Whether a confined host waits for the leader to look up the sources of this VM. */
 export function awaitsLookup(vm: Vm): boolean {
-  return vm.lookup !== undefined && vm.lookup.pins === undefined && vm.lookup.generation === buildGeneration(vm);
+  return vm.lookup !== undefined && vm.lookup.pins === undefined && vm.lookup.generation === vm.generation;
 }
 
 /** The build of the VM that the log knows best: the wanted one, else the one before. */
 export function latestBuild(vm: Vm): KnownBuild | undefined {
   const { revision, status } = vm;
-  return status.built?.generation === buildGeneration(vm) ? status.built : (revision?.built ?? status.built);
+  return status.built?.generation === buildGeneration(vm)
+    ? status.built
+    : (revision?.built ?? restoredBuild(vm) ?? status.built);
+}
+
+/** The build of a rollback that was replaced before the host had reported it. */
+function restoredBuild({ revisions, status }: Vm): KnownBuild | undefined {
+  return revisions?.findLast(({ generation, built }) => built && generation > (status.built?.generation ?? 0))?.built;
 }
 
 /** The pins that the VM's next build must keep. Undefined for a new VM that is no clone, and after a request to rebuild. */

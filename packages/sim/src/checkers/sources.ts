@@ -27,6 +27,8 @@ export class SourceRules {
   readonly #inherited = new Set<string>();
   /** Number of rebuilds up to each revision of a set. */
   readonly #rebuilds = new Map<string, number>();
+  /** By VM and generation: the generation of the rebuild that it goes back to. A rollback makes their numbers repeat. */
+  readonly #origins = new Map<string, number>();
   #hasSources = true;
   #builds = 0;
 
@@ -49,8 +51,12 @@ export class SourceRules {
     for (const { object } of changes) if (object?.kind === 'vm') this.#vm(object);
   }
 
-  #vm({ name, uid, status: { built }, revision, memberOf }: Vm): void {
+  #vm({ name, uid, status: { built }, revision, revisions, memberOf }: Vm): void {
     const generation = revision?.generation ?? 1;
+    const last = revisions?.at(-1);
+    const from = revision?.restores ?? (last?.rebuilds === revision?.rebuilds ? last?.generation : undefined);
+    const origin = this.#origins.get(`${uid}/${from}`) ?? generation;
+    this.#origins.set(`${uid}/${generation}`, origin);
     const line =
       memberOf === undefined
         ? `${uid}/${revision?.rebuilds ?? 0}`
@@ -64,7 +70,7 @@ export class SourceRules {
     this.#builds += 1;
     const [owner, whose] =
       memberOf === undefined
-        ? [`${uid}/${built.rebuilds}`, 'its build before had']
+        ? [`${uid}/${origin}`, 'its build before had']
         : [`${memberOf.uid}/${memberOf.template}`, `revision ${memberOf.template} of its set has`];
     for (const reported of built.pins) {
       // The rule about vouching looks at forgeries.

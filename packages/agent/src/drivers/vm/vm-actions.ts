@@ -5,6 +5,7 @@ import { emulatedOn } from '@n3x/core/model/emulation';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { bootOf } from '@n3x/core/model/vm';
+import { pinFor } from '@n3x/core/model/vm-pins';
 import { type DriverAction, type DriverVm, NO_LEASE } from '@n3x/core/ports/driver';
 import { rm } from '../../base/disk.ts';
 import { DriverFailure, noLeaseText } from '../../base/failure.ts';
@@ -13,7 +14,7 @@ import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { ROOTS } from '../../nix/nix-build.ts';
 import type { VmDevices } from '../devices/vm-devices.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
-import { writeBuilt } from '../microvm/built-file.ts';
+import { readBuilt, writeBuilt } from '../microvm/built-file.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
@@ -96,7 +97,7 @@ export class VmActions {
     }
     // Other changes, such as power, need no new runner and must not cause one.
     const isBuilt = marker.inputHash === inputHash && (await exists(layout.path(vm.name, 'current/bin/microvm-run')));
-    if (isBuilt) {
+    if (isBuilt && !(await this.#hasOtherSources(vm))) {
       await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch, builtGeneration: vm.generation }));
       return;
     }
@@ -114,6 +115,16 @@ export class VmActions {
       inputHash,
       ...(resources === undefined ? {} : { evaluated: withoutTaps(resources) }),
     }));
+  }
+
+  /** If a VM moves during its build, both hosts build it. The one in the log counts. */
+  async #hasOtherSources({ name, made, claimed }: DriverVm): Promise<boolean> {
+    const wanted = made ?? claimed;
+    const own = wanted && (await readBuilt(this.#context.layout, name))?.built;
+    if (wanted === undefined || own === undefined) return false;
+    return wanted.pins.some(
+      (pin) => pin.stored !== undefined && (pinFor(pin, own.pins)?.stored ?? pin.stored) !== pin.stored,
+    );
   }
 
   /** Provides the runner of a VM, without installing it. */

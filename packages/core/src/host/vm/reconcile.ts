@@ -126,6 +126,8 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
 function builtOf(vm: Vm, own: ObservedVm | undefined): VmStatus['built'] {
   const generation = buildGeneration(vm);
   if (own?.built === undefined || (own.managed?.builtGeneration ?? 0) < generation) return vm.status.built;
+  // A build for a move counts once the driver has compared it with the old host's.
+  if (own.managed?.epoch !== vm.assignment?.epoch) return vm.status.built;
   // The driver can only guess the state version of a user's own flake.
   const { stateVersion: _guessed, ...ofFlake } = own.built;
   const built = vm.spec.source.kind === 'inline' ? own.built : ofFlake;

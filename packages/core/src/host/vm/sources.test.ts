@@ -238,6 +238,18 @@ t.test('a member that was created after a rebuild follows its set back', async (
   t.equal(host.member(3, 'update', 1), 'v1 v1 v1');
 });
 
+t.test('an update right after a rollback keeps the sources of the restored build', async (t) => {
+  const host = new Builder();
+  host.run();
+  host.settle();
+  host.moveOn('v2');
+  host.update(host.vm().spec, true);
+  t.equal(host.versions(), 'v2 v2');
+  host.cluster.apply({ type: 'vmRollback', name: 'web' });
+  host.update({ ...host.vm().spec, memoryMib: 300 }, false);
+  t.equal(host.versions(), 'v1 v1');
+});
+
 /** A confined host, beside a leader that finds `found`. */
 class Agent extends Builder {
   found: string | undefined = 'leader';
@@ -328,4 +340,28 @@ t.test('only the confined host itself goes back to a runner that it has named', 
   t.match(host.orderFor(1), { restore: { runner }, made: { runner } });
   const { restore, made, claimed } = host.orderFor(2);
   t.same([restore, made, claimed?.runner], [undefined, undefined, runner]);
+});
+
+t.test('pins from before format 6 stay vouched for when a confined host adds their roles', async (t) => {
+  const host = new Agent();
+  host.run();
+  host.settle();
+  host.moveOn('v2');
+  const { built } = host.vm().status;
+  if (built !== undefined) built.pins = built.pins.map(({ role: _, ...rest }) => rest);
+  host.settle();
+  t.same(host.vm().status.built?.pins, [
+    pin(REFS.nixpkgs, 'leader', 'nixpkgs'),
+    pin(REFS.microvm, 'leader', 'microvm'),
+  ]);
+});
+
+t.test('a confined host asks again when a VM without a build is started again', async (t) => {
+  const host = new Agent();
+  host.run('web', WITH_MODULE);
+  const { uid, generation } = host.vm();
+  host.cluster.apply({ type: 'vmSourcesAsk', hostId: 1, name: 'web', uid });
+  host.cluster.apply({ type: 'vmSourcesFound', name: 'web', uid, generation, pins: [pin(MODULE.ref, 'broken')] });
+  for (const power of ['stopped', 'running'] as const) host.cluster.apply({ type: 'vmSetPower', name: 'web', power });
+  t.equal(host.versions(), 'leader leader leader');
 });

@@ -11,7 +11,6 @@ import { isVouched } from '../../machine/vm/vouching.ts';
 import type { Pin } from '../../model/built.ts';
 import { clusterPins, isDirectory, type SourceRefs } from '../../model/sources.ts';
 import type { Vm } from '../../model/vm.ts';
-import { buildGeneration } from '../../model/vm.ts';
 import { allNeeds, latestBuild, needsOfSpec, pinFor, pinsFor } from '../../model/vm-pins.ts';
 import type { DriverAction, KeptSources } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
@@ -45,7 +44,7 @@ export function withSources(builder: Builder, vm: Vm, given: DriverAction): Driv
 function withLookup(hostId: number, vm: Vm, action: Build): Build | SourcesCommand | undefined {
   const { name, uid, spec, lookup } = vm;
   if (allNeeds(spec).length === 0) return action;
-  if (lookup?.generation !== buildGeneration(vm)) return { type: 'vmSourcesAsk', hostId, name, uid };
+  if (lookup?.generation !== vm.generation) return { type: 'vmSourcesAsk', hostId, name, uid };
   if (lookup.pins === undefined) return undefined;
   const [flakePin] = lookup.pins;
   if (spec.source.kind === 'flake') return { ...action, vm: { ...action.vm, ...(flakePin && { flakePin }) } };

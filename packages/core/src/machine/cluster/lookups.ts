@@ -4,7 +4,7 @@ import type { Pin } from '../../model/built.ts';
 import { moveTargetId } from '../../model/move.ts';
 import { isLocalFlake } from '../../model/names.ts';
 import { clusterPins } from '../../model/sources.ts';
-import { buildGeneration, type Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm.ts';
 import { allNeeds, awaitsLookup, type Need, pinFor, pinsFor } from '../../model/vm-pins.ts';
 import { wantedBuild } from '../../model/wanted-build.ts';
 import { aboutVm } from '../about.ts';
@@ -27,7 +27,7 @@ export function openNeeds(vm: Vm, pins: readonly Pin[]): Need[] {
 function answer(tx: Transaction, vm: Vm, found: readonly Pin[]): void {
   const all = pinsFor(vm.spec, [...fixedPins(tx.state, vm), ...found, ...clusterPins(tx.state.cluster?.sources)]);
   const pins = all.filter(({ agentId }) => agentId === undefined);
-  tx.put({ ...vm, lookup: { generation: buildGeneration(vm), pins } });
+  tx.put({ ...vm, lookup: { generation: vm.generation, pins } });
   const [missing] = openNeeds(vm, all);
   if (missing === undefined) return;
   const message = `the leader cannot read ${missing.ref ?? missing.role}, so other hosts can take this VM only while they find the same version there: see nix.lookupFailed in the leader's journal`;
@@ -42,7 +42,7 @@ export function applyVmSourcesAsk(
 ): Verdict {
   const vm = tx.state.vm(name);
   if (vm?.uid !== uid || (vm.assignment?.hostId !== hostId && moveTargetId(vm) !== hostId)) return unchanged();
-  const generation = buildGeneration(vm);
+  const { generation } = vm;
   if (vm.lookup?.generation === generation || wantedBuild(vm) !== undefined) return unchanged();
   if (openNeeds(vm, fixedPins(tx.state, vm)).length > 0) tx.put({ ...vm, lookup: { generation } });
   else {

@@ -6,6 +6,8 @@
 import type { KnownBuild, Pin } from '../../model/built.ts';
 import { clusterPins } from '../../model/sources.ts';
 import type { Vm, VmStatus } from '../../model/vm.ts';
+import { buildGeneration } from '../../model/vm.ts';
+import { ownPins } from '../../model/vm-pins.ts';
 import { revisionOfMember, SOURCES_SINCE } from '../cluster/sources.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -38,7 +40,7 @@ function recordedBuild(state: ClusterState, vm: Vm, agentId: number, built: Know
   const builds = [vm.status.built, vm.revision?.built].flatMap((one) => one ?? []);
   const vouched = [vm.lookup, ...builds, vm.clonedFrom, revisionOfMember(state, vm)?.revision]
     .flatMap((one) => one?.pins ?? [])
-    .concat(clusterPins(state.cluster?.sources))
+    .concat(ownPins(vm) ?? [], clusterPins(state.cluster?.sources))
     .filter((pin) => pin.agentId === undefined);
   const pins = built.pins.map((pin) => vouched.find((one) => isSameSource(one, pin)) ?? { ...pin, agentId });
   const known = builds.find((one) => one.agentId === undefined && one.runner === built.runner);
@@ -58,7 +60,7 @@ export function asRecorded(state: ClusterState, vm: Vm, hostId: number, status: 
 
 /** The VM without a lookup that its build has made needless. */
 export function withoutUsedLookup(vm: Vm): Vm {
-  if (vm.lookup === undefined || (vm.status.built?.generation ?? 0) < vm.lookup.generation) return vm;
+  if (vm.lookup === undefined || vm.status.built?.generation !== buildGeneration(vm)) return vm;
   const { lookup: _, ...rest } = vm;
   return rest;
 }

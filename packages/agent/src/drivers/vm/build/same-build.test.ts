@@ -174,3 +174,16 @@ t.test('a host builds what an agent claims, and only from sources that it finds 
   await change(1024);
   t.match(await buildOf({ ...vm, ...(flakePin && { flakePin }) }), { runner: right.runner, pins: [flakePin] });
 });
+
+t.test("the target of a move gives up its own build for the old host's", async (t) => {
+  await using host = await TestHost.create();
+  const { vm, change } = await changing(host);
+  await host.act({ type: 'build', vm });
+  const made = builtOf(host, 'web');
+  await host.act({ type: 'remove', name: 'web', uid: vm.uid });
+  await change(512);
+  await host.act({ type: 'build', vm: { ...vm, epoch: 8 } });
+  t.not(builtOf(host, 'web').runner, made.runner);
+  await host.act({ type: 'build', vm: { ...vm, epoch: 9, made } });
+  t.same(builtOf(host, 'web'), made);
+});

@@ -38,7 +38,7 @@ export class StandbyBuilds {
 
   constructor(options: StandbyBuildsOptions) {
     const stateDir = join(options.stateDir, '.standby');
-    this.layout = new Layout({ stateDir, gcrootsDir: stateDir, owner: undefined });
+    this.layout = new Layout({ stateDir, gcrootsDir: join(stateDir, '.links'), owner: undefined });
     this.#options = options;
   }
 

@@ -105,9 +105,8 @@ export class VmBuilder {
   /** The pin in a form that this host can use. Its source is copied from another host, so that it needs no uplink. */
   async #usable(name: string, pin: Pin, signal: AbortSignal): Promise<Pin | undefined> {
     const source = storedSource(pin);
-    if (source !== undefined && ((await exists(source)) || (await this.#context.fetchPath(name, source, signal)))) {
-      return pin;
-    }
+    const { sources, fetchPath } = this.#context;
+    if (source !== undefined && (await sources.hold(source, () => fetchPath(name, source, signal)))) return pin;
     const { ref, locked } = pin;
     return locked === undefined ? undefined : { ref, locked };
   }
