@@ -135,8 +135,7 @@ export class MicrovmDriver implements DriverPort {
       },
       (error: unknown) => log('microvm.leftBuildsNotEnded', { error: describeError(error) }),
     );
-    this.#actions = this.#makeActions(options, layout);
-    this.#standbyActions = this.#makeActions(options, this.standbyBuilds.layout);
+    [this.#actions, this.#standbyActions] = this.#makeActions(options);
     this.#observer = new Observer({
       layout,
       supervisorOf: (marker) => this.#supervisorOf(marker),
@@ -167,8 +166,12 @@ export class MicrovmDriver implements DriverPort {
     this.#options.onObserved(explained.map((vm) => this.transfers.explained(vm)));
   }
 
-  #makeActions(settings: BuildSettings, layout: Layout): VmActions {
-    const slots = new Slots(settings.maxBuilds);
+  #makeActions(settings: BuildSettings): [own: VmActions, standby: VmActions] {
+    const limits = [settings, new Slots(settings.maxBuilds)] as const;
+    return [this.#actionsIn(this.#layout, ...limits), this.#actionsIn(this.standbyBuilds.layout, ...limits)];
+  }
+
+  #actionsIn(layout: Layout, settings: BuildSettings, slots: Slots): VmActions {
     const options = this.#options;
     const nix = new Nix(settings.nix);
     const allQemus = () => [...(options.member?.()?.state.hosts() ?? [])].flatMap(({ facts }) => facts?.qemu ?? []);
@@ -220,8 +223,7 @@ export class MicrovmDriver implements DriverPort {
   /** Applies to builds that begin from now on. */
   reconfigure(settings: BuildSettings): void {
     this.#settings = settings;
-    this.#actions = this.#makeActions(settings, this.#layout);
-    this.#standbyActions = this.#makeActions(settings, this.standbyBuilds.layout);
+    [this.#actions, this.#standbyActions] = this.#makeActions(settings);
   }
 
   /** All microVMs of the host, managed by n3x or not. */

@@ -16,6 +16,8 @@ import { driverVm } from './want.ts';
 
 /** Most lookups in progress. One repository that hangs must not stop the others. */
 const LOOKUPS_MAX = 4;
+/** Time in ms after which a VM goes on without an answer. The leader's disk may hang. */
+const PATIENCE_MS = 600_000;
 
 /** The action of a lookup. */
 export type Lookup = Extract<DriverAction, { type: 'build' }> & { readonly needs: readonly Need[] };
@@ -41,6 +43,8 @@ function keyOf({ uid, generation }: Pick<Vm, 'uid' | 'generation'>): string {
 export class Lookups {
   /** Results that the log does not have yet. */
   readonly #found = new Map<string, readonly Pin[]>();
+  /** Since when each VM has waited, on the monotonic clock. */
+  #sinceMs = new Map<string, number>();
   /** One lookup serves all VMs that waited for the same sources when it began. */
   readonly #served = new WeakMap<Lookup, string[]>();
 
@@ -51,7 +55,7 @@ export class Lookups {
   }
 
   /** `configured`: the references of this host, if it leads. */
-  plan(state: ClusterState, configured: SourceRefs | undefined, running: readonly Lookup[]): LookupWork {
+  plan(state: ClusterState, configured: SourceRefs | undefined, running: readonly Lookup[], nowMs: number): LookupWork {
     const names = configured === undefined ? [] : [...state.indexes.lookups];
     const waiting = new Map(
       names
@@ -60,6 +64,7 @@ export class Lookups {
         .map((vm) => [keyOf(vm), vm]),
     );
     for (const key of this.#found.keys()) if (!waiting.has(key)) this.#found.delete(key);
+    this.#sinceMs = new Map([...waiting.keys()].map((key) => [key, this.#sinceMs.get(key) ?? nowMs]));
     const work: LookupWork = {
       actions: [],
       answers: [],
@@ -72,7 +77,8 @@ export class Lookups {
         ({ role }) =>
           role === undefined || [undefined, configured?.[role]].includes(state.cluster?.sources?.[role]?.pin.ref),
       );
-      const pins = needs.length === 0 ? [] : this.#found.get(key);
+      const isOverdue = nowMs - (this.#sinceMs.get(key) ?? nowMs) >= PATIENCE_MS;
+      const pins = this.#found.get(key) ?? (needs.length === 0 || isOverdue ? [] : undefined);
       if (pins !== undefined) work.answers.push({ type: 'vmSourcesFound', name, uid, generation, pins: [...pins] });
       else this.#add(vm, needs, running, work.actions);
     }

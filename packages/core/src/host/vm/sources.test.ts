@@ -5,7 +5,7 @@ import type { Pin, SourceRole } from '../../model/built.ts';
 import type { VmSpec } from '../../model/vm.ts';
 import { needsOfSpec, pinFor } from '../../model/vm-pins.ts';
 import type { DriverAction } from '../../ports/driver.ts';
-import { Lookups } from './lookups.ts';
+import { type Lookup, Lookups } from './lookups.ts';
 import { Host } from './model-host.test-data.ts';
 import { keptSources } from './sources.ts';
 import { mayServe } from './store-paths.ts';
@@ -254,6 +254,8 @@ t.test('an update right after a rollback keeps the sources of the restored build
 class Agent extends Builder {
   found: string | undefined = 'leader';
   lookups = 0;
+  /** Set if the leader's lookups never end. */
+  hanging: Lookup[] | undefined;
   readonly #leader = new Lookups();
 
   constructor() {
@@ -264,12 +266,13 @@ class Agent extends Builder {
   }
 
   override round(): boolean {
-    const { actions, answers } = this.#leader.plan(this.cluster.state, REFS, []);
+    const { actions, answers } = this.#leader.plan(this.cluster.state, REFS, this.hanging ?? [], this.nowMs);
     for (const action of actions) {
       const found = action.needs.flatMap(({ role, ref = role ? REFS[role] : '' }) =>
         this.found ? pin(ref, this.found, role) : [],
       );
-      this.#leader.ended(action, { ok: true, found });
+      if (this.hanging) this.hanging.push(action);
+      else this.#leader.ended(action, { ok: true, found });
       this.lookups += 1;
     }
     for (const command of answers) this.cluster.apply(command);
@@ -364,4 +367,13 @@ t.test('a confined host asks again when a VM without a build is started again', 
   host.cluster.apply({ type: 'vmSourcesFound', name: 'web', uid, generation, pins: [pin(MODULE.ref, 'broken')] });
   for (const power of ['stopped', 'running'] as const) host.cluster.apply({ type: 'vmSetPower', name: 'web', power });
   t.equal(host.versions(), 'leader leader leader');
+});
+
+t.test('a leader that hangs holds up a build for ten minutes, and the VM says so', async (t) => {
+  const host = new Agent();
+  host.hanging = [];
+  host.run();
+  t.same([host.versions(), host.vm().status.reason], ['', 'WaitsForSources']);
+  host.nowMs += 600_000;
+  t.equal(host.versions(), 'v1 v1');
 });

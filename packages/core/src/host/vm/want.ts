@@ -6,7 +6,7 @@ import { restartOf } from '../../model/care.ts';
 import type { Halt } from '../../model/health.ts';
 import { awaitsImages } from '../../model/image-uses.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
-import { ownPins } from '../../model/vm-pins.ts';
+import { awaitsLookup, ownPins } from '../../model/vm-pins.ts';
 import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
 import { isUnderWay } from '../../ports/live.ts';
@@ -245,7 +245,11 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
   if (!built || observed === undefined) {
     // The build also stamps existing files with the epoch.
     const build: DriverAction = { type: 'build', vm: driverVm(vm, epoch) };
-    const next = step(build, vm.name, backoff, nowMs);
+    const usual = step(build, vm.name, backoff, nowMs);
+    const waits = usual.seen.phase === 'building' && awaitsLookup(vm);
+    const next = waits
+      ? { ...usual, seen: seen('building', 'WaitsForSources', 'waits until its sources are looked up') }
+      : usual;
     const gate = gateOfBuild(vm, backoff.attempt(vm.name, 'build', purposeOf(build)));
     if (observed?.process === undefined) return { ...next, ...gate };
     // Meanwhile the previous build keeps running.

@@ -120,7 +120,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     if (current) this.#reportHost(state, lease, wallMs);
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
-    if (current) this.#lookUp(state, isLeader);
+    if (current) this.#lookUp(state, isLeader, nowMs);
     if (this.#observed === null) return;
     const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = reconcile({
       state,
@@ -160,13 +160,14 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     return new Map([...this.running.values()].filter((one) => !isLookup(one)).map((one) => [actionName(one), one]));
   }
 
-  #lookUp(state: ClusterState, isLeader: boolean): void {
+  #lookUp(state: ClusterState, isLeader: boolean, nowMs: number): void {
     if (state.indexes.lookups.size + this.running.size === 0) return;
     const running = [...this.running.values()].filter(isLookup);
     const { actions, answers, unwanted } = this.#lookups.plan(
       state,
       isLeader ? this.#info?.facts.sources : undefined,
       running,
+      nowMs,
     );
     for (const lookup of unwanted) this.#cancel((action) => action === lookup);
     for (const action of actions) this.begin(this.host.ports.driver, action);

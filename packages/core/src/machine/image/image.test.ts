@@ -1,6 +1,7 @@
 import t from 'tap';
 import { contentNeeds } from '../../access/needs.ts';
 import { assert } from '../../base/assert.ts';
+import { ImageControl } from '../../control/images.ts';
 import { cdromsOn, imageHold, volumeImageOn } from '../../host/images/gate.ts';
 import { imageSourceSchema } from '../../model/image.ts';
 import { type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
@@ -199,4 +200,28 @@ t.test('a URL needs an approval of exactly its text, apart from the login', asyn
   for (const url of ['https://b.invalid\\@images.invalid/a', 'https://b.invalid#@images.invalid/a', 'file:///a']) {
     t.notOk(imageSourceSchema.safeParse({ type: 'url', url }).success, url);
   }
+});
+
+t.test('an image that many hosts need goes to four of them for each holder at a time', async (t) => {
+  const lab = stocked();
+  const ids = Array.from({ length: 100 }, (_, at) => at + 5);
+  for (const id of ids) lab.join(`n${id}`);
+  lab.members([1, 2, 3], [4, ...ids]);
+  for (const id of ids) {
+    lab.pool(id);
+    lab.create(`db-${id}`, specOf('base'));
+    lab.assign(`db-${id}`, id);
+  }
+  const waves: number[] = [];
+  while (waves.at(-1) !== 0) {
+    for (let pass = 0; pass < 2; pass++) {
+      for (const one of new ImageControl().plan(lab.state, 0, { peers: new Map() }))
+        if (one.type === 'command') lab.apply(one.command);
+    }
+    const { name, id, copies } = lab.image();
+    const fetching = copies.filter(({ isWhole }) => !isWhole);
+    for (const { hostId, pool } of fetching) lab.apply({ type: 'imageHeld', name, id, hostId, pool });
+    waves.push(fetching.length);
+  }
+  t.same(waves, [16, 76, 8, 0]);
 });
