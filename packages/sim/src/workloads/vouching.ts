@@ -63,9 +63,9 @@ function checked(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports 
   };
 }
 
-function choose(state: ClusterState, pick: Pick): Command[] {
+function choose(state: ClusterState, pick: Pick, liarId = 0): Command[] {
   if (state.table('user').size === 0) return [{ type: 'userCreate', name: 'ops' }];
-  const [vm, target] = [pick([...state.vms()]), pick([...state.hosts()])];
+  const [vm, target] = [pick([...state.vms()]), pick([state.host(liarId), pick([...state.hosts()])])];
   if (vm === undefined || vm.assignment === null || target === undefined) return [];
   const {
     name,
@@ -96,7 +96,7 @@ export function vouchingParts(world: () => World, random: Random): Parts {
       rules.liarId = world().hosts.at(-1)?.id;
       users = new Asker(world(), random, trace, {
         ...{ name: 'vouching', pauseMs: 200 },
-        choose: (state, _through, pick) => choose(state, pick),
+        choose: (state, _through, pick) => choose(state, pick, rules.liarId),
         text: (command) => `asks for ${command.type} of ${'name' in command ? command.name : ''}`,
       });
       users.start();
