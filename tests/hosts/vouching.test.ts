@@ -19,6 +19,8 @@ await until('n1 is the only voter', 120_000, async () => {
 });
 await ctl(n1, ['user', 'create', 'ops']);
 for (const name of ['n1', 'n3']) await ctl(n1, ['host', 'cordon', name]);
+// n3xctl wants to find the directory too. This one has other content than the agents'.
+const ofLeader = await writeSlowFlake(n1, 1);
 
 await t.test("a flake in an agent's directory needs the same files on the next host", async (t) => {
   const flake = await writeSlowFlake(n2, 0);
@@ -47,7 +49,7 @@ await t.test("a flake in an agent's directory needs the same files on the next h
 });
 
 await t.test('the leader finds the flake, and a failover starts what the standby host has built', async (t) => {
-  const flake = (await n1.must(['nix-store', '--add', await writeSlowFlake(n1, 1)])).trim();
+  const flake = (await n1.must(['nix-store', '--add', ofLeader])).trim();
   await ctl(n1, ['vm', 'create', SLOW_VM, '--flake', `path:${flake}#slow`, '--failover', 'restart']);
   const before = await slowVm(n1, 'its process runs', ({ status }) => status.pid !== undefined);
   const runner = before.status.built?.runner ?? '';

@@ -4,6 +4,7 @@ import { formatSizeMib } from '@n3x/core/model/quantity';
 import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
 import { statfs } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
+import { unlessMissing } from '../../base/files.ts';
 import type { Closure } from '../../nix/store-exchange.ts';
 
 const MIB = 1_048_576;
@@ -17,9 +18,9 @@ export interface DiskSpace {
   readonly free: number;
 }
 
-/** The file system of the Nix store. */
+/** The file system of the Nix store. Outside of NixOS, the store may not exist before the first build. */
 export async function storeSpace(): Promise<DiskSpace> {
-  const { bsize, blocks, bavail } = await statfs('/nix/store');
+  const { bsize, blocks, bavail } = (await unlessMissing(statfs('/nix/store'))) ?? (await statfs('/'));
   return { size: bsize * blocks, free: bsize * bavail };
 }
 
