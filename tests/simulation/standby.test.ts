@@ -21,5 +21,5 @@ t.test('what an agent forges reaches no other host', async (t) => {
     { forgedClaims: 1, buildsOfAgents: 1, failoversToReady: 1 },
     45_000,
   );
-  holds(t, 'vouching', ['calm', 'default', 'default'], { forgedClaims: 1, buildsOfAgents: 1 }, 45_000);
+  holds(t, 'vouching', ['calm', 'calm', 'calm', 'default', 'default'], { forgedClaims: 1, buildsOfAgents: 1 }, 45_000);
 });

@@ -57,6 +57,6 @@ export class VouchingRules {
       restore?.runner,
       ...[...unchecked, ...(made?.pins ?? [])].map(({ stored }) => stored),
     ]);
-    if (claimed?.runner.endsWith(FORGED)) this.counts.forgedClaims += 1;
+    if (JSON.stringify([claimed, pins]).includes(FORGED) && host.id !== this.liarId) this.counts.forgedClaims += 1;
   }
 }
