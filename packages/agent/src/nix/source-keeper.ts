@@ -58,7 +58,7 @@ export class SourceKeeper {
   }
 
   /**
-   * The pins of a VM's sources, without a build. With `needs`, only those of them that can be read. Rejects with a
+   * The pins of a VM's sources, without a build. With `needs`, only the readable sources among them. Rejects with a
    * `DriverFailure` or a system error.
    */
   async pinsOf(vm: DriverVm, signal: AbortSignal, needs?: readonly Need[]): Promise<Pin[]> {

@@ -88,7 +88,7 @@ export type DriverAction =
    * Evaluate and build the runner, protect it from garbage collection and make it `current`. This starts nothing. A
    * process of the previous runner keeps running, and that runner stays protected too. `sourcesOnly`: only look up the
    * sources that have no pin, and return all pins. That leaves nothing of the VM on the host. With `needs`, look up only
-   * those, and return the ones that were found.
+   * these sources, and leave out each that cannot be read.
    */
   | { readonly type: 'build'; readonly vm: DriverVm; readonly sourcesOnly?: true; readonly needs?: readonly Need[] }
   /**

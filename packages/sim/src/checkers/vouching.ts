@@ -15,7 +15,7 @@ export class VouchingRules {
   readonly counts = { forgedClaims: 0, buildsOfAgents: 0 };
   /** The agent that lies. */
   liarId: number | undefined;
-  /** By uid: the VMs from before the cluster confined its agents, and those that the liar has had. */
+  /** By uid: the VMs from before the cluster confined its agents, and all VMs that the liar has had. */
   readonly #doubtful = new Set<string>();
   #isGuarded = false;
 

@@ -64,7 +64,7 @@ export function peersFor(state: ClusterState, hostId: number, name: string, path
     hosts.flatMap((host): PathPeer[] =>
       !isConfined(state, host.id) ? [{ host }] : pin === undefined ? [] : [{ host, pin }],
     );
-  // All hosts want the cluster's sources at the same moment. One that comes too early tries again later.
+  // All hosts want the cluster's sources at the same moment. A host that comes too early tries again later.
   const isForAll = name === '' && pinAt(clusterPins(state.cluster?.sources), path) !== undefined;
   if (isForAll && others.length > PEERS_MAX && isAgent(state.host(hostId)))
     return peers(parentsOf(hostId, servers, others.filter(isAgent)));
