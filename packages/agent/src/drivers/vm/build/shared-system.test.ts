@@ -72,7 +72,9 @@ t.test('another host makes the same runner, and finds the template by the log', 
   t.match(await templates(lost, built).find(built.template ?? '', signal), { system: built.system });
   t.same(asked, [], 'what is in the store is not asked for');
   t.equal(await templates(lost, lost, lost).find(built.template ?? '', signal), undefined);
-  t.same(asked, ['vm0', 'vm1']);
+  t.same([asked.length, new Set(asked).size], [2, 2], 'it asks for two runners');
+  for (let tries = 0; tries < 100; tries++) await templates(lost, lost, lost).find(built.template ?? '', signal);
+  t.same([...new Set(asked)].sort(), ['vm0', 'vm1', 'vm2'], 'and not always for the same two');
 });
 
 t.test('a module that reads or sets a value of its VM gets the true one', async (t) => {
