@@ -2,6 +2,7 @@
  * A process with many agents. Each has its own libp2p node, transport and loop. Their disks answer immediately, and their
  * drivers do nothing. They share the decoded records of their first state, to fit on one machine.
  */
+
 import { once } from 'node:events';
 import { identityFromBytes } from '@n3x/agent/transport/identity';
 import { Libp2pTransport } from '@n3x/agent/transport/libp2p-transport';
@@ -13,6 +14,7 @@ import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import type { StoredState } from '@n3x/core/ports/storage';
 import { SharedCodec } from '@n3x/sim/world/shared-codec';
 import { IDLE_PORTS } from './idle-ports.ts';
+import { timedSystem } from './timed-system.ts';
 
 /** The first message from the parent. Each later one asks for an {@link AgentCounts}. */
 export interface FleetOrder {
@@ -71,6 +73,7 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     { ...DEFAULT_LOOP_OPTIONS, tickMs: TICK_MS, hostId, bootId: `boot${hostId}`, bootstrapPeers: [] },
     {
       ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
+      system: timedSystem(later),
       storage: { write: ({ token }) => later({ type: 'stored', token, outcome: { ok: true } }) },
     },
     stored,

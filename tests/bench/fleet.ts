@@ -1,4 +1,5 @@
 /** Three real n3xd as the servers of a cluster with 1,000 hosts. Each agent has one VM that needs its lease. */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { openStore } from '@n3x/agent/store/level-store';
 import { createIdentity, identityToBytes } from '@n3x/agent/transport/identity';
+import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import { SampleCluster } from '@n3x/core/machine/sample';
 import { STATE_LIMITS } from '@n3x/core/machine/state/history';
 import { ClusterState } from '@n3x/core/machine/state/state';
@@ -22,6 +24,9 @@ const PROCESSES = 2;
 const SETTLE_MS = 20_000 + HOSTS * 60;
 const IDLE_MS = 15_000;
 const LIMIT_MS = 120_000;
+/** Few hosts at a time, because this machine applies each entry 1,000 times. */
+const ROLLOUT = '--flake github:example/hosts --name all --max-unavailable 8 --soak 0s --no-wait';
+const ROLLOUT_MS = 1_800_000;
 
 function residentKib(pid: number): number {
   return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
@@ -82,8 +87,19 @@ async function allLeased(children: readonly ChildProcess[]): Promise<void> {
   });
 }
 
-/** The return of all agents, the cost at rest, and the loss of the leader and of a relay. */
-export async function benchFleet(): Promise<Figure[]> {
+/** A cluster whose agents have their leases and their final relays. */
+interface Fleet {
+  readonly cluster: Cluster;
+  /** Resident memory of the leader before it had agents. */
+  readonly smallKib: number;
+  /** Time from the start of the servers until all agents had a lease. */
+  readonly startSeconds: number;
+  add(name: string, value: number, unit: string, aim?: string): void;
+  /** The number of leases that end during this work, or soon after it. */
+  lapsesDuring(work: () => Promise<unknown>): Promise<number>;
+}
+
+async function withFleet(measure: (fleet: Fleet) => Promise<void>): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
   const children = Array.from({ length: PROCESSES }, () =>
     fork(join(import.meta.dirname, 'fleet-agents.ts'), { serialization: 'advanced' }),
@@ -105,14 +121,27 @@ export async function benchFleet(): Promise<Figure[]> {
     const beganMs = performance.now();
     await Promise.all(cluster.hosts.map((host) => host.start()));
     await allLeased(children);
-    add(
-      `start of the servers until all ${AGENTS} agents have a lease`,
-      (performance.now() - beganMs) / 1000,
-      's',
-      'at most 60',
-    );
-
+    const startSeconds = (performance.now() - beganMs) / 1000;
     await pause(SETTLE_MS);
+    const lapsesDuring = async (work: () => Promise<unknown>): Promise<number> => {
+      const { lapses } = await ask(children);
+      await work();
+      await pause(12_000);
+      await allLeased(children);
+      return (await ask(children)).lapses - lapses;
+    };
+    await measure({ cluster, smallKib, startSeconds, add, lapsesDuring });
+    return figures;
+  } finally {
+    for (const child of children) child.kill('SIGKILL');
+    await cluster.destroy();
+  }
+}
+
+/** The return of all agents, the cost at rest, and the loss of the leader and of a relay. */
+export function benchFleet(): Promise<Figure[]> {
+  return withFleet(async ({ cluster, smallKib, startSeconds, add, lapsesDuring }) => {
+    add(`start of the servers until all ${AGENTS} agents have a lease`, startSeconds, 's', 'at most 60');
     const leader = await cluster.leader();
     const pids = [leader, ...cluster.hosts.filter((host) => host !== leader)].map(({ pid }) => pid);
     const before = pids.map(processCpuMs);
@@ -130,20 +159,31 @@ export async function benchFleet(): Promise<Figure[]> {
     add('the busier of two idle relays: share of a core', Math.max(...relays), '%');
     add('the larger of two idle relays: resident memory', Math.max(...pids.slice(1).map(residentKib)) / 1024, 'MiB');
 
-    const lapsesDuring = async (fault: () => Promise<unknown>): Promise<number> => {
-      const { lapses } = await ask(children);
-      await fault();
-      await pause(12_000);
-      await allLeased(children);
-      return (await ask(children)).lapses - lapses;
-    };
     add('leases that ended after kill -9 of the leader', await lapsesDuring(() => leader.kill('SIGKILL')), '', '0');
     await leader.start();
     await pause(SETTLE_MS);
     add('leases that ended after a relay froze', await lapsesDuring(() => leader.kill('SIGSTOP')), '', '0');
-    return figures;
-  } finally {
-    for (const child of children) child.kill('SIGKILL');
-    await cluster.destroy();
-  }
+  });
+}
+
+/** A rollout over all agents. The servers are left out, because this machine has no NixOS. */
+export function benchFleetRollout(): Promise<Figure[]> {
+  return withFleet(async ({ cluster, add, lapsesDuring }) => {
+    const leader = await cluster.leader();
+    const lapses = await lapsesDuring(async () => {
+      const [beganMs, cpuMs] = [performance.now(), processCpuMs(leader.pid)];
+      await leader.json(['rollout', 'start', ...ROLLOUT.split(' ')]);
+      const { steps } = await until('the rollout has ended', ROLLOUT_MS, async () => {
+        await pause(10_000);
+        const rollout = await leader.json<RolloutView>(['rollout', 'status', 'all']);
+        process.stderr.write(`${rollout.state}: ${JSON.stringify(rollout.steps)}\n`);
+        return rollout.state !== 'running' && rollout;
+      });
+      const tookMs = performance.now() - beganMs;
+      add('updated agents', steps.updated ?? 0, '', String(AGENTS));
+      add('time of the rollout', tookMs / 1000, 's');
+      add('leader: share of a core', ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs, '%');
+    });
+    add('leases that ended', lapses, '', '0');
+  });
 }

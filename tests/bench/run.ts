@@ -18,7 +18,7 @@ import { benchCreate } from './create.ts';
 import { benchFailover } from './failover.ts';
 import { benchFaults } from './faults.ts';
 import type { Figure } from './figure.ts';
-import { benchFleet } from './fleet.ts';
+import { benchFleet, benchFleetRollout } from './fleet.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchIdle } from './idle.ts';
 import { benchImages } from './images.ts';
@@ -65,6 +65,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   failover: benchFailover,
   faults: benchFaults,
   fleet: benchFleet,
+  rollout: benchFleetRollout,
   forecasts: benchForecasts,
   images: benchImages,
   live: benchLiveMoves,

@@ -69,6 +69,11 @@ export const SECTIONS = {
     about:
       'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests.',
   },
+  rollout: {
+    title: 'A rollout over a thousand hosts',
+    about:
+      'The same cluster updates its agents, eight at a time. They run no Nix: each step of a change takes half a second.',
+  },
   placement: {
     title: 'Placement',
     about: 'Passes over 1,000 pending VMs on one core, in placements per second of processor time. Medians of five.',

@@ -42,7 +42,10 @@ function peer(name: string, answer: Buffer): StorePeer {
 
 const spool = join(directory, 'spool');
 const options = { nix: { binary: 'nix', extraConfig: configOf('reader'), buildTimeoutMs: 60_000 }, directory, spool };
-const fetch = (...peers: StorePeer[]) => fetchPath(source.path, peers, options, new AbortController().signal);
+const liars: string[] = [];
+const onWrongHash = (name: string) => void liars.push(name);
+const fetch = (...peers: StorePeer[]) =>
+  fetchPath(source.path, peers, { ...options, onWrongHash }, new AbortController().signal);
 const stored = async () => (await readdir(join(directory, 'reader/nix/store'))).filter((name) => name !== '.links');
 
 await t.test('Nix itself takes false content', async (t) => {
@@ -69,6 +72,7 @@ await t.test('nothing of a wrong answer gets into the store', async (t) => {
 
 await t.test('the next host may send the right one', async (t) => {
   t.equal(await fetch(peer('n1', changed), peer('n2', whole)), 'n2');
+  t.equal(liars.at(-1), 'n1');
   t.equal(await readFile(join(directory, 'reader', source.path, 'flake.nix'), 'utf8'), 'true text');
   t.same(await readdir(spool), []);
 });

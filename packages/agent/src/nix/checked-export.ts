@@ -25,6 +25,9 @@ function numbers(...values: readonly number[]): Buffer {
   return bytes;
 }
 
+/** An export has other content than the wanted one. */
+export class WrongHash extends Error {}
+
 /**
  * Reads an export into a file without a name in `directory`. Rejects unless it has the wanted content. Otherwise `take`
  * gets an export of nothing but that content.
@@ -58,7 +61,7 @@ export async function withCheckedExport(
   }
   const hash = createHash('sha256');
   for await (const chunk of archive()) hash.update(chunk);
-  if (`sha256-${hash.digest('base64')}` !== narHash) throw new Error(`it has sent other content for ${path}`);
+  if (`sha256-${hash.digest('base64')}` !== narHash) throw new WrongHash(`it has sent other content for ${path}`);
   async function* checked(): AsyncGenerator<Buffer> {
     yield numbers(1);
     yield* archive();

@@ -141,7 +141,13 @@ export class SourceKeeper {
   /** Fetches a store path of a VM from another host. Returns whether one had it. Nix runs in `directory`. */
   async fetch(vm: string, path: string, signal: AbortSignal, directory = '/'): Promise<boolean> {
     const { settings, storePeers, journal, gcrootsDir: spool } = this.#options;
-    const from = await fetchPath(path, storePeers(vm, path), { nix: settings().nix, directory, spool }, signal);
+    const onWrongHash = (from: string) => journal.log('warn', 'nix.wrongHash', { path, from });
+    const from = await fetchPath(
+      path,
+      storePeers(vm, path),
+      { nix: settings().nix, directory, spool, onWrongHash },
+      signal,
+    );
     if (from !== undefined) journal.log('info', 'microvm.pathFetched', { ...(vm && { vm }), path, from });
     return from !== undefined;
   }

@@ -14,7 +14,7 @@ import { pipeline } from 'node:stream/promises';
 import { z } from 'zod';
 import { type Exec, exec } from '../base/exec.ts';
 import { Pace } from '../base/pace.ts';
-import { withCheckedExport } from './checked-export.ts';
+import { WrongHash, withCheckedExport } from './checked-export.ts';
 import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
 import { errorOf } from './nix-failure.ts';
 
@@ -51,6 +51,8 @@ export interface StoreOptions {
   readonly standbyFor?: string | undefined;
   /** Time in ms after which a silent peer is given up. Default: 30 s. */
   readonly silenceMs?: number;
+  /** Called when a peer has sent a source with another hash than the wanted one. */
+  readonly onWrongHash?: (peer: string) => void;
 }
 
 /** A host that may have a path. */
@@ -148,6 +150,7 @@ async function fetchFrom(peer: StorePeer, path: string, options: StoreOptions, s
     return true;
   } catch (error) {
     if (signal.aborted) throw error;
+    if (error instanceof WrongHash) options.onWrongHash?.(peer.name);
     // The peer is unreachable, or its data is not a store path. Another one may do better.
     return false;
   }

@@ -1,11 +1,15 @@
 /** Rollouts in the form for clients. */
+
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
+import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
+import { BUILDERS_MAX, queuedBuilders, serverPauseMs } from '@n3x/core/machine/rollout/fleet';
 import { hostsOf, whyNeeded, whyOnlyVoter } from '@n3x/core/machine/rollout/guard';
 import { nextTurn, whoBuilds, whyNotSwitch } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isFinished, type Rollout } from '@n3x/core/model/rollout';
 import { isThrough, type RolloutHost } from '@n3x/core/model/rollout-host';
+import { type Effort, searchesPerPass } from '@n3x/core/scheduler/effort';
 import { relocate } from '@n3x/core/scheduler/relocation';
 
 /** What keeps this host from going on, whatever the limits of the rollout. Empty when nothing does. */
@@ -17,6 +21,7 @@ function obstacle(state: ClusterState, rollout: Rollout, one: RolloutHost): stri
   if (!host.reachable) return `${one.host} is unreachable`;
   if (one.step === 'draining') return whyNotSwitch(state, rollout, one, host, []) ?? '';
   if (one.step !== 'ready' && one.step !== 'building') return '';
+  if (queuedBuilders(state, rollout).has(host.id)) return `only ${BUILDERS_MAX} hosts build at a time`;
   return whyNeeded(state, host, []) ?? whyOnlyVoter(state, host) ?? '';
 }
 
@@ -40,7 +45,9 @@ function whyNoneBegins(state: ClusterState, rollout: Rollout, all: readonly Roll
   const draining = all.filter(({ step }) => step === 'draining').map((one) => obstacle(state, rollout, one));
   const held = draining.find((why) => why !== '');
   if (held !== undefined) return held;
-  const next = nextTurn(state, rollout, 0, { lost: [], soaking });
+  // Only the leader knows when the pause ends. After it, a server begins immediately.
+  const pauseMs = serverPauseMs(state, DEFAULT_LOOP_OPTIONS.directHosts);
+  const next = nextTurn(state, rollout, 0, { lost: [], soaking, serverPauseMs: pauseMs });
   return 'why' in next ? next.why : '';
 }
 
@@ -71,6 +78,9 @@ export function rolloutView(state: ClusterState, rollout: Rollout, nowMs: number
   return { ...shown, total: hosts.length, steps, waitsFor: whatItWaitsFor(state, rollout, all, nowMs) };
 }
 
+/** The view of a plan may cost as much as this many passes of the leader. */
+const PLAN_PASSES = 8;
+
 /** Whether the caller may know of a VM. */
 type Sees = (vm: string) => boolean;
 
@@ -80,23 +90,27 @@ function guestsOf(
   { spec }: Rollout,
   { hostId }: RolloutHost,
   sees: Sees,
+  effort: Effort,
 ): RolloutHostView['guests'] {
   const guests: NonNullable<RolloutHostView['guests']> = { live: [], restart: [] };
   for (const vm of state.vmsOnHost(hostId)) {
     if (vm.power !== 'running' || vm.deleting || !sees(vm.name)) continue;
     const goal = spec.drainSeconds > 0 && liveObstacle(vm) === undefined ? relocate(state, vm, 'drain') : undefined;
+    if (goal !== undefined) effort.searches -= 1;
     const isLive = goal !== undefined && 'host' in goal && liveObstacle(vm, goal.host) === undefined;
     guests[isLive ? 'live' : 'restart'].push(vm.name);
   }
   return { live: guests.live.sort(), restart: guests.restart.sort() };
 }
 
-function hostView(state: ClusterState, parent: Rollout, one: RolloutHost, sees: Sees): RolloutHostView {
+function hostView(state: ClusterState, parent: Rollout, one: RolloutHost, sees: Sees, effort: Effort): RolloutHostView {
   const { kind, rollout, modifiedIndex, createdAtMs, token, drained, interrupted, vms, mayStop, yields, ...shown } =
     one;
   const reachable = state.host(one.hostId)?.reachable === true;
   const guests =
-    parent.state === 'planned' && one.way === 'reboot' ? { guests: guestsOf(state, parent, one, sees) } : {};
+    parent.state === 'planned' && one.way === 'reboot' && effort.searches > 0
+      ? { guests: guestsOf(state, parent, one, sees, effort) }
+      : {};
   return { ...shown, ...guests, reachable, waitsFor: isFinished(parent) ? '' : obstacle(state, parent, one) };
 }
 
@@ -108,6 +122,7 @@ export function rolloutDetail(
   nowMs: number,
   sees: Sees,
 ): RolloutDetail {
-  const hosts = inOrder(hostsOf(state, rollout), leaderId).map((one) => hostView(state, rollout, one, sees));
+  const effort = { searches: PLAN_PASSES * searchesPerPass(state) };
+  const hosts = inOrder(hostsOf(state, rollout), leaderId).map((one) => hostView(state, rollout, one, sees, effort));
   return { ...rolloutView(state, rollout, nowMs), hosts };
 }

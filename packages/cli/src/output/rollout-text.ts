@@ -156,11 +156,17 @@ function guestsText({ hosts }: RolloutDetail): string {
       .sort()
       .join(', ');
   const [live, restart] = [names('live'), names('restart')];
+  const reboots = hosts.filter(({ way }) => way === 'reboot');
+  const left = reboots.filter(({ guests }) => guests === undefined).length;
   return live + restart === ''
     ? ''
     : `\n${renderFields([
         ['VMs that move live', live],
         ['VMs that restart', restart],
+        [
+          'Not examined',
+          left === 0 ? undefined : `the VMs on ${left} of ${reboots.length} hosts: plan fewer hosts to see them`,
+        ],
       ])}`;
 }
 

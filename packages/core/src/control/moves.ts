@@ -4,6 +4,7 @@
  */
 
 import { firstFew } from '../base/first-few.ts';
+import { inTurn, rotated } from '../base/in-turn.ts';
 import { emptying, goesAnyway, loadsWithout } from '../machine/move/moving.ts';
 import { passingObstacle } from '../machine/move/obstacles.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
@@ -15,6 +16,7 @@ import { type Drain, isDraining } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
 import { delaysDrain, type MoveCause, moveOf } from '../model/move.ts';
 import type { Vm } from '../model/vm.ts';
+import { type Effort, searchesPerPass } from '../scheduler/effort.ts';
 import { PassLoads } from '../scheduler/loads.ts';
 import { type Relocation, relocate } from '../scheduler/relocation.ts';
 import type { Decision, LeaderView } from './decision.ts';
@@ -69,6 +71,11 @@ interface Pass {
   readonly loads: PassLoads;
   /** Names of the VMs that it moves. */
   readonly planned: Set<string>;
+  readonly effort: Effort;
+}
+
+function newPass(state: ClusterState): Pass {
+  return { loads: new PassLoads(state), planned: new Set(), effort: { searches: searchesPerPass(state) } };
 }
 
 /** The result of one pass over the VMs of a host. */
@@ -91,12 +98,11 @@ interface Progress {
 }
 
 /** The VMs to examine in this pass. If there are many, they take turns. */
-function inTurn(vms: readonly Vm[], drain: Drain, left: number, wallMs: number): readonly Vm[] {
+function toExamine(vms: readonly Vm[], drain: Drain, left: number, wallMs: number): readonly Vm[] {
   // If all VMs were stuck and nothing has changed, they probably still are.
   const most = drain.outcome === 'stuck' && drain.left === left ? LOOKS_WHEN_STUCK : LOOKS_PER_HOST;
   if (vms.length <= most) return vms;
-  const start = (Math.floor(Math.max(0, wallMs) / TURN_MS) * most) % vms.length;
-  return [...vms.slice(start), ...vms.slice(0, start)].slice(0, most);
+  return rotated(vms, Math.floor(Math.max(0, wallMs) / TURN_MS) * most).slice(0, most);
 }
 
 /** A VM whose last move failed recently, with the reason. */
@@ -109,7 +115,7 @@ function planHost(
   state: ClusterState,
   host: Host,
   drain: Drain,
-  { loads, planned }: Pass,
+  { loads, planned, effort }: Pass,
   { wallMs, selfId: by }: View,
 ): Progress {
   const moves: Decision[] = [];
@@ -124,7 +130,7 @@ function planHost(
   let room = drain.parallel - emptying(state, host.id) - starting;
   const all = [...state.vmsOnHost(host.id)].sort(byName);
   const candidates = all.filter((vm) => moveOf(vm) === undefined && !goesAnyway(vm));
-  const looked = inTurn(candidates, drain, all.length, wallMs);
+  const looked = toExamine(candidates, drain, all.length, wallMs);
   const gone = new Set<string>();
   const awaited = new Set<string>();
   let isPatient = false;
@@ -150,6 +156,7 @@ function planHost(
       isPatient = true;
       continue;
     }
+    effort.searches -= 1;
     const goal = relocate(state, vm, drain.mode, loads);
     if (goal.type === 'stuck') {
       stuck.push(`${vm.name} ${goal.message}`);
@@ -258,6 +265,16 @@ export function isMoveInFlight({ inFlight }: Pick<View, 'inFlight'>): boolean {
   return false;
 }
 
+/** Whether a pass may end before it has examined every draining host. */
+export function drainsTakeTurns(state: ClusterState): boolean {
+  return Math.min(state.vmCount, state.hostCount * LOOKS_PER_HOST) > searchesPerPass(state);
+}
+
+/** Whether the drain of a host would go on if a pass examined it now. */
+export function wouldGetOn(state: ClusterState, host: Host, view: View): boolean {
+  return host.reachable && host.drain !== undefined && planHost(state, host, host.drain, newPass(state), view).getsOn;
+}
+
 /**
  * The next moves. Returns nothing while earlier decisions about moves are in flight, because the state does not include
  * them yet.
@@ -267,7 +284,13 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
   const decisions = planCancellations(state);
   if (decisions.length > 0) return decisions;
   let pass: Pass | undefined;
-  for (const host of state.hosts()) {
+  const hosts = drainsTakeTurns(state)
+    ? inTurn(
+        [...state.hosts()].filter(({ drain }) => isDraining(drain)),
+        view.wallMs,
+      )
+    : state.hosts();
+  for (const host of hosts) {
     const { drain } = host;
     if (!isDraining(drain) || host.membership === 'leaving') continue;
     const isLate = drain.deadlineMs !== undefined && view.wallMs >= drain.deadlineMs;
@@ -275,7 +298,8 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
     // An unreachable host cannot stop its VMs. They fail over, or wait for the host.
     if (!host.reachable && !isLate && !isEmpty) continue;
     if (drain.outcome === 'drained' && isEmpty) continue;
-    pass ??= { loads: new PassLoads(state), planned: new Set() };
+    pass ??= newPass(state);
+    if (pass.effort.searches <= 0 && !isEmpty) continue;
     const progress = planHost(state, host, drain, pass, view);
     if (!isLate) decisions.push(...progress.moves);
     const told = note(state, host, drain, progress, isLate);

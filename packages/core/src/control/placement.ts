@@ -1,10 +1,14 @@
 /** Finds hosts for pending VMs. */
+
 import type { ClusterState } from '../machine/state/state.ts';
+import { searchesPerPass } from '../scheduler/effort.ts';
 import { type PlacementCommand, SCHEDULE_LIMITS, type ScheduleLimits, schedule } from '../scheduler/schedule.ts';
 import type { Decision, LeaderView } from './decision.ts';
 import { ownFailover } from './snapshots.ts';
 
 const PREFIX = 'place/';
+/** A search for victims looks at VMs too, so it costs about as much as this many searches for a host. */
+const PREEMPTION_SEARCHES = 10;
 
 /**
  * One pass of the scheduler. Does nothing while decisions of the last pass are in flight, because a pass only knows the
@@ -21,7 +25,8 @@ export function planPlacement(
     const vm = type === 'vmUnplaceable' ? state.vm(name) : undefined;
     return vm !== undefined && ownFailover(state, vm, view.wallMs) !== undefined;
   };
-  return schedule(state, view.selfId, limits)
+  const preemptions = Math.min(limits.preemptions, Math.ceil(searchesPerPass(state) / PREEMPTION_SEARCHES));
+  return schedule(state, view.selfId, { ...limits, preemptions }, view.wallMs)
     .filter((command) => !isNeedless(command))
     .map((command) => ({ type: 'command', key: PREFIX + command.name, command }));
 }

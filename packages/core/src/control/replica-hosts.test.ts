@@ -1,8 +1,8 @@
 /** Replica hosts whose pools are full or have failed. */
 import t from 'tap';
 import { newestReplica, replicaRounds } from '../machine/snapshot/replicas.ts';
-import { DataCluster, said } from '../machine/snapshot/test-cluster.ts';
-import { FULL_HOST_REST_MS } from './replica-hosts.ts';
+import { DataCluster, said, XFS } from '../machine/snapshot/test-cluster.ts';
+import { chooseReplicaHosts, FULL_HOST_REST_MS } from './replica-hosts.ts';
 
 /** Rounds come every 20 s, and a host is replaced after 30 s. */
 const MOVES = { failover: 'restart', maxLossSeconds: 60 } as const;
@@ -88,4 +88,22 @@ t.test('a pool that hangs holds up neither the other replicas nor the growth of 
   for (let round = 0; round < 3; round += 1) lab.settle(20);
   t.match(newestReplica(lab.state, lab.db), { snapshot: { atMs: lab.wallMs }, hosts: [{ id: 3 }] });
   t.equal(said(lab.apply({ type: 'volumeGrow', uid: lab.uid(), sizeMib: 110 })), 'ok');
+});
+
+t.test('in a large cluster, the VMs of one pass choose different hosts', async (t) => {
+  const lab = new DataCluster(MOVES);
+  const ids = Array.from({ length: 77 }, (_, at) => at + 4);
+  for (const id of ids) lab.join(`n${id}`);
+  lab.members([1, 2, 3], ids);
+  for (const hostId of ids) {
+    lab.apply({ type: 'hostReachable', hostId, reachable: true });
+    lab.pool(hostId, { can: XFS });
+  }
+  const effort = { searches: 20 };
+  const chosen = ids.slice(0, 20).flatMap((id) => {
+    const vm = { ...lab.db, allocation: { ...lab.db.allocation, cid: id } };
+    return chooseReplicaHosts(lab.state, vm, { count: 2, everySeconds: 20 }, lab.wallMs, effort).hostIds;
+  });
+  t.ok(new Set(chosen).size >= 8, chosen.join());
+  t.equal(effort.searches, 0);
 });

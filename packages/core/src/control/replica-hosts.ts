@@ -1,9 +1,12 @@
 /** Chooses the hosts that get the replicas of a VM. */
+import { inTurn } from '../base/in-turn.ts';
 import { loadsWithout } from '../machine/move/moving.ts';
 import { misfits } from '../machine/placement/fit.ts';
+import { hostOf } from '../machine/rollout/guard.ts';
 import { replicaHostProblem } from '../machine/snapshot/failover.ts';
 import { dataHostId, fullSinceMs, type ReplicaPlan, replicaRounds } from '../machine/snapshot/replicas.ts';
 import { poolProblem } from '../machine/snapshot/request.ts';
+import { vmSlot } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { failureProblem, freeMib } from '../machine/volume/room.ts';
@@ -13,6 +16,7 @@ import { poolFailure } from '../model/pool.ts';
 import { isTaken } from '../model/rollout-host.ts';
 import { holds } from '../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../model/vm.ts';
+import type { Effort } from '../scheduler/effort.ts';
 
 /**
  * Time in ms that a host may be away, or its pool full or failed, before another one gets its replicas. A new host needs a
@@ -22,13 +26,16 @@ export const REPLICA_HOST_GRACE_MS = 300_000;
 /** Time in ms before a host that was too full takes the place of another full one. The log cannot see that it has room. */
 export const FULL_HOST_REST_MS = 3_600_000;
 
+/** Room counts only among so many equally good hosts. Otherwise all VMs of a pass would choose the same one. */
+const COMPARED = 32;
+
 function isMember({ membership }: Host): boolean {
   return membership !== 'joining' && membership !== 'leaving';
 }
 
 /** A rollout drains a host only for a short time. */
 function isInRollout(state: ClusterState, { id }: Host): boolean {
-  return [...state.table('rollouthost').all()].some((one) => one.hostId === id && isTaken(one));
+  return [...state.table('rollout').all()].flatMap((rollout) => hostOf(state, rollout, id) ?? []).some(isTaken);
 }
 
 /** Whether a host that gets replicas should keep getting them, even if there are others. */
@@ -51,7 +58,7 @@ function isSound(state: ClusterState, vm: Vm, host: Host, wallMs: number): boole
 function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
   const rounds = replicaRounds(state, vm);
   const loads = vm.assignment === null ? state.indexes : loadsWithout(state, vm);
-  const ranked = [...state.hosts()]
+  const ranked = inTurn([...state.hosts()], vmSlot(vm))
     .filter((host) => host.id !== from.id && isMember(host) && host.reachable && host.cordonedSinceMs === undefined)
     .filter((host) => !isDraining(host.drain) && replicaHostProblem(state, vm, host) === undefined)
     .filter((host) => failureProblem(host, vmVolumes(vm)) === undefined)
@@ -67,7 +74,8 @@ function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
       const merit = merits.reduce((sum, has) => 2 * sum + Number(has), 0);
       return { host, merit, free: freeMib(state, host, vmVolumes(vm)[0]?.pool ?? '') ?? 0 };
     });
-  return ranked.sort((a, b) => b.merit - a.merit || b.free - a.free || a.host.id - b.host.id).map(({ host }) => host);
+  const best = ranked.sort((a, b) => b.merit - a.merit).slice(0, COMPARED);
+  return best.sort((a, b) => b.merit - a.merit || b.free - a.free || a.host.id - b.host.id).map(({ host }) => host);
 }
 
 /** The hosts for the replicas of a VM whose data is on `from`, and why there are too few. */
@@ -76,6 +84,7 @@ export function chooseReplicaHosts(
   vm: Vm,
   { count }: ReplicaPlan,
   wallMs: number,
+  effort?: Effort,
 ): Omit<NonNullable<Vm['replication']>, 'full'> {
   const from = state.host(dataHostId(vm) ?? 0);
   const current = (vm.replication?.hostIds ?? [])
@@ -91,6 +100,7 @@ export function chooseReplicaHosts(
   const rests = ({ id }: Host): boolean =>
     vm.replication?.full?.some(({ hostId, atMs }) => hostId === id && Math.abs(wallMs - atMs) < FULL_HOST_REST_MS) ===
     true;
+  if (looks && effort !== undefined) effort.searches -= 1;
   const others = looks ? candidates(state, vm, from) : [];
   const fresh = others.filter((host) => !isFull(host) && !rests(host));
   // A host that is full now comes before one that just was, so that the two do not take turns.

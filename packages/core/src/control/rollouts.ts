@@ -4,9 +4,12 @@
  *
  * The leader counts soak times and ready timeouts on its monotonic clock. A new leader has seen none of them, so it starts them again.
  */
+
+import { inTurn } from '../base/in-turn.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { RolloutControl } from '../machine/rollout/commands.ts';
-import { hostsOf, listed, newFailuresOf, whyOnlyVoter } from '../machine/rollout/guard.ts';
+import { isServer, serverPauseMs } from '../machine/rollout/fleet.ts';
+import { hostsOf, listed, newFailuresOf, takenHosts, whyOnlyVoter } from '../machine/rollout/guard.ts';
 import { nextTurn, whyNotSwitch } from '../machine/rollout/turns.ts';
 import { isSettling } from '../machine/rollout/vms.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -14,7 +17,7 @@ import type { Host } from '../model/host.ts';
 import { goesOn, isFinished, type Rollout } from '../model/rollout.ts';
 import { isTaken, isThrough, type RolloutHost } from '../model/rollout-host.ts';
 import { CONTROL_OPTIONS, type Decision, heard, type LeaderView } from './decision.ts';
-import { isMoveInFlight } from './moves.ts';
+import { drainsTakeTurns, isMoveInFlight, wouldGetOn } from './moves.ts';
 import { nextReturn, overdueReboot, overdueVms, type Timers } from './rollout-vms.ts';
 
 /** One host of a rollout, with its member of the cluster. */
@@ -34,6 +37,9 @@ export const SILENT_MS = 60_000;
  * may have to activate its previous system. With a reboot it restarts twice: into the new system, and back.
  */
 export const RETURN_MS = { live: 900_000, reboot: 1_500_000 } as const;
+
+/** Most hosts that go from their drain to their switch in one pass. For each, `apply` looks at all hosts of the rollout. */
+const DRAINED_PER_PASS = 16;
 
 /** Time in ms that a host may be silent since its turn began. */
 function silenceOf({ spec }: Rollout, one: RolloutHost): number {
@@ -79,6 +85,8 @@ interface Look {
   readonly view: LeaderView;
   readonly lost: readonly number[];
   readonly timers: Timers;
+  /** The length of the pause between two servers, while it lasts. Otherwise 0. */
+  readonly pauseMs: number;
 }
 
 /** Whether a draining host may switch, or drops out after an abort. */
@@ -89,6 +97,20 @@ function isDrainOver({ state, rollout, view, lost }: Look, { one, host }: Part):
   // A drain that was stuck may be about to go on.
   if (host.drain.outcome === 'stuck' && isMoveInFlight(view)) return false;
   return whyNotSwitch(state, rollout, one, host, lost) === undefined;
+}
+
+/** Ids of the hosts whose drain is over. If drains take turns, `stuck` may be out of date, so each pass confirms one. */
+function drainedHosts(look: Look): number[] {
+  const { state, rollout, parts, view } = look;
+  const over = parts.flatMap((part) => (isDrainOver(look, part) ? (part.host ?? []) : []));
+  const isUnsure = over.length > 0 && rollout.state !== 'stopping' && drainsTakeTurns(state);
+  const { sure = [], stuck = [] } = Object.groupBy(over, ({ drain }) =>
+    isUnsure && drain?.outcome === 'stuck' ? 'stuck' : 'sure',
+  );
+  const confirmed = inTurn(stuck, view.wallMs)
+    .slice(0, 1)
+    .filter((host) => !wouldGetOn(state, host, view));
+  return [...sure, ...confirmed].slice(0, DRAINED_PER_PASS).map(({ id }) => id);
 }
 
 /** Sends VMs to the hosts whose turn is over. A host keeps its list through its soak time, for VMs that fit only later. */
@@ -141,7 +163,7 @@ function nextControls(look: Look): RolloutControl[] {
   const aboutVms = goesOn(rollout) ? (overdueVms(state, rollout, all, timers) ?? nextSettling(look, all)) : undefined;
   if (aboutVms !== undefined) return [aboutVms];
   const others = (hostId: number) => lost.filter((id) => id !== hostId);
-  const drained = parts.filter((part) => isDrainOver(look, part)).map(({ one }) => one.hostId);
+  const drained = drainedHosts(look);
   if (drained.length > 0) return drained.map((hostId) => ({ type: 'drained', hostId, lost: others(hostId) }));
   if (open.length === 0) {
     const waits = parts.some(({ one, isSoaking }) => isSoaking || (goesOn(rollout) && isSettling(one)));
@@ -152,7 +174,7 @@ function nextControls(look: Look): RolloutControl[] {
   const hasYielded = all.some(({ step, yields }) => step === 'ready' && yields === true);
   const soaks = ({ host, isSoaking }: Part) => isSoaking && !(hasYielded && host?.reachable === true);
   const soaking = new Set(parts.filter(soaks).map(({ one }) => one.hostId));
-  const next = nextTurn(state, rollout, view.selfId, { lost, soaking });
+  const next = nextTurn(state, rollout, view.selfId, { lost, soaking, serverPauseMs: look.pauseMs });
   if (!('why' in next)) return [{ type: 'begin', ...next, lost: others(next.hostId) }];
   const step = inForce(state, 6) ? nextForHeld(look, next.held ?? []) : undefined;
   return step === undefined ? [] : [step];
@@ -166,6 +188,14 @@ function keyOf({ name }: Rollout, step: RolloutControl): string {
 export class Rollouts {
   /** When each of this leader's timers began. */
   #sinceMs = new Map<string, number>();
+  /** Number of turns that it has given to servers. The state shows a turn only later. */
+  #serverTurns = 0;
+  readonly #directHosts: number;
+
+  /** `directHosts` is the option of the loop. */
+  constructor(directHosts = Number.POSITIVE_INFINITY) {
+    this.#directHosts = directHosts;
+  }
 
   /** Call this when this host stops being leader. */
   clear(): void {
@@ -189,13 +219,36 @@ export class Rollouts {
       if (isFinished(rollout)) continue;
       const { name, createdIndex } = rollout;
       const parts = hostsOf(state, rollout).map((one) => this.#part(state, rollout, one, view, timers, nowMs));
-      for (const step of nextControls({ state, rollout, parts, view, lost: lostVoters(view, nowMs), timers })) {
+      const pauseMs = this.#pauseMs(state, rollout, timers);
+      for (const step of nextControls({
+        state,
+        rollout,
+        parts,
+        view,
+        lost: lostVoters(view, nowMs),
+        timers,
+        pauseMs,
+      })) {
         const key = keyOf(rollout, step);
         const command = { type: 'rolloutControl', name, createdIndex, step } as const;
-        if (!view.inFlight.has(key)) decisions.push({ type: 'command', key, command });
+        if (view.inFlight.has(key)) continue;
+        decisions.push({ type: 'command', key, command });
+        const begins = step.type === 'begin' ? state.host(step.hostId) : undefined;
+        if (begins !== undefined && isServer(begins)) this.#serverTurns += 1;
       }
     }
     return decisions;
+  }
+
+  /** Agents return to a server one after the other. If their other server went meanwhile, their VMs would be frozen. */
+  #pauseMs(state: ClusterState, { accepted }: Rollout, timers: Timers): number {
+    const pauseMs = serverPauseMs(state, this.#directHosts);
+    if (pauseMs === 0) return 0;
+    const servers = [...state.hosts()].filter(isServer);
+    const taken = takenHosts(state);
+    if (servers.some(({ id, reachable }) => taken.has(id) && (reachable || !accepted.includes(id)))) return pauseMs;
+    const present = servers.filter(({ reachable }) => reachable).map(({ id }) => id);
+    return timers.elapsedMs(`servers ${this.#serverTurns} ${present}`) < pauseMs ? pauseMs : 0;
   }
 
   #part(

@@ -16,6 +16,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { failureProblem } from '../machine/volume/room.ts';
 import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '../model/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { type Effort, searchesPerPass } from '../scheduler/effort.ts';
 import type { Decision, LeaderView } from './decision.ts';
 import { chooseReplicaHosts } from './replica-hosts.ts';
 
@@ -63,12 +64,12 @@ function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, eve
   return isOld(last, everySeconds, wallMs);
 }
 
-function planReplicas(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
+function planReplicas(state: ClusterState, vm: Vm, wallMs: number, effort: Effort): Decision[] {
   const { name, uid, replication } = vm;
   const [first] = vmVolumes(vm);
   if (first === undefined || vm.deleting || state.host(dataHostId(vm) ?? 0)?.reachable !== true) return [];
   const plan = replicaPlan(state, vm);
-  const chosen = plan && chooseReplicaHosts(state, vm, plan, wallMs);
+  const chosen = plan && chooseReplicaHosts(state, vm, plan, wallMs, effort);
   if (chosen?.hostIds.join() !== replication?.hostIds.join() || chosen?.problem !== replication?.problem) {
     return [decide(`vmReplicate/${uid}`, { type: 'vmReplicate', name, uid, hostIds: [], ...chosen })];
   }
@@ -103,13 +104,13 @@ export function ownFailover(state: ClusterState, vm: Vm, wallMs: number): Comman
   return choice.ok ? { type: 'vmUseReplica', name, snapshot: choice.replica.snapshot.id } : undefined;
 }
 
-function planVm(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
+function planVm(state: ClusterState, vm: Vm, wallMs: number, effort: Effort): Decision[] {
   const [first] = vmVolumes(vm);
   const moves = first !== undefined && moveSnapshotStep(state, vm) === 'due';
   const failover = ownFailover(state, vm, wallMs);
   return [
     ...(failover === undefined ? [] : [decide(`vmUseReplica/${vm.uid}`, failover)]),
-    ...planReplicas(state, vm, wallMs),
+    ...planReplicas(state, vm, wallMs, effort),
     ...(moves ? [due('move', first.uid, snapshotsOf(state, first, 'move')[0])] : []),
     ...vmVolumes(vm).flatMap((volume) => planSchedule(state, { volume, vm }, wallMs)),
   ];
@@ -123,7 +124,7 @@ function planSnapshot(state: ClusterState, snapshot: Snapshot): Decision[] {
 }
 
 /** One thing to look at. It reads the current state, so it may wait for any time. */
-type Look = (state: ClusterState, wallMs: number) => Decision[];
+type Look = (state: ClusterState, wallMs: number, effort: Effort) => Decision[];
 
 /** Everything to look at, with the VMs that wait for a host last, because looks are taken from the end. */
 function looksOf(state: ClusterState): Look[] {
@@ -140,7 +141,7 @@ function looksOf(state: ClusterState): Look[] {
   }
   const names = [...state.indexes.withVolumes].sort();
   for (const name of names.sort((a, b) => Number(state.waiting.has(a)) - Number(state.waiting.has(b)))) {
-    looks.push((now, wallMs) => [now.vm(name) ?? []].flat().flatMap((vm) => planVm(now, vm, wallMs)));
+    looks.push((now, wallMs, effort) => [now.vm(name) ?? []].flat().flatMap((vm) => planVm(now, vm, wallMs, effort)));
   }
   return looks;
 }
@@ -157,6 +158,13 @@ export class SnapshotControl {
       this.#passMs = nowMs;
       this.#looks = looksOf(state);
     }
-    return this.#looks.splice(-LOOKS_PER_CALL).flatMap((look) => look(state, wallMs));
+    const effort = { searches: searchesPerPass(state) };
+    const decisions: Decision[] = [];
+    for (let left = LOOKS_PER_CALL; left > 0 && effort.searches > 0; left--) {
+      const look = this.#looks.pop();
+      if (look === undefined) break;
+      decisions.unshift(...look(state, wallMs, effort));
+    }
+    return decisions;
   }
 }

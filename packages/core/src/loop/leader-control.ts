@@ -40,18 +40,7 @@ export class LeaderControl {
   readonly #leases: Leases;
   readonly #arrivals = new Arrivals();
   /** They decide in this order. */
-  readonly #controllers: readonly Controller[] = [
-    { plan: (state, nowMs, view) => plan(state, view, nowMs) },
-    new LockExpiry(),
-    new HoldExpiry(),
-    new Rollouts(),
-    new SnapshotControl(),
-    new ImageControl(),
-    new BackupControl(),
-    new StandbyControl(),
-    new ChannelControl(),
-    this.#arrivals,
-  ];
+  readonly #controllers: readonly Controller[];
   readonly #reachability = new UnreachableSince();
   /** Which hosts keep up with the log. */
   readonly keepingUp = new KeepingUp();
@@ -71,6 +60,18 @@ export class LeaderControl {
     this.#own = own;
     this.#heard = heard;
     this.#leases = leases;
+    this.#controllers = [
+      { plan: (state, nowMs, view) => plan(state, view, nowMs) },
+      new LockExpiry(),
+      new HoldExpiry(),
+      new Rollouts(options.directHosts),
+      new SnapshotControl(),
+      new ImageControl(),
+      new BackupControl(),
+      new StandbyControl(),
+      new ChannelControl(),
+      this.#arrivals,
+    ];
   }
 
   /** Call this when the applied state has changed. */

@@ -19,7 +19,8 @@ type Records = readonly (readonly [string, Uint8Array])[];
 interface Transfer {
   readonly term: number;
   readonly snapshot: SnapshotMeta;
-  readonly pieces: readonly Records[];
+  readonly pieces: Records[];
+  readonly uncut: Iterator<Records>;
   readonly cutAtMs: number;
   next: number;
   sentAtMs: number;
@@ -33,21 +34,29 @@ export interface SnapshotSenderHost {
   finished(to: NodeId, ok: boolean): void;
 }
 
-/** Splits records into pieces of about {@link CHUNK_BYTES}. Always returns at least one piece. */
-export function cutPieces(records: Iterable<readonly [string, Uint8Array]>): Records[] {
-  const pieces: Records[] = [];
+/** Splits records into pieces of about {@link CHUNK_BYTES}. Always gives at least one piece. */
+export function* cutPieces(records: Iterable<readonly [string, Uint8Array]>): Generator<Records> {
   let piece: (readonly [string, Uint8Array])[] = [];
   let bytes = 0;
   for (const record of records) {
+    if (bytes >= CHUNK_BYTES) {
+      yield piece;
+      [piece, bytes] = [[], 0];
+    }
     piece.push(record);
     bytes += record[0].length + record[1].length;
-    if (bytes < CHUNK_BYTES) continue;
-    pieces.push(piece);
-    piece = [];
-    bytes = 0;
   }
-  if (piece.length > 0 || pieces.length === 0) pieces.push(piece);
-  return pieces;
+  yield piece;
+}
+
+/** The piece with this number. Pieces are cut on demand, because a large state takes longer to encode than a heartbeat may wait. */
+function pieceOf({ pieces, uncut }: Transfer, number: number): Records | undefined {
+  while (pieces.length <= number) {
+    const next = uncut.next();
+    if (next.done) return undefined;
+    pieces.push(next.value);
+  }
+  return pieces[number];
 }
 
 /** The current transfers of this host, at most one per follower. */
@@ -59,7 +68,7 @@ export class SnapshotSender {
     this.#host = host;
   }
 
-  /** Starts a transfer. An earlier one to the same follower is dropped. */
+  /** Starts a transfer. An earlier one to the same follower is dropped. It reads the first records now, and others later. */
   start(
     to: NodeId,
     term: number,
@@ -70,7 +79,8 @@ export class SnapshotSender {
     const transfer = {
       term,
       snapshot,
-      pieces: cutPieces(records),
+      pieces: [],
+      uncut: cutPieces(records),
       cutAtMs: nowMs,
       next: 0,
       sentAtMs: nowMs,
@@ -114,8 +124,9 @@ export class SnapshotSender {
    */
   acknowledged(from: NodeId, index: number, next: number, nowMs: number): void {
     const transfer = this.#transfers.get(from);
-    if (transfer === undefined || transfer.snapshot.index !== index || next > transfer.pieces.length) return;
-    if (next === transfer.pieces.length) {
+    if (transfer === undefined || transfer.snapshot.index !== index) return;
+    if (pieceOf(transfer, next) === undefined) {
+      if (next !== transfer.pieces.length) return;
       this.#transfers.delete(from);
       this.#host.finished(from, true);
       return;
@@ -145,7 +156,7 @@ export class SnapshotSender {
   }
 
   #sendPiece(to: NodeId, transfer: Transfer, nowMs: number): void {
-    const records = transfer.pieces[transfer.next];
+    const records = pieceOf(transfer, transfer.next);
     if (records === undefined) return;
     transfer.sentAtMs = nowMs;
     this.#host.send(to, {
@@ -153,7 +164,7 @@ export class SnapshotSender {
       term: transfer.term,
       snapshot: transfer.snapshot,
       offset: transfer.next,
-      last: transfer.next === transfer.pieces.length - 1,
+      last: pieceOf(transfer, transfer.next + 1) === undefined,
       records,
       checksum: chunkChecksum(records),
     });

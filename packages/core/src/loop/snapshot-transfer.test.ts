@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import t from 'tap';
 import { SeededRandom } from '../base/random.ts';
+import { SampleCluster } from '../machine/sample.ts';
 import type { SnapshotAck, SnapshotChunk } from '../wire/peer-message.ts';
 import { chunkChecksum } from './snapshot-checksum.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
@@ -35,8 +36,8 @@ t.test('the checksum is CRC-32', async (t) => {
 });
 
 t.test('pieces are bounded, and there is always one', async (t) => {
-  t.equal(cutPieces([]).length, 1);
-  const pieces = cutPieces(records(100, 10_000));
+  t.equal([...cutPieces([])].length, 1);
+  const pieces = [...cutPieces(records(100, 10_000))];
   t.ok(pieces.length >= 4);
   for (const piece of pieces.slice(0, -1)) {
     const bytes = piece.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
@@ -117,4 +118,32 @@ t.test('a newer snapshot replaces the one under way; an older one is ignored', a
   t.same(receiver.receive(1, piece(40, 1, true)), { ack: null, complete: null });
   t.match(receiver.receive(1, piece(50, 1, true)), { complete: { snapshot: { index: 50 } } });
   t.match(receiver.receive(1, piece(50, 1, true)), { ack: { next: 2 }, complete: null }, 'the last piece again');
+});
+
+t.test('a large state is encoded piece by piece, as it was at the start', async (t) => {
+  const cluster = new SampleCluster();
+  for (let number = 0; number < 2_000; number++) cluster.create(`v${number}`);
+  const before = [...cluster.state.records()];
+  const { sender: from, sent, ended } = sender();
+  let encoded = 0;
+  function* counted() {
+    for (const record of cluster.state.records()) {
+      encoded++;
+      yield record;
+    }
+  }
+  from.start(2, 3, META, counted(), 0);
+  t.ok(encoded < before.length);
+  t.ok(cluster.assign('v999').ok && cluster.create('zz').ok);
+  while (ended.length === 0) from.acknowledged(2, META.index, sent.length, 0);
+  t.ok(
+    isDeepStrictEqual(
+      sent.flatMap((chunk) => chunk.records),
+      before,
+    ),
+  );
+  t.equal(
+    sent.findIndex(({ last }) => last),
+    sent.length - 1,
+  );
 });

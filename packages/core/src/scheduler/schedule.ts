@@ -7,6 +7,7 @@
  * all of it to users.
  */
 
+import { rotated } from '../base/in-turn.ts';
 import { type Steps, stride } from '../base/steps.ts';
 import type { Command } from '../machine/command.ts';
 import { isLasting, misfits } from '../machine/placement/fit.ts';
@@ -24,6 +25,7 @@ import { bestOf, type Candidates, candidates, type Kind, kindOf } from './candid
 import { explainUnplaceable, placedByHand, UNPLACEABLE_REASONS, type Unplaceable } from './feasible.ts';
 import { HostList } from './host-list.ts';
 import { PassLoads } from './loads.ts';
+import { portionOf } from './portion.ts';
 import { planPreemption } from './preemption.ts';
 import { type Question, weighAll, weighBest } from './weighing.ts';
 
@@ -139,9 +141,8 @@ class Pass {
   finish(): PlacementCommand[] {
     const isTold = ({ status }: Vm) => UNPLACEABLE_REASONS.has(status.reason);
     const told = this.#left.filter(({ vm }) => isTold(vm));
-    const first = told.length === 0 ? 0 : this.#state.index % told.length;
     const untold = this.#left.filter(({ vm }) => !isTold(vm));
-    for (const { vm, kind } of [...untold, ...told.slice(first), ...told.slice(0, first)]) {
+    for (const { vm, kind } of [...untold, ...rotated(told, this.#state.index)]) {
       if (!this.#reasons.has(kind)) {
         if (this.#reasons.size >= this.#limits.explanations) continue;
         const why = explainUnplaceable(vm, this.#hosts.all, this.#loads);
@@ -242,14 +243,17 @@ function base({ name, uid, modifiedIndex }: Vm): { name: string; uid: string; ba
 
 /**
  * Placement decisions for the pending VMs, made by the host with the id `by`. A VM whose reason has not changed gets no
- * command.
+ * command. With a `seed`, a very long queue is examined only in part.
  */
 export function schedule(
   state: ClusterState,
   by: number,
   limits: ScheduleLimits = SCHEDULE_LIMITS,
+  seed?: number,
 ): PlacementCommand[] {
-  return state.waiting.size === 0 ? [] : scheduleThese(state, queue(state), by, limits);
+  if (state.waiting.size === 0) return [];
+  const waiting = queue(state);
+  return scheduleThese(state, seed === undefined ? waiting : portionOf(state, waiting, seed), by, limits);
 }
 
 /**

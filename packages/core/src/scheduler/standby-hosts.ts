@@ -2,6 +2,7 @@
  * Chooses the standby hosts of a VM. A choice is kept while one of its hosts would take the VM, because each new host
  * costs a copy. Nothing here depends on time, so an idle cluster changes no choice.
  */
+import { rotated } from '../base/in-turn.ts';
 import { loadsWithout } from '../machine/move/moving.ts';
 import { type Misfit, misfitsOf, type Needs, needsOf } from '../machine/placement/fit.ts';
 import { needsStandby } from '../machine/standby/readiness.ts';
@@ -125,10 +126,8 @@ const GOOD_ENOUGH = 32;
 /** Hosts that are not chosen yet, best first. */
 function candidates(state: ClusterState, vm: Vm, home: Host, judge: StandbyJudge, kept: readonly Judged[]) {
   const found: { id: number; isGood: boolean; points: number; isApart: boolean; lot: number }[] = [];
-  const all = [...state.hosts()];
-  const first = lot(vm, home) % all.length;
   let [looks, good] = [0, 0];
-  for (const host of [...all.slice(first), ...all.slice(0, first)]) {
+  for (const host of rotated([...state.hosts()], lot(vm, home))) {
     if (good >= GOOD_ENOUGH) break;
     looks += 1;
     const takes = kept.some(({ id }) => id === host.id) ? 'never' : judge.takes(host);

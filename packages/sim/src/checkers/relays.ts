@@ -2,16 +2,25 @@
 
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { isTaken } from '@n3x/core/model/rollout-host';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
-import type { ObservedHost, WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
+
+/** Name of the rule that a rollout gives the agents time to return to a server before it takes the next one. */
+export const ROLLOUT_RELAYS = 'S6 rollout-relays';
+/** That time in ms per agent, less the drift of a leader's clock. */
+const PAUSE_MS = 80;
 
 /** Watches who sends what to agents. */
 export class RelayRules implements WorldObserver {
   readonly counts = { feeds: 0, relayedSnapshots: 0, relayedLeases: 0, relayChanges: 0, forgedFeeds: 0 };
   readonly #directHosts: number;
   readonly #relayOf = new Map<NodeId, NodeId>();
+  readonly #takenServers = new Set<NodeId>();
+  #returnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(directHosts: number) {
     this.#directHosts = directHosts;
@@ -24,6 +33,28 @@ export class RelayRules implements WorldObserver {
     else if (message.type === 'follow' && message.beat > 0 && this.#relayOf.get(host.id) !== to) {
       this.#relayOf.set(host.id, to);
       this.counts.relayChanges++;
+    }
+  }
+
+  /** Processes the changes of one entry, which has led to `state`. Throws `Violation`. */
+  applied(changes: readonly ObjectChange[], state: ClusterState | undefined, nowMs: number): void {
+    if (state === undefined) return;
+    for (const { object } of changes) {
+      if (object?.kind !== 'rollouthost') continue;
+      const host = state.host(object.hostId);
+      if (host === undefined || host.settings.role === 'agent') continue;
+      if (!isTaken(object)) {
+        if (this.#takenServers.delete(host.id) && host.reachable) this.#returnedMs = nowMs;
+      } else if (!this.#takenServers.has(host.id)) {
+        this.#takenServers.add(host.id);
+        const agents = [...state.hosts()].filter(({ settings }) => settings.role === 'agent').length;
+        const pauseMs = Math.round(nowMs - this.#returnedMs);
+        if (state.hostCount > this.#directHosts && 2 * agents > state.hostCount && pauseMs < agents * PAUSE_MS)
+          throw new Violation(
+            ROLLOUT_RELAYS,
+            `${host.name} begins ${pauseMs} ms after another server, with ${agents} agents`,
+          );
+      }
     }
   }
 

@@ -36,6 +36,7 @@ import { STAYS_PROTECTED } from '../checkers/protected-vms.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
 import { ACKNOWLEDGED, INVARIANTS, ONCE } from '../checkers/reference-machine.ts';
+import { ROLLOUT_RELAYS } from '../checkers/relays.ts';
 import { REPLACED_KEPT, REPLICA_REMAINS } from '../checkers/replicas.ts';
 import { RESTART_POLICY } from '../checkers/restarts.ts';
 import {
@@ -143,6 +144,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [ROLLOUT_REVISION]: 'all hosts of a rollout build the same revision of its flake',
   [ROLLOUT_TRUTH]: 'every host of a rollout ends with the system that is reported',
   [ROLLOUT_HOOKS]: 'a host changes only between its two hooks',
+  [ROLLOUT_RELAYS]: 'agents get time to return to a server before a rollout takes the next one',
   [ROLLOUT_PAUSE]: 'a rollout takes no further host after a failure until a user decides',
   [SET_SPARED]: 'drains, rebalancing and reboots of rollouts never take down more VMs of a set than allowed',
   [ROLLOUT_WAITS]: 'a rollout goes on only when the VMs that it has moved or stopped are ready again',

@@ -1,10 +1,12 @@
 /** Explains each rule: its promise, the meaning of a violation, and the relevant events. */
+
 import { BACKUP_MEANINGS } from './backup-meanings.ts';
 import { IMAGE_MEANINGS } from './image-meanings.ts';
 import { MIRROR_MEANINGS } from './mirror-meanings.ts';
 import { NETWORK_MEANINGS } from './network-meanings.ts';
 import { POOL_MEANINGS } from './pool-meanings.ts';
 import { PROTECTED_MEANINGS } from './protected-meanings.ts';
+import { ROLLOUT_MEANINGS } from './rollout-meanings.ts';
 import { SNAPSHOT_MEANINGS } from './snapshot-meanings.ts';
 
 /** Kinds of events that a story can show. */
@@ -162,6 +164,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
   ...BACKUP_MEANINGS,
   ...MIRROR_MEANINGS,
   ...POOL_MEANINGS,
+  ...ROLLOUT_MEANINGS,
   ...IMAGE_MEANINGS,
   'S5 replica-newest': {
     promise: 'A VM fails over to the newest replica that the log knows.',
@@ -277,32 +280,6 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A daemon acted on such a VM or volume. It mistook the ids of the other cluster for its own. Look at how the machine got its disks, and at the mark next to the VM or volume.',
     shows: ['entries', 'applies'],
   },
-  'S6 rollout-limit': {
-    promise: 'A rollout changes the systems of at most as many hosts at the same time as its user allows.',
-    broken:
-      'One host more was changing. Look at the steps of the rollout before: which host lost its place in the count while its system was still changing?',
-    shows: ['entries', 'applies'],
-  },
-  'S6 rollout-quorum': {
-    promise:
-      'A rollout takes a voter only while the others can lose one more, or while all of them are well. So it never brings the cluster close to losing its quorum.',
-    broken:
-      'A voter was taken although others had long been down. Look at when the leader last heard from them, and at the step that gave the host its turn.',
-    shows: ['heartbeats', 'entries', 'applies'],
-  },
-  'S6 rollout-truth': {
-    promise:
-      'Every host that a rollout touches ends with its new system or with its previous one, also after a power cut. The cluster shows which.',
-    broken:
-      'The host runs another system than the one it was reported with. Look at the last report of the host, and at whether its timer or a restart came in between.',
-    shows: ['entries', 'applies'],
-  },
-  'S6 rollout-revision': {
-    promise: 'All hosts of a rollout build the same revision of its flake, also if the branch moves on meanwhile.',
-    broken:
-      'Two hosts have built different revisions. Look at the revisions that hosts reported, and at which one the rollout took.',
-    shows: ['entries', 'applies'],
-  },
   'S4 shared-slots': {
     promise:
       'A host of a rollout with a lock is away only while it holds a slot of that lock. So all users of the lock together never exceed its number of slots.',
@@ -314,11 +291,6 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     promise: 'Drains, rebalancing and rollouts stop a ready VM of a set only while the set can spare it.',
     broken:
       'A VM was stopped while too many others were down. Look at the entries that began its move and let it leave.',
-    shows: ['entries', 'applies'],
-  },
-  'L2 rollout-waits': {
-    promise: 'A rollout goes on only when the VMs that it has moved or stopped are ready again.',
-    broken: 'A host began or switched, or the rollout ended, too early. Look at the last reports about the VM.',
     shows: ['entries', 'applies'],
   },
   'L2 pause-holds': {
@@ -346,11 +318,6 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'The other hosts are left without a quorum. Look at the configuration when the host got its turn.',
     shows: ['entries', 'applies'],
   },
-  'S6 rollout-hooks': {
-    promise: 'A host changes only after its first hook, and counts as well only after its second.',
-    broken: 'A hook had failed or not ended, or a set lost a member during it. Look at the reports of that host.',
-    shows: ['entries', 'applies'],
-  },
   'shaping-ends': {
     promise: 'An order shapes a host for no longer than its time.',
     broken: 'A host began the order again, or with too much time. Look at the restarts of its daemon.',
@@ -359,11 +326,6 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
   'shaping-shown': {
     promise: 'The cluster shows that a host is shaped, for as long as it is.',
     broken: 'The order left the state before its host had ended it. Look at the last entries about that host.',
-    shows: ['entries', 'applies'],
-  },
-  'S6 rollout-pause': {
-    promise: 'When a host fails in a rollout, no further host begins until a user has decided.',
-    broken: 'Another host was given its turn after a failure. Look at the order of the two entries.',
     shows: ['entries', 'applies'],
   },
   'full-disk-lets-go': {

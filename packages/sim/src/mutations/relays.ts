@@ -4,6 +4,11 @@ import type { Mutation } from './mutation.ts';
 /** The planted bugs of relays. */
 export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
+    ...{ name: 'servers-in-a-row', summary: 'a rollout takes the next server before the agents are back' },
+    ...{ budget: 30, workload: 'relay-rollouts', profile: 'default', hosts: 3 },
+    rewrites: [{ find: 'serverPauseMs: look.pauseMs', replace: 'serverPauseMs: 0' }],
+  },
+  {
     ...{ name: 'relay-feeds-uncommitted', summary: 'a relay passes on entries that are not committed' },
     ...{ budget: 30, workload: 'relay-clients', profile: 'contested', hosts: 3 },
     rewrites: [

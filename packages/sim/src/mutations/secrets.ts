@@ -9,13 +9,15 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     ...WHERE,
     name: 'secret-for-every-agent',
     summary: 'the secret of a VM is wrapped for all agents',
-    rewrites: [{ find: 'ofVms.has(host.id)', replace: 'ofVms.size > 0' }],
+    rewrites: [
+      { find: '[...ofVms].map((id) => state.host(id ?? 0))', replace: '(ofVms.size > 0 ? state.hosts() : [])' },
+    ],
   },
   {
     ...WHERE,
     name: 'secret-for-no-agent',
     summary: 'an agent gets no wrap for its VM',
-    rewrites: [{ find: 'ofVms.has(host.id)', replace: 'false' }],
+    rewrites: [{ find: '[...ofVms].map((id) => state.host(id ?? 0))', replace: '[]' }],
   },
   {
     ...WHERE,

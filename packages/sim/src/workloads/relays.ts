@@ -1,6 +1,7 @@
 /** A cluster whose agents follow relays. Where agents are confined, one of them also pretends to be a relay. */
 
 import type { Random } from '@n3x/core/base/random';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isGuarded } from '@n3x/core/machine/user/guarded';
 import { RelayRules } from '../checkers/relays.ts';
 import type { World } from '../world/world.ts';
@@ -33,11 +34,16 @@ class FalseRelay extends Recurring {
 }
 
 /** The parts of a cluster whose agents follow relays once it has more than `directHosts` hosts. */
-export function relayParts(world: () => World, random: Random, directHosts: number): Parts {
+export function relayParts(
+  world: () => World,
+  agreed: () => ClusterState | undefined,
+  random: Random,
+  directHosts: number,
+): Parts {
   const rules = new RelayRules(directHosts);
   let liar: FalseRelay | undefined;
   return {
-    rules: { counts: rules.counts, applied: () => undefined },
+    rules: { counts: rules.counts, applied: (changes) => rules.applied(changes, agreed(), world().timeline.nowMs) },
     observer: rules,
     around: (inner) => ({
       ...inner,

@@ -39,6 +39,6 @@ export function partsOf(
   if (mirrors) parts.push(new MirrorParts(world, state, random, mirrors, trustsLeases));
   if (workload.installs) parts.push(new InstallParts(world, state, random.fork('installs')));
   if (workload.shaping) parts.push(new ShapingParts(world, state, random.fork('shaping')));
-  if (workload.directHosts) parts.push(relayParts(world, random.fork('relays'), workload.directHosts));
+  if (workload.directHosts) parts.push(relayParts(world, state, random.fork('relays'), workload.directHosts));
   return parts;
 }

@@ -182,7 +182,8 @@ export function hostNetworks(state: ClusterState, hostId: number): HostNetworks 
 function sameMac(state: ClusterState, vm: Vm, network: string, mac: string): string | undefined {
   if (vm.spec.source.kind !== 'flake') return undefined;
   for (const other of state.vms()) {
-    if (other.name === vm.name) continue;
+    const hasIt = other.allocation.macs.includes(mac) || other.status.evaluated?.taps?.some((tap) => tap.mac === mac);
+    if (other.name === vm.name || !hasIt) continue;
     if (connected(state, other).some((one) => one.on.name === network && one.mac === mac)) return other.name;
   }
   return undefined;

@@ -1,9 +1,12 @@
+import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { allNetworks, type NetworkFacts, type ObservedNetwork } from '../../ports/networks.ts';
-import type { Schedule } from '../worker.ts';
 import { type Turn, Worker } from '../worker.ts';
 import { AddressReports } from './address-reports.ts';
 import { hostNetworks } from './host-networks.ts';
+
+/** Each run goes through the names of all VMs. So it rests for a tick per so many, unless one of its guests has started. */
+const REST = { vmsPerTick: 500, ticksMin: 2, ticksMax: 20 };
 
 /** The networks of one host. */
 export class NetworkWorker extends Worker<'networks'> {
@@ -15,13 +18,12 @@ export class NetworkWorker extends Worker<'networks'> {
   #toldIndex = 0;
   /** Whether the host was told to have any network. */
   #hasNetworks = false;
-  /** Each run goes through the names of all VMs, which may be many. */
-  protected override readonly schedule: Schedule = {
+  protected override readonly schedule = {
     pollTicks: 50,
-    restTicks: 2,
+    restTicks: REST.ticksMin,
     // After a reboot, the VMs that stay with the host need their networks.
-    runsAlone: true,
-    revision: (state) => state.index,
+    runsAlone: true as const,
+    revision: (state: ClusterState) => state.index,
   };
 
   /** The networks as last found, by name. */
@@ -54,12 +56,14 @@ export class NetworkWorker extends Worker<'networks'> {
   guestsChanged(): void {
     if (!this.#hasNetworks) return;
     this.#told = undefined;
+    this.schedule.restTicks = REST.ticksMin;
     this.wake();
   }
 
   protected reconcile({ state, current, nowMs }: Turn): void {
     for (const report of current ? this.#reports.due(state, this.host.id, this.#observed, nowMs) : [])
       this.host.offer(`vmAddressesSeen/${report.uid}`, report);
+    this.schedule.restTicks = Math.min(REST.ticksMax, REST.ticksMin + Math.floor(state.vmCount / REST.vmsPerTick));
     const networks = hostNetworks(state, this.host.id);
     const text = JSON.stringify(networks);
     this.#toldIndex = state.index;

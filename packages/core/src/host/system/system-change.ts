@@ -6,7 +6,9 @@
  * the host back. So the cluster may have allowed a system that the host did not keep; what the host reports at the end
  * is what happened.
  */
+
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
+import { queuedBuilders } from '../../machine/rollout/fleet.ts';
 import { hostOf } from '../../machine/rollout/guard.ts';
 import { revisionStep } from '../../machine/rollout/revision.ts';
 import { activeOf } from '../../machine/rollout/rollout.ts';
@@ -131,6 +133,8 @@ export function nextSystemStep(state: ClusterState, hostId: number, system: Obse
   if (rollout === undefined || one === undefined) return undefined;
   if (change !== undefined) return goOn(state, rollout, one, change, system);
   if (one.step === 'building') {
+    const hasBuilt = system.built?.createdIndex === rollout.createdIndex;
+    if (!hasBuilt && queuedBuilders(state, rollout).has(hostId)) return undefined;
     const step = revisionStep(state, rollout, hostId);
     return step === 'wait' ? undefined : reportBuilt(rollout, system, step === 'lock');
   }

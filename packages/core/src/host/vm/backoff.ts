@@ -128,7 +128,7 @@ export class Backoff implements BackoffView {
   }
 
   /** Forgets all VMs except these. */
-  keep(names: ReadonlySet<string>): void {
+  keep(names: Pick<ReadonlySet<string>, 'has'>): void {
     for (const name of this.#attempts.keys()) if (!names.has(name)) this.#attempts.delete(name);
   }
 }

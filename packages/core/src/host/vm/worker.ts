@@ -142,6 +142,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action);
       return;
     }
+    const found = this.#observed;
+    this.#backoff.keep({ has: (name) => state.vm(name) !== undefined || found.some((vm) => vm.name === name) });
     for (const name of unwanted) this.#cancel((action) => actionName(action) === name && !isLookup(action));
     const moment = { state, observed: this.#observed, nowMs, toldIndex: this.#networks.toldIndex };
     for (const action of this.#stops.due(actions, moment)) this.#perform(action);

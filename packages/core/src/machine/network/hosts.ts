@@ -11,14 +11,14 @@ import type { NetworkCommand } from './commands.ts';
 /** Hosts that keep their addresses, and hosts that need one. A host gives up an address that the user has excluded. */
 function differences(state: ClusterState, network: Network) {
   const { hosts = [], spec } = network;
+  let spare: HostAddress | undefined;
   const needsAnother = (host: HostAddress, family: Family): boolean => {
     const address = host[family];
     if (address !== undefined) return isExcluded(spec, address);
+    if (spec[family] === undefined) return false;
     // The network was full when the host came.
-    return (
-      spec[family] !== undefined &&
-      draftHosts(state, network, [host.id]).networks[0]?.hosts?.at(-1)?.[family] !== undefined
-    );
+    spare ??= draftHosts(state, network, [host.id]).networks[0]?.hosts?.at(-1);
+    return spare?.[family] !== undefined;
   };
   const kept = hosts.filter(
     (host) => state.host(host.id) !== undefined && !FAMILIES.some((family) => needsAnother(host, family)),

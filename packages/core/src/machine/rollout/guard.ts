@@ -2,11 +2,13 @@
  * Decides whether the cluster can spare a host now, for a rollout or for a claim on a lock. Also finds the records of a
  * rollout's hosts.
  */
+
 import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import type { Rollout } from '../../model/rollout.ts';
 import { isTaken, type RolloutHost, rolloutHostName } from '../../model/rollout-host.ts';
 import { inForce } from '../in-force.ts';
+import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Most names in one message. */
@@ -18,9 +20,9 @@ export function listed(names: readonly string[]): string {
 }
 
 /** The records of a rollout's hosts. */
-export function hostsOf(state: ClusterState, rollout: Rollout): RolloutHost[] {
-  return rollout.hosts.flatMap((hostId) => hostOf(state, rollout, hostId) ?? []);
-}
+export const hostsOf = memo((state, rollout: Rollout): readonly RolloutHost[] =>
+  rollout.hosts.map((hostId) => hostOf(state, rollout, hostId)).filter((one) => one !== undefined),
+);
 
 /** The record of one host. */
 export function hostOf(state: ClusterState, rollout: Rollout, hostId: number): RolloutHost | undefined {
@@ -57,21 +59,20 @@ export function yieldsVote(state: ClusterState, hostId: number): boolean {
   return false;
 }
 
-function otherMembers(state: ClusterState, host: Host): Host[] {
-  return [...state.hosts()].filter(
-    ({ id, membership }) => id !== host.id && membership !== 'leaving' && membership !== 'lost',
-  );
+function isOtherMember({ id, membership }: Host, host: Host): boolean {
+  return id !== host.id && membership !== 'leaving' && membership !== 'lost';
 }
 
 /** Whether the cluster is more than this host. */
 export function hasOtherMembers(state: ClusterState, host: Host): boolean {
-  return otherMembers(state, host).length > 0;
+  for (const other of state.hosts()) if (isOtherMember(other, host)) return true;
+  return false;
 }
 
 /** Why the vote of `host` has to move before a rollout takes it, in one line; undefined when it need not. */
 export function whyOnlyVoter(state: ClusterState, host: Host): string | undefined {
   if (host.membership !== 'voter' || !inForce(state, 6)) return undefined;
-  const others = otherMembers(state, host);
+  const others = [...state.hosts()].filter((other) => isOtherMember(other, host));
   if (others.length === 0 || others.some(({ membership }) => membership === 'voter')) return undefined;
   const only = `${host.name} is the only voter`;
   const able = others.filter(({ settings }) => settings.role !== 'agent');

@@ -2,13 +2,16 @@
  * The turns of a rollout's hosts. The leader asks here whose turn it is, `apply` checks that host again, and users see
  * the same reasons for waiting.
  */
+
 import type { Host } from '../../model/host.ts';
 import { type Rollout, shareOf } from '../../model/rollout.ts';
 import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import { whyNoSlot } from '../lock/slots.ts';
 import { netbootHold } from '../netboot/trials.ts';
+import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
+import { BUILDERS_MAX, isServer } from './fleet.ts';
 import { hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
 import { isSettling, rebootHold, whoIsNotReady } from './vms.ts';
 
@@ -18,6 +21,8 @@ export interface Present {
   readonly lost: readonly number[];
   /** Ids of updated hosts that have not been well for the soak time yet. */
   readonly soaking: ReadonlySet<number>;
+  /** The length of the pause between two servers, while it lasts. */
+  readonly serverPauseMs?: number;
 }
 
 /** Names as the subject of a sentence: `n1 is`, `n1, n2 are`. */
@@ -45,11 +50,12 @@ function onProbation(all: readonly RolloutHost[], now: Present): RolloutHost[] {
 }
 
 /** Why no host may begin or switch, whatever the limits, in one line; undefined when nothing is wrong. */
-function whatIsWrong(state: ClusterState, rollout: Rollout, all: readonly RolloutHost[]): string | undefined {
+const whatIsWrong = memo((state, rollout: Rollout): string | undefined => {
   const failures = rollout.state === 'running' ? newFailuresOf(state, rollout) : [];
   if (failures.length > 0) return `${listed(failures.map((one) => one.host))} failed`;
+  const all = hostsOf(state, rollout);
   return whoIsNotReady(state, rollout, all);
-}
+});
 
 /** Why no host may begin now, in one line; undefined when some may. */
 function whyNobody(
@@ -58,12 +64,13 @@ function whyNobody(
   all: readonly RolloutHost[],
   now: Present,
 ): string | undefined {
-  const wrong = whatIsWrong(state, rollout, all);
+  const wrong = whatIsWrong(state, rollout);
   if (wrong !== undefined) return wrong;
   const taken = all.filter(isTaken);
   const soaking = onProbation(all, now);
   const away = taken.length + soaking.length;
-  const well = all.filter((one) => (one.step === 'updated' || one.step === 'tried') && !soaking.includes(one)).length;
+  const hasPassed = ({ step }: RolloutHost) => step === 'updated' || step === 'tried';
+  const well = all.filter(hasPassed).length - soaking.filter(hasPassed).length;
   const { canary, maxUnavailable } = rollout.spec;
   // While canaries are under way or soaking, no other host begins.
   const areCanaries = rollout.state === 'running' && away + well >= canary && well < canary;
@@ -84,6 +91,12 @@ function whyNotThisOne(state: ClusterState, rollout: Rollout, host: Host, now: P
   );
 }
 
+/** Why a server has to wait for the agents, in one line; undefined for other hosts, and after the pause. */
+function whyNoServer(host: Host, { serverPauseMs = 0 }: Present): string | undefined {
+  if (serverPauseMs === 0 || !isServer(host)) return undefined;
+  return `${host.name} serves agents, so it waits until no server has changed for ${Math.ceil(serverPauseMs / 1000)} s`;
+}
+
 /** Why a host that is draining may not switch yet, in one line; undefined when it may. */
 export function whyNotSwitch(
   state: ClusterState,
@@ -94,7 +107,7 @@ export function whyNotSwitch(
 ): string | undefined {
   if (!inForce(state, 6)) return whyNeeded(state, host, lost);
   if (rollout.state === 'paused') return 'the rollout is paused';
-  const wrong = whatIsWrong(state, rollout, hostsOf(state, rollout));
+  const wrong = whatIsWrong(state, rollout);
   if (wrong !== undefined) return wrong;
   const { drain, name } = host;
   if (drain === undefined)
@@ -129,13 +142,19 @@ export function nextTurn(
   const nobody = whyNobody(state, rollout, all, now);
   if (nobody !== undefined) return { why: nobody };
   let why: string | undefined;
+  // When hosts build in waves, the leader is often the only one that is ready.
+  const isEarly =
+    all.length > BUILDERS_MAX && all.some(({ step, hostId }) => step === 'building' && state.host(hostId)?.reachable);
   const inOrder = [
     ...ready.filter(({ hostId }) => hostId !== leaderId),
-    ...ready.filter(({ hostId }) => hostId === leaderId),
+    ...ready.filter(({ hostId }) => hostId === leaderId && !isEarly),
   ];
   for (const one of inOrder) {
     const host = state.host(one.hostId);
-    const reason = host === undefined ? `${one.host} is no member any more` : whyNotThisOne(state, rollout, host, now);
+    const reason =
+      host === undefined
+        ? `${one.host} is no member any more`
+        : (whyNotThisOne(state, rollout, host, now) ?? whyNoServer(host, now));
     if (reason === undefined) return { hostId: one.hostId };
     why ??= reason;
   }

@@ -1,7 +1,9 @@
 /** Who may read a secret. Servers use these rules to make wraps, and `apply` uses them to check each wrap. */
+
 import type { Host } from '../../model/host.ts';
 import { moveTargetId } from '../../model/move.ts';
-import { isForHost, RECOVERY, type Secret, type Wrap } from '../../model/secret.ts';
+import { RECOVERY, type Secret, type Wrap } from '../../model/secret.ts';
+import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { SecretUses } from './uses.ts';
 
@@ -13,9 +15,13 @@ function isInGroup({ membership }: Host): boolean {
   return membership === 'voter' || membership === 'learner';
 }
 
+const allButAgents = memo((state): readonly Host[] =>
+  [...state.hosts()].filter((host) => host.settings.role !== 'agent'),
+);
+
 /** The members that read all secrets, so that they can wrap them for others. */
 export function servers(state: ClusterState): Host[] {
-  return [...state.hosts()].filter((host) => host.settings.role !== 'agent' && isInGroup(host));
+  return allButAgents(state).filter(isInGroup);
 }
 
 /** Whether the secret has a wrap for one of the host's keys. */
@@ -34,10 +40,15 @@ export function isRecoverable(state: ClusterState, { wraps }: Secret): boolean {
 }
 
 function entitled(state: ClusterState, secret: Readable, uses: SecretUses): Host[] {
+  if (secret.hosts === 'all') return [...state.hosts()];
   const ofVms = new Set((uses.get(secret.name) ?? []).flatMap((vm) => [vm.assignment?.hostId, moveTargetId(vm)]));
-  return [...state.hosts()].filter(
-    (host) => host.settings.role !== 'agent' || ofVms.has(host.id) || isForHost(secret, host.name),
-  );
+  const others = [
+    ...[...ofVms].map((id) => state.host(id ?? 0)),
+    ...secret.hosts.map((name) => state.hostByName(name)),
+  ];
+  return [...new Set([...allButAgents(state), ...others])]
+    .filter((host) => host !== undefined)
+    .sort((a, b) => a.id - b.id);
 }
 
 function isSameReader(one: Reader, other: Reader): boolean {

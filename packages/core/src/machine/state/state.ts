@@ -31,6 +31,7 @@ export class ClusterState {
   readonly limits: StateLimits;
   readonly #tables: StateTables;
   #index = 0;
+  #version = 0;
   /** Computed on first use: the simulator asks at every index, a daemon never does. */
   #hash: RecordHash | undefined;
   /** Records that changed since they were last hashed. Never more than there are or were hashed. */
@@ -71,6 +72,11 @@ export class ClusterState {
   /** Raft index of the last applied entry. */
   get index(): number {
     return this.#index;
+  }
+
+  /** Changes with every modification of an object. Local to this object, never replicated. */
+  get version(): number {
+    return this.#version;
   }
 
   /** Records that the entry at `index` was applied. */
@@ -211,9 +217,9 @@ export class ClusterState {
     return this.#tables.objects();
   }
 
-  /** The whole state as records, in key order. Invalid after the next change. */
+  /** The whole state as records, in key order. Changes after the first record was read do not affect the others. */
   *records(): Generator<readonly [string, Uint8Array]> {
-    for (const object of this.objects()) yield [recordKey(object), encodeRecord(object)];
+    for (const object of [...this.objects()]) yield [recordKey(object), encodeRecord(object)];
   }
 
   /** 16 hex digits that almost certainly differ if two states differ. The index is not included. */
@@ -238,11 +244,13 @@ export class ClusterState {
 
   /** Like {@link StateTables.put}. */
   put(object: RecordObject): RecordObject | undefined {
+    this.#version += 1;
     return this.#tables.put(object);
   }
 
   /** Like {@link StateTables.delete}. */
   delete(object: RecordObject): void {
+    this.#version += 1;
     this.#tables.delete(object);
   }
 }

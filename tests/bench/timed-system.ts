@@ -1,0 +1,55 @@
+/** A NixOS system on which each action succeeds after a fixed time. */
+import { sampleSystem } from '@n3x/core/machine/sample-rollout';
+import type { DriverInput } from '@n3x/core/ports/driver-input';
+import type { ObservedChange, ObservedSystem, SystemAction, SystemPort } from '@n3x/core/ports/system';
+
+const ACTION_MS = 500;
+const WATCH_MS = 60_000;
+const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
+const PASSED = { ok: true, message: '' };
+
+function after(system: ObservedSystem, action: SystemAction): ObservedSystem {
+  const { change, ...rest } = system;
+  const changed = (part: Partial<ObservedChange>) =>
+    change === undefined ? system : { ...system, change: { ...change, ...part } };
+  switch (action.type) {
+    case 'lock':
+      return { ...system, locked: action };
+    case 'build':
+      return { ...system, built: { createdIndex: action.createdIndex, to: NEW, way: 'live', message: '' } };
+    case 'arm':
+      return {
+        ...system,
+        change: { token: action.change.token, decision: 'open', armed: true, isOver: false, message: '' },
+      };
+    case 'activate':
+      return { ...changed({ activated: PASSED }), running: NEW };
+    case 'check':
+      return changed({ checked: PASSED });
+    case 'keep':
+      return changed({ decision: 'keep' });
+    case 'commit':
+      return { ...changed({ isOver: true }), next: NEW };
+    case 'forget':
+      return rest;
+    case 'watch':
+      return system;
+    default:
+      throw new Error(`this system cannot ${action.type}`);
+  }
+}
+
+/** `tell` must pass its input to the loop only later. */
+export function timedSystem(tell: (input: DriverInput) => void): SystemPort {
+  let system: ObservedSystem = { running: OLD, next: OLD };
+  tell({ type: 'systemObserved', system });
+  const finish = (token: number, action: SystemAction): void => {
+    system = after(system, action);
+    tell({ type: 'systemObserved', system });
+    tell({ type: 'systemDone', token, outcome: { ok: true } });
+  };
+  return {
+    perform: (token, action) => void setTimeout(finish, action.type === 'watch' ? WATCH_MS : ACTION_MS, token, action),
+    cancel: () => undefined,
+  };
+}
