@@ -208,6 +208,8 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
     await filter('ip6tables', 1);
     await drop('ip6');
     await says('bridge-nf-call-ip6tables to 0');
+    await host.must('nft', 'add chain ip6 other KUBE-SERVICES');
+    await says('Kubernetes needs it');
     await host.must('nft', 'delete table ip6 other');
   });
 

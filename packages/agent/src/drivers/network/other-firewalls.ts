@@ -37,6 +37,14 @@ interface Hindrance {
   readonly match?: string;
   /** The sysctl that must be 0, if that is the way out. */
   readonly setting?: string;
+  /** Set if that would break Kubernetes on this host. */
+  readonly isNeeded?: true;
+}
+
+/** A harm of br_netfilter with its way out. */
+function ofSetting(harm: string, setting: string, chains: string): Hindrance {
+  if (!/^\s*chain KUBE-/m.test(chains)) return { setting, message: `${harm}: set ${setting} to 0` };
+  return { isNeeded: true, message: `${harm}: Kubernetes needs it on this host, so run these VMs on another one` };
 }
 
 async function isOn(setting: string): Promise<boolean> {
@@ -76,7 +84,7 @@ export async function hindrance(exec: Exec, chains: string, wanted: HostNetworks
   const { networks, lans = [], clusterPorts = [] } = wanted;
   for (const [family, setting] of Object.entries(BRIDGED)) {
     const harm = (await isOn(setting)) ? await harmOnBridges(exec, chains, wanted, family) : undefined;
-    if (harm !== undefined) return { setting, message: `br_netfilter ${harm}: set ${setting} to 0` };
+    if (harm !== undefined) return ofSetting(`br_netfilter ${harm}`, setting, chains);
   }
   const seesBridges = await isOn(BRIDGED.ip);
   const forwards = clusterPorts.length > 0 || lans.some((lan) => hasPorts(lan, wanted));
@@ -100,10 +108,11 @@ export async function hindrance(exec: Exec, chains: string, wanted: HostNetworks
   }
   // NixOS drops packets that do not come from where the host would send the answer.
   if (seesBridges && /chain \S*rpfilter /.test(chains) && networks.some(({ external }) => external !== undefined)) {
-    return {
-      message:
-        'through br_netfilter, its reverse path filter may drop packets for VMs on VLANs: set net.bridge.bridge-nf-call-iptables to 0',
-    };
+    return ofSetting(
+      'through br_netfilter, its reverse path filter may drop packets for VMs on VLANs',
+      BRIDGED.ip,
+      chains,
+    );
   }
   return undefined;
 }

@@ -1,5 +1,7 @@
 /** Reads a cluster of k3s, and runs k3s-node.sh in its VMs. */
 
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -62,6 +64,10 @@ export class K3s {
     this.context = context;
     this.name = clusterName(context.project, name);
     this.#flags = flags;
+    // ssh would only warn. It expands `~` and `%` itself.
+    const { identity } = flags;
+    if (identity !== undefined && !/^~|%/.test(identity) && !existsSync(resolve(context.terminal.cwd, identity)))
+      throw new N3xError(ERROR_CODES.invalid, `--identity: ${identity} does not exist: name the file of a private key`);
   }
 
   /** The end of the verb's time. */

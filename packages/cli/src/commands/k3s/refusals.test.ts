@@ -16,6 +16,7 @@ const WRONG = {
   'k3s create lab --ipv4 10.43.0.0/24': /services/,
   'k3s create a";b': /not a name/,
   'k3s scale lab --servers 4': /use 3 or 5/,
+  'k3s status lab -i no-such-key': /no-such-key does not exist/,
   'k3s scale lab': /--servers, --agents or both/,
   'k3s kubeconfig lab --server 10.0.0.1': /not a URL/,
 };

@@ -27,11 +27,13 @@ export const firewall: Check = async ({ subject: { running, exec }, host }) => {
     message: problem,
     table,
     match,
+    isNeeded,
     setting = 'net.bridge.bridge-nf-call-iptables',
   } = (await hindrance(exec, ruleset, wanted)) ?? {};
   if (problem !== undefined) {
     const chain = dropping(ruleset, 'forward').find(({ place }) => place.replace(/ \S+$/, '') === table);
-    if (chain === undefined) found.push(warn(problem, `sysctl -w ${setting}=0`));
+    if (chain === undefined)
+      found.push(warn(problem, isNeeded ? 'n3xctl vm migrate VM --to HOST' : `sysctl -w ${setting}=0`));
     else if (!chain.rules.includes('DOCKER-USER'))
       found.push(bad(problem, accept(chain.place, ...(match ? [match] : ['iifname "n3-*"', 'oifname "n3-*"']))));
     // iptables may refuse a table in which nft has written, and Docker needs it.
