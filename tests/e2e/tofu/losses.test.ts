@@ -82,9 +82,12 @@ await t.test('a typo in a replacement deletes nothing', async (t) => {
   t.match(errorsIn(await tofu.run('apply')), [/project shop does not exist/]);
   await tofu.write('main.tf', HEAD + vm('typo').replace('spec {', 'spec {\n secrets = ["nope"]'));
   t.match(errorsIn(await tofu.run('apply -replace=n3x_vm.it')), [/secret nope does not exist/]);
-  t.match(await ctl('vm list -q'), /^typo$/m);
+  const disk = 'boot {}\nvolumes {\n name = "root"\n size_mib = 64\n image = "debain"\n}';
+  await tofu.write('main.tf', HEAD + vm('renamed', '', disk));
+  t.match(errorsIn(await tofu.run('apply')), [/image debain does not exist/]);
   await tofu.write('main.tf', HEAD + vm('taken'));
-  t.match(await tofu.ok('plan'), /Warning: .*vm taken exists already/);
+  t.match(errorsIn(await tofu.run('apply')), [/vm taken exists already/]);
+  t.match(await ctl('vm list -q'), /^typo$/m);
   await tofu.write('main.tf', HEAD + resource('project', 'shop') + vm('typo', 'project = n3x_project.it.name'));
   t.match(await tofu.ok('apply'), '2 added, 0 changed, 1 destroyed', 'the same run may create what is needed');
 });

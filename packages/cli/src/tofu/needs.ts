@@ -1,11 +1,13 @@
 /** tofu deletes the old object of a replacement first. So a typo in a name that the new one needs must fail the plan. */
+
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { isCatalogueRef } from '@n3x/core/model/image-names';
 import { DEFAULT_PROJECT, qualifiedName } from '@n3x/core/model/vm-name';
 import { type ResourceType, stateKey } from './resource-types.ts';
 import { namesOf, type Task } from './resources/resource.ts';
 import { pathsLike, type Values, valueAt } from './values/paths.ts';
 
-const READS = { project: 'getProject', network: 'getNetwork', secret: 'getSecret' } as const;
+const READS = { project: 'getProject', network: 'getNetwork', secret: 'getSecret', image: 'getImage' } as const;
 
 async function need({ cluster, id }: Task, kind: keyof typeof READS, name: string): Promise<void> {
   if (cluster.coming.has(stateKey({ kind }, namesOf(name)))) return;
@@ -27,7 +29,9 @@ export async function checkNeeds(type: ResourceType, task: Task, config: Values)
   for (const [pattern, kind] of Object.entries(type.needs ?? {})) {
     for (const path of pathsLike(pattern.split('.'), config, config)) {
       const name = valueAt(config, path);
-      if (typeof name === 'string') await need(task, kind, kind === 'secret' ? qualifiedName(project, name) : name);
+      // The cluster fetches an image of the catalogue on demand.
+      if (typeof name !== 'string' || (kind === 'image' && isCatalogueRef(name))) continue;
+      await need(task, kind, kind === 'network' ? name : qualifiedName(project, name));
     }
   }
 }

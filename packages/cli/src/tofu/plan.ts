@@ -42,7 +42,14 @@ async function replacingOf(type: ResourceType, task: Task, config: Values): Prom
   const id = fullName(likely);
   if (paths.length > 0 && id !== task.id) {
     const isTaken = (await type.find({ ...task, id, state: {} })) !== undefined;
-    if (isTaken) task.warn(`${type.kind} ${id} exists already, so ${task.id} may be deleted without a replacement`);
+    // It may belong to this run and be about to go. But tofu keeps no order between the two.
+    if (isTaken) {
+      const wayOut = 'choose another name, or free this one in an earlier apply';
+      throw new N3xError(
+        ERROR_CODES.conflict,
+        `${task.id} is not replaced, because ${type.kind} ${id} exists already: ${wayOut}`,
+      );
+    }
     return paths;
   }
   const { isRefused, notes } = (await type.preview?.(task, likely)) ?? { isRefused: false, notes: [] };

@@ -20,6 +20,8 @@ export function neededParts(spec: string): NonNullable<Resource['needs']> {
   return {
     [`${spec}.source.interfaces.*.network`]: 'network',
     [`${spec}.source.networks.*.network`]: 'network',
+    [`${spec}.source.volumes.*.image`]: 'image',
+    [`${spec}.source.boot.cdroms.*`]: 'image',
     [`${spec}.secrets.*`]: 'secret',
   };
 }

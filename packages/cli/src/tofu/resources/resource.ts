@@ -62,7 +62,7 @@ export interface Resource<T extends Named = Named> {
   /** Paths like `a.*.b` whose change replaces the object. */
   readonly fixed: readonly string[];
   /** Such paths that name other objects, with their kinds. */
-  readonly needs?: Readonly<Record<string, 'network' | 'secret'>>;
+  readonly needs?: Readonly<Record<string, 'network' | 'secret' | 'image'>>;
   /** Attributes that the cluster decides. An update keeps them, unless they are `renewed`. */
   readonly outputs?: {
     readonly schemas: z.core.$ZodShape;
