@@ -1,9 +1,11 @@
-/** Creates VMs with `tofu apply`. For comparison: `n3xctl apply`, and tofu with its own resources that do nothing. */
+/** Creates VMs with `tofu apply`. For comparison: `n3xctl apply`, and tofu with resources that do nothing. */
+
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Cluster, outputOf, run } from '../e2e/cluster.ts';
 import { formRemote, stoppedVms, Workspace } from '../e2e/tofu/workspace.ts';
 import type { Figure } from './figure.ts';
+import { IDLE_PROGRAM, idleProvider } from './idle-provider.ts';
 import { median, round } from './statistics.ts';
 
 const [ROUNDS, VMS] = [3, 100];
@@ -17,8 +19,9 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
 }
 
 async function measureRound(directory: string, env: Record<string, string>, n: number) {
-  const withTofu = async (configuration: string): Promise<number> => {
+  const withTofu = async (configuration: string, program?: string): Promise<number> => {
     const workspace = await Workspace.create(directory, env, configuration, BUNDLE);
+    if (program !== undefined) await workspace.write('n3xctl', program);
     return timed(() => workspace.ok('apply'));
   };
   const file = join(directory, 'vms.json');
@@ -28,6 +31,7 @@ async function measureRound(directory: string, env: Record<string, string>, n: n
   return {
     files: await timed(() => outputOf('n3xctl apply', run(process.execPath, args, { env }))),
     tofu: await withTofu(stoppedVms(`t${n}`, VMS)),
+    floor: await withTofu(stoppedVms(`t${n}`, VMS), IDLE_PROGRAM),
     idle: await withTofu(`resource "terraform_data" "none" { count = ${VMS} }`),
   };
 }
@@ -36,8 +40,9 @@ async function measureRound(directory: string, env: Record<string, string>, n: n
 export async function benchTofu(): Promise<Figure[]> {
   const cluster = await Cluster.create(3);
   try {
-    const env = await formRemote(cluster);
-    const rounds: Record<'files' | 'tofu' | 'idle', number>[] = [];
+    const env = { ...(await formRemote(cluster)), IDLE_SOCKET: join(cluster.directory, 'idle.sock') };
+    await using _provider = await idleProvider(env.IDLE_SOCKET);
+    const rounds: Record<'files' | 'tofu' | 'floor' | 'idle', number>[] = [];
     for (let n = 0; n < ROUNDS; n++) rounds.push(await measureRound(cluster.directory, env, n));
     const middle = (of: (one: (typeof rounds)[number]) => number): number => round(median(rounds.map(of)), 2);
     return [
@@ -49,6 +54,11 @@ export async function benchTofu(): Promise<Figure[]> {
         value: middle(({ tofu, files }) => tofu / files),
         unit: 'x',
         aim: '2 or less',
+      },
+      {
+        name: 'the same with a provider that runs already and does nothing',
+        value: middle(({ floor, files }) => floor / files),
+        unit: 'x',
       },
     ];
   } finally {

@@ -51,7 +51,8 @@ interface Call {
   store(state: unknown): void;
 }
 
-function getSchema(): Message {
+/** The attributes of the provider and of all resources. */
+export function getSchema(): Message {
   const resources = [...RESOURCE_TYPES].map(([name, { shape }]) => ({ 1: name, 2: schemaMessage(shape) }));
   // Capabilities: it plans deletions too, and tofu may keep the schema for later processes.
   return { 1: schemaMessage(SETTINGS), 2: resources, 6: { 1: true, 2: true } };
