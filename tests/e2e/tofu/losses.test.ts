@@ -85,6 +85,8 @@ await t.test('a typo in a replacement deletes nothing', async (t) => {
   const disk = 'boot {}\nvolumes {\n name = "root"\n size_mib = 64\n image = "debain"\n}';
   await tofu.write('main.tf', HEAD + vm('renamed', '', disk));
   t.match(errorsIn(await tofu.run('apply')), [/image debain does not exist/]);
+  await tofu.write('main.tf', HEAD + vm('renamed', '', disk.replace('debain', 'ubuntu/24.4')));
+  t.match(errorsIn(await tofu.run('apply')), [/the catalogue has no image ubuntu/]);
   await tofu.write('main.tf', HEAD + vm('taken'));
   t.match(errorsIn(await tofu.run('apply')), [/vm taken exists already/]);
   t.match(await ctl('vm list -q'), /^typo$/m);

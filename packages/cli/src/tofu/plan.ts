@@ -39,19 +39,7 @@ async function replacingOf(type: ResourceType, task: Task, config: Values): Prom
   const likely = settingsIn(type, assumed(config, task.state));
   const paths = await changedFixed(type, task, config, likely);
   if (likely === undefined || !paths.every((path) => isKnown(valueAt(config, path)))) return paths;
-  const id = fullName(likely);
-  if (paths.length > 0 && id !== task.id) {
-    const isTaken = (await type.find({ ...task, id, state: {} })) !== undefined;
-    // It may belong to this run and be about to go. But tofu keeps no order between the two.
-    if (isTaken) {
-      const wayOut = 'choose another name, or free this one in an earlier apply';
-      throw new N3xError(
-        ERROR_CODES.conflict,
-        `${task.id} is not replaced, because ${type.kind} ${id} exists already: ${wayOut}`,
-      );
-    }
-    return paths;
-  }
+  if (paths.length > 0 && fullName(likely) !== task.id) return paths;
   const { isRefused, notes } = (await type.preview?.(task, likely)) ?? { isRefused: false, notes: [] };
   if (isRefused && paths.length > 0) {
     task.warn(`${type.kind} ${task.id} is replaced, because an update would be refused: ${notes[0]}`);
