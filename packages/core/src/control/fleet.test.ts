@@ -142,6 +142,27 @@ t.test('two rollouts do not take two servers without a vote together', async (t)
   }
   fleet.passes(50, 'rollouts');
   t.same([fleet.at('switching'), fleet.at('ready')], [[4], [5]]);
+  fleet.cluster.apply({ type: 'hostReachable', hostId: 4, reachable: false });
+  fleet.passes(20, 'rollouts');
+  t.same(fleet.at('ready'), [], 'a dead one holds nothing up');
+});
+
+t.test('a server that has drained waits if another one has restarted meanwhile', async (t) => {
+  const fleet = new Fleet(23);
+  fleet.label([2]);
+  fleet.vm('web');
+  fleet.cluster.assign('web', 2);
+  fleet.start([2], { drainSeconds: 600 });
+  fleet.build([2], 'reboot');
+  fleet.passes(20, 'rollouts');
+  fleet.pass(planMoves);
+  for (const reachable of [false, true]) {
+    fleet.cluster.apply({ type: 'hostReachable', hostId: 3, reachable });
+    fleet.passes(18, 'rollouts');
+  }
+  t.same(fleet.at('draining'), [2]);
+  fleet.pass('rollouts');
+  t.same(fleet.at('switching'), [2]);
 });
 
 t.test('drains take turns, and no host reboots because of an old note', async (t) => {
@@ -158,7 +179,7 @@ t.test('drains take turns, and no host reboots because of an old note', async (t
   fleet.build(ids, 'reboot');
   fleet.passes(ids.length, 'rollouts');
   t.equal(fleet.pass(planMoves), Math.ceil(searchesPerPass(fleet.state) / 6));
-  fleet.passes(8, planMoves);
+  fleet.pass(planMoves);
   t.same(
     ids.filter((id) => fleet.state.host(id)?.drain?.outcome !== 'stuck'),
     [],

@@ -270,6 +270,15 @@ export function drainsTakeTurns(state: ClusterState): boolean {
   return Math.min(state.vmCount, state.hostCount * LOOKS_PER_HOST) > searchesPerPass(state);
 }
 
+/** The draining hosts. Only one that is stuck comes before the others, whose deadlines may still be met. */
+function drainsInTurn(state: ClusterState, wallMs: number): Host[] {
+  const all = [...state.hosts()].filter(({ drain }) => isDraining(drain));
+  const { stuck = [], others = [] } = Object.groupBy(all, ({ drain }) =>
+    drain?.outcome === 'stuck' ? 'stuck' : 'others',
+  );
+  return inTurn(stuck, wallMs).toSpliced(1, 0, ...inTurn(others, wallMs));
+}
+
 /** Whether the drain of a host would go on if a pass examined it now. */
 export function wouldGetOn(state: ClusterState, host: Host, view: View): boolean {
   return host.reachable && host.drain !== undefined && planHost(state, host, host.drain, newPass(state), view).getsOn;
@@ -284,13 +293,7 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
   const decisions = planCancellations(state);
   if (decisions.length > 0) return decisions;
   let pass: Pass | undefined;
-  const hosts = drainsTakeTurns(state)
-    ? inTurn(
-        [...state.hosts()].filter(({ drain }) => isDraining(drain)),
-        view.wallMs,
-      )
-    : state.hosts();
-  for (const host of hosts) {
+  for (const host of drainsTakeTurns(state) ? drainsInTurn(state, view.wallMs) : state.hosts()) {
     const { drain } = host;
     if (!isDraining(drain) || host.membership === 'leaving') continue;
     const isLate = drain.deadlineMs !== undefined && view.wallMs >= drain.deadlineMs;

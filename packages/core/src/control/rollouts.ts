@@ -8,8 +8,8 @@
 import { inTurn } from '../base/in-turn.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { RolloutControl } from '../machine/rollout/commands.ts';
-import { isServer, serverPauseMs } from '../machine/rollout/fleet.ts';
-import { hostsOf, listed, newFailuresOf, takenHosts, whyOnlyVoter } from '../machine/rollout/guard.ts';
+import { busyServer, isServer, presentServers, serverPauseMs } from '../machine/rollout/fleet.ts';
+import { hostsOf, listed, newFailuresOf, whyOnlyVoter } from '../machine/rollout/guard.ts';
 import { nextTurn, whyNotSwitch } from '../machine/rollout/turns.ts';
 import { isSettling } from '../machine/rollout/vms.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -87,13 +87,16 @@ interface Look {
   readonly timers: Timers;
   /** The length of the pause between two servers, while it lasts. Otherwise 0. */
   readonly pauseMs: number;
+  /** Whether no server has come or gone for the length of that pause. */
+  readonly areServersSteady: boolean;
 }
 
 /** Whether a draining host may switch, or drops out after an abort. */
-function isDrainOver({ state, rollout, view, lost }: Look, { one, host }: Part): boolean {
+function isDrainOver({ state, rollout, view, lost, areServersSteady }: Look, { one, host }: Part): boolean {
   if (one.step !== 'draining' || host === undefined) return false;
   if (rollout.state === 'stopping' || (rollout.state === 'returning' && one.back !== true)) return true;
   if (rollout.state === 'paused' || host.drain?.outcome === undefined) return false;
+  if (isServer(host) && !areServersSteady) return false;
   // A drain that was stuck may be about to go on.
   if (host.drain.outcome === 'stuck' && isMoveInFlight(view)) return false;
   return whyNotSwitch(state, rollout, one, host, lost) === undefined;
@@ -219,16 +222,8 @@ export class Rollouts {
       if (isFinished(rollout)) continue;
       const { name, createdIndex } = rollout;
       const parts = hostsOf(state, rollout).map((one) => this.#part(state, rollout, one, view, timers, nowMs));
-      const pauseMs = this.#pauseMs(state, rollout, timers);
-      for (const step of nextControls({
-        state,
-        rollout,
-        parts,
-        view,
-        lost: lostVoters(view, nowMs),
-        timers,
-        pauseMs,
-      })) {
+      const look = { state, rollout, parts, view, lost: lostVoters(view, nowMs), timers };
+      for (const step of nextControls({ ...look, ...this.#pause(state, timers) })) {
         const key = keyOf(rollout, step);
         const command = { type: 'rolloutControl', name, createdIndex, step } as const;
         if (view.inFlight.has(key)) continue;
@@ -241,14 +236,12 @@ export class Rollouts {
   }
 
   /** Agents return to a server one after the other. If their other server went meanwhile, their VMs would be frozen. */
-  #pauseMs(state: ClusterState, { accepted }: Rollout, timers: Timers): number {
+  #pause(state: ClusterState, timers: Timers): Pick<Look, 'pauseMs' | 'areServersSteady'> {
     const pauseMs = serverPauseMs(state, this.#directHosts);
-    if (pauseMs === 0) return 0;
-    const servers = [...state.hosts()].filter(isServer);
-    const taken = takenHosts(state);
-    if (servers.some(({ id, reachable }) => taken.has(id) && (reachable || !accepted.includes(id)))) return pauseMs;
-    const present = servers.filter(({ reachable }) => reachable).map(({ id }) => id);
-    return timers.elapsedMs(`servers ${this.#serverTurns} ${present}`) < pauseMs ? pauseMs : 0;
+    if (pauseMs === 0) return { pauseMs, areServersSteady: true };
+    const key = `servers ${presentServers(state).map(({ id }) => id)}`;
+    const isOver = busyServer(state) === undefined && timers.elapsedMs(`${key} ${this.#serverTurns}`) >= pauseMs;
+    return { pauseMs: isOver ? 0 : pauseMs, areServersSteady: timers.elapsedMs(key) >= pauseMs };
   }
 
   #part(

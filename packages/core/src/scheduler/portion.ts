@@ -6,8 +6,12 @@ import { kindOf } from './candidates.ts';
 import { searchesPerPass } from './effort.ts';
 import { UNPLACEABLE_REASONS } from './feasible.ts';
 
-function isNew({ status }: Vm): boolean {
-  return !UNPLACEABLE_REASONS.has(status.reason);
+function waitsForRoom({ status }: Vm): boolean {
+  return status.reason === 'WaitsForRoom';
+}
+
+function isNew(vm: Vm): boolean {
+  return !UNPLACEABLE_REASONS.has(vm.status.reason) && !waitsForRoom(vm);
 }
 
 /**
@@ -23,7 +27,7 @@ export function portionOf(state: ClusterState, queue: readonly Vm[], seed: numbe
   const lists = [kinds, kinds.filter((vms) => vms.some(isNew)), inTurn(kinds, seed)];
   const chosen = new Set(lists.flatMap((list) => list.slice(0, Math.ceil(most / 3)).flat()));
   // A pass must know of the room that is being made for a VM, or it would give that to another one.
-  for (const vm of queue) if (vm.status.reason === 'WaitsForRoom') chosen.add(vm);
+  for (const vm of queue) if (waitsForRoom(vm)) chosen.add(vm);
   const next = queue.find((vm) => isNew(vm) && !chosen.has(vm));
   return queue.filter((vm) => chosen.has(vm) && (next === undefined || vmPriority(vm) >= vmPriority(next)));
 }

@@ -5,8 +5,15 @@ import { type Turn, Worker } from '../worker.ts';
 import { AddressReports } from './address-reports.ts';
 import { hostNetworks } from './host-networks.ts';
 
-/** Each run goes through the names of all VMs. So it rests for a tick per so many, unless one of its guests has started. */
+/** Each run goes through the names of all VMs. So it rests for a tick per so many, unless one of its guests starts or moves. */
 const REST = { vmsPerTick: 500, ticksMin: 2, ticksMax: 20 };
+
+function restTicks(state: ClusterState, hostId: number): number {
+  const more = Math.floor(state.vmCount / REST.vmsPerTick);
+  const moves =
+    more > 0 && [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)].some(({ moving }) => moving !== undefined);
+  return Math.min(REST.ticksMax, REST.ticksMin + (moves ? 0 : more));
+}
 
 /** The networks of one host. */
 export class NetworkWorker extends Worker<'networks'> {
@@ -63,7 +70,7 @@ export class NetworkWorker extends Worker<'networks'> {
   protected reconcile({ state, current, nowMs }: Turn): void {
     for (const report of current ? this.#reports.due(state, this.host.id, this.#observed, nowMs) : [])
       this.host.offer(`vmAddressesSeen/${report.uid}`, report);
-    this.schedule.restTicks = Math.min(REST.ticksMax, REST.ticksMin + Math.floor(state.vmCount / REST.vmsPerTick));
+    this.schedule.restTicks = restTicks(state, this.host.id);
     const networks = hostNetworks(state, this.host.id);
     const text = JSON.stringify(networks);
     this.#toldIndex = state.index;

@@ -4,7 +4,7 @@ import type { Rollout } from '../../model/rollout.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';
-import { hostsOf } from './guard.ts';
+import { hostsOf, takenHosts } from './guard.ts';
 
 /** Most hosts of a rollout that build at the same time. Each one asks the flake's origin and the binary cache. */
 export const BUILDERS_MAX = 64;
@@ -26,6 +26,17 @@ export const queuedBuilders = memo((state, rollout: Rollout): ReadonlySet<number
 export function isServer({ settings }: Host): boolean {
   return settings.role !== 'agent';
 }
+
+/** The servers that agents can follow now. */
+export function presentServers(state: ClusterState): Host[] {
+  return [...state.hosts()].filter((host) => isServer(host) && host.reachable);
+}
+
+/** A server that a rollout or a lock may take from its agents at any moment. One that is away has lost them already. */
+export const busyServer = memo((state): Host | undefined => {
+  const taken = takenHosts(state);
+  return presentServers(state).find(({ id }) => taken.has(id));
+});
 
 /** Time in ms between the turns of two servers. 0 if servers need no such care. `directHosts` is the option of a loop. */
 export function serverPauseMs(state: ClusterState, directHosts: number): number {

@@ -11,7 +11,7 @@ import { whyNoSlot } from '../lock/slots.ts';
 import { netbootHold } from '../netboot/trials.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
-import { BUILDERS_MAX, isServer } from './fleet.ts';
+import { BUILDERS_MAX, busyServer, isServer } from './fleet.ts';
 import { hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
 import { isSettling, rebootHold, whoIsNotReady } from './vms.ts';
 
@@ -92,8 +92,10 @@ function whyNotThisOne(state: ClusterState, rollout: Rollout, host: Host, now: P
 }
 
 /** Why a server has to wait for the agents, in one line; undefined for other hosts, and after the pause. */
-function whyNoServer(host: Host, { serverPauseMs = 0 }: Present): string | undefined {
+function whyNoServer(state: ClusterState, host: Host, { serverPauseMs = 0 }: Present): string | undefined {
   if (serverPauseMs === 0 || !isServer(host)) return undefined;
+  const busy = busyServer(state);
+  if (busy !== undefined) return `${host.name} serves agents, so it waits while a rollout or a lock has ${busy.name}`;
   return `${host.name} serves agents, so it waits until no server has changed for ${Math.ceil(serverPauseMs / 1000)} s`;
 }
 
@@ -154,7 +156,7 @@ export function nextTurn(
     const reason =
       host === undefined
         ? `${one.host} is no member any more`
-        : (whyNotThisOne(state, rollout, host, now) ?? whyNoServer(host, now));
+        : (whyNotThisOne(state, rollout, host, now) ?? whyNoServer(state, host, now));
     if (reason === undefined) return { hostId: one.hostId };
     why ??= reason;
   }
