@@ -6,7 +6,7 @@ export function rotated<T>(items: readonly T[], first: number): T[] {
   return [...items.slice(at), ...items.slice(0, at)];
 }
 
-/** All items, beginning at one that `seed` chooses. Seeds at regular distances, such as times, reach every item. */
+/** All items. `seed` chooses the first. Seeds at regular distances, such as times, reach every item. */
 export function inTurn<T>(items: readonly T[], seed: number): T[] {
   const mixed = Math.imul(seed ^ (seed >>> 15), 0x9e3779b1);
   return rotated(items, Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b) >>> 8);

@@ -270,7 +270,7 @@ export function drainsTakeTurns(state: ClusterState): boolean {
   return Math.min(state.vmCount, state.hostCount * LOOKS_PER_HOST) > searchesPerPass(state);
 }
 
-/** The draining hosts. Only one that is stuck comes before the others, whose deadlines may still be met. */
+/** The draining hosts. Only one stuck drain comes before the others, whose deadlines may still be met. */
 function drainsInTurn(state: ClusterState, wallMs: number): Host[] {
   const all = [...state.hosts()].filter(({ drain }) => isDraining(drain));
   const { stuck = [], others = [] } = Object.groupBy(all, ({ drain }) =>

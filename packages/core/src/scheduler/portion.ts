@@ -16,7 +16,7 @@ function isNew(vm: Vm): boolean {
 
 /**
  * The whole queue, unless it has too many kinds. Then it gives the first kinds, the first with a VM that was not examined
- * yet, and a few that `seed` chooses. A VM never overtakes a more important one that was not examined yet.
+ * yet, and a few that `seed` chooses. A VM never overtakes a more important VM that was not examined yet.
  */
 export function portionOf(state: ClusterState, queue: readonly Vm[], seed: number): readonly Vm[] {
   const most = searchesPerPass(state);

@@ -32,7 +32,7 @@ export function presentServers(state: ClusterState): Host[] {
   return [...state.hosts()].filter((host) => isServer(host) && host.reachable);
 }
 
-/** A server that a rollout or a lock may take from its agents at any moment. One that is away has lost them already. */
+/** A server that a rollout or a lock may take from its agents at any moment. An unreachable server has lost them already. */
 export const busyServer = memo((state): Host | undefined => {
   const taken = takenHosts(state);
   return presentServers(state).find(({ id }) => taken.has(id));

@@ -144,7 +144,7 @@ export function nextTurn(
   const nobody = whyNobody(state, rollout, all, now);
   if (nobody !== undefined) return { why: nobody };
   let why: string | undefined;
-  // When hosts build in waves, the leader is often the only one that is ready.
+  // When hosts build in waves, the leader is often the only ready host.
   const isEarly =
     all.length > BUILDERS_MAX && all.some(({ step, hostId }) => step === 'building' && state.host(hostId)?.reachable);
   const inOrder = [
