@@ -98,13 +98,29 @@ export function recordHash(key: string, object: object): number {
   return hash.result;
 }
 
+/** The simulator freezes each stored record with all its parts, and loads the same object at every restart. */
+const OF_FROZEN = new WeakMap<object, number>();
+
+/** Like {@link recordHash}. An object always has the same key. */
+function hashOnce(key: string, object: object): number {
+  if (!Object.isFrozen(object)) return recordHash(key, object);
+  let hash = OF_FROZEN.get(object);
+  if (hash === undefined) {
+    hash = recordHash(key, object);
+    OF_FROZEN.set(object, hash);
+  }
+  return hash;
+}
+
 /** The sum of all record hashes, updated with every change. */
 export class RecordHash {
   #high = 0;
   #low = 0;
+  #digest: string | undefined;
   readonly #byKey = new Map<string, number>();
 
   #add(hash: number, sign: 1 | -1): void {
+    this.#digest = undefined;
     const high = Math.floor(hash / 0x1_0000_0000);
     this.#high = (this.#high + sign * high) | 0;
     this.#low = (this.#low + sign * (hash - high * 0x1_0000_0000)) | 0;
@@ -118,7 +134,7 @@ export class RecordHash {
       this.#byKey.delete(key);
       return;
     }
-    const hash = recordHash(key, object);
+    const hash = hashOnce(key, object);
     this.#byKey.set(key, hash);
     this.#add(hash, 1);
   }
@@ -136,6 +152,7 @@ export class RecordHash {
   /** 16 hex digits. */
   digest(): string {
     const hex = (word: number): string => (word >>> 0).toString(16).padStart(8, '0');
-    return hex(this.#high) + hex(this.#low);
+    this.#digest ??= hex(this.#high) + hex(this.#low);
+    return this.#digest;
   }
 }

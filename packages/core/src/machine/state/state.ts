@@ -228,6 +228,7 @@ export class ClusterState {
       this.#hash = new RecordHash();
       for (const object of this.objects()) this.#hash.set(recordKey(object), object);
     }
+    if (this.#unhashed.size === 0) return this.#hash.digest();
     for (const [key, object] of this.#unhashed) this.#hash.set(key, object);
     this.#unhashed.clear();
     return this.#hash.digest();
