@@ -18,16 +18,23 @@ const io = (name) =>
       Number(new RegExp(`${name}: (\\d+)`).exec(readFileSync(`/proc/self/task/${id}/io`, 'utf8'))[1]),
     ),
   );
-const look = () => ({ heap: getHeapStatistics().used_heap_size, writeCalls: io('syscw'), writtenBytes: io('wchar') });
+const writes = () => ({ writeCalls: io('syscw'), writtenBytes: io('wchar') });
 const collections = new GCProfiler();
-collections.start();
-let before = look();
+
+/** The profiler runs only between two readings of the heap. Otherwise, what a collection frees could count twice. */
+function begin() {
+  const first = { ...writes(), heap: getHeapStatistics().used_heap_size };
+  collections.start();
+  return first;
+}
+let before = begin();
 
 createServer(async (socket) => {
-  const now = look();
-  const freed = collections
-    .stop()
-    .statistics.map((one) => one.beforeGC.heapStatistics.usedHeapSize - one.afterGC.heapStatistics.usedHeapSize);
+  const { statistics } = collections.stop();
+  const now = { heap: getHeapStatistics().used_heap_size, ...writes() };
+  const freed = statistics.map(
+    (one) => one.beforeGC.heapStatistics.usedHeapSize - one.afterGC.heapStatistics.usedHeapSize,
+  );
   const functions = (await session.post('Profiler.takePreciseCoverage')).result.flatMap((script) => script.functions);
   const callsOf = (some) => sum(some.map(({ ranges }) => ranges[0].count));
   socket.end(
@@ -39,8 +46,7 @@ createServer(async (socket) => {
       writtenBytes: now.writtenBytes - before.writtenBytes,
     }),
   );
-  collections.start();
-  before = look();
+  before = begin();
 })
   .listen(process.env['N3X_COUNTS'])
   .unref();
