@@ -54,7 +54,7 @@ export class MirrorHost {
 
   /** Lets the worker act. */
   run(nowMs: number): void {
-    this.worker.tick();
+    this.worker.ticks.sinceRun++;
     this.worker.run({ state: this.#sample.state, nowMs, current: true });
   }
 

@@ -3,7 +3,7 @@
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
-import { BUILDERS_MAX, queuedBuilders, serverPauseMs } from '@n3x/core/machine/rollout/fleet';
+import { BUILDERS_MAX, isQueuedBuilder, serverPauseMs } from '@n3x/core/machine/rollout/fleet';
 import { hostsOf, whyNeeded, whyOnlyVoter } from '@n3x/core/machine/rollout/guard';
 import { nextTurn, whoBuilds, whyNotSwitch } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -21,7 +21,7 @@ function obstacle(state: ClusterState, rollout: Rollout, one: RolloutHost): stri
   if (!host.reachable) return `${one.host} is unreachable`;
   if (one.step === 'draining') return whyNotSwitch(state, rollout, one, host, []) ?? '';
   if (one.step !== 'ready' && one.step !== 'building') return '';
-  if (queuedBuilders(state, rollout).has(host.id)) return `only ${BUILDERS_MAX} hosts build at a time`;
+  if (isQueuedBuilder(state, rollout, host.id)) return `only ${BUILDERS_MAX} hosts build at a time`;
   return whyNeeded(state, host, []) ?? whyOnlyVoter(state, host) ?? '';
 }
 

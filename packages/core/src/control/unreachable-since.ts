@@ -14,8 +14,7 @@ export class UnreachableSince {
   look(state: ClusterState, nowMs: number): void {
     if (this.#looked?.state === state && this.#looked.version === state.hostsVersion) return;
     this.#looked = { state, version: state.hostsVersion };
-    const lost = new Set<NodeId>();
-    for (const { id, reachable } of state.hosts()) if (!reachable) lost.add(id);
+    const lost = state.hostIds('unreachable');
     for (const id of this.#sinceMs.keys()) if (!lost.has(id)) this.#sinceMs.delete(id);
     for (const id of lost) if (!this.#sinceMs.has(id)) this.#sinceMs.set(id, nowMs);
   }

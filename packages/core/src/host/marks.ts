@@ -46,7 +46,7 @@ export function markText(mark: Mark | undefined): string {
 export function isOwnVm(
   state: ClusterState,
   hostId: number,
-  { name, uid, mark }: { readonly name: string; readonly uid: string; readonly mark?: Mark },
+  { name, uid, mark }: { readonly name: string; readonly uid: string; readonly mark?: Mark | undefined },
 ): boolean {
   if (mark === undefined) return state.vm(name)?.uid === uid;
   const own = ownMarks(state, hostId);
@@ -60,8 +60,12 @@ export function withoutOthers(
   found: readonly ObservedVm[],
 ): readonly ObservedVm[] {
   return found.map((vm) => {
+    if (
+      vm.managed === undefined ||
+      isOwnVm(state, hostId, { name: vm.name, uid: vm.managed.uid, mark: vm.managed.mark })
+    )
+      return vm;
     const { managed, ...rest } = vm;
-    if (managed === undefined || isOwnVm(state, hostId, { name: vm.name, ...managed })) return vm;
     return { ...rest, leftBy: markText(managed.mark) };
   });
 }

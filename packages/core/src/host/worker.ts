@@ -54,6 +54,13 @@ export interface Schedule {
   readonly revision?: (state: ClusterState) => number;
 }
 
+/** The ticks of a worker. The loop counts them here, because a call to each worker on each tick costs much more. */
+export interface Ticks {
+  sinceRun: number;
+  /** Until it has passed so many more, only an input or a change of the state can make a run due. */
+  quiet: number;
+}
+
 /** A reconciler with its memory. `Action` is what it asks of its driver. */
 export abstract class Worker<Port extends keyof Ports = never, Action = never, Given extends Turn = Turn> {
   protected readonly host: WorkerHost<Port>;
@@ -61,9 +68,9 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
   protected readonly running = new Map<number, Action>();
   /** When it runs. */
   protected readonly schedule: Schedule = {};
+  readonly ticks: Ticks = { sinceRun: Number.POSITIVE_INFINITY, quiet: 0 };
   #nextToken = 1;
   #hasNews = true;
-  #ticks = Number.POSITIVE_INFINITY;
   #revision: number | undefined;
 
   constructor(host: WorkerHost<Port>) {
@@ -91,6 +98,7 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
   /** Asks for a run. */
   wake(): void {
     this.#hasNews = true;
+    this.ticks.quiet = 0;
   }
 
   /** Call this when the applied state has changed, or was confirmed to be current. */
@@ -98,20 +106,19 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     if (this.schedule.revision === undefined) this.wake();
   }
 
-  /** Call this on every tick. */
-  tick(): void {
-    this.#ticks += 1;
-  }
-
   /** Reconciles, if a run is due. Returns whether it was. */
   run(turn: Given): boolean {
     const { pollTicks = 10, restTicks = 0, revision, runsAlone, runsAlways } = this.schedule;
-    if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || this.#ticks < restTicks) return false;
+    const { ticks } = this;
+    const { sinceRun } = ticks;
+    ticks.quiet = sinceRun < restTicks ? restTicks - sinceRun : sinceRun < pollTicks ? pollTicks - sinceRun : pollTicks;
+    if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || sinceRun < restTicks) return false;
     const now = revision?.(turn.state);
-    const isDue = this.#hasNews || now !== this.#revision || (this.#ticks >= pollTicks && !this.isSettled(turn.state));
+    const isDue = this.#hasNews || now !== this.#revision || (sinceRun >= pollTicks && !this.isSettled(turn.state));
     if (!isDue || !this.isReady(turn.state)) return false;
     this.#hasNews = false;
-    this.#ticks = 0;
+    ticks.sinceRun = 0;
+    ticks.quiet = 0;
     this.#revision = now;
     this.reconcile(turn);
     return true;

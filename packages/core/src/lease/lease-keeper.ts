@@ -98,7 +98,7 @@ export class LeaseKeeper {
   learn(state: ClusterState): void {
     if (this.#learned?.state === state && this.#learned.version === state.hostsVersion) return;
     this.#learned = { state, version: state.hostsVersion };
-    const known = new Set([...state.hosts()].flatMap(({ restarting }) => restarting?.index ?? []));
+    const known = new Set([...state.hostIds('restarting')].flatMap((id) => state.host(id)?.restarting?.index ?? []));
     for (const index of this.#restarts.keys()) if (!known.has(index)) this.#restarts.delete(index);
     for (const index of known) if (!this.#restarts.has(index)) this.#restarts.set(index, null);
   }

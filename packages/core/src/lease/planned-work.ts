@@ -44,9 +44,7 @@ export function awaitsHeir(state: ClusterState, hostId: NodeId): boolean {
 
 /** Whether the host has a fenced VM that runs or should run. */
 export function needsLease(state: ClusterState, hostId: NodeId): boolean {
-  for (const { spec, power, status } of state.vmsOnHost(hostId)) {
-    if (isFenced(spec) && (power === 'running' || status.pid !== undefined)) return true;
-  }
+  if (state.indexes.leasedOn(hostId) > 0) return true;
   // A receiver starts under the target's lease.
   for (const vm of state.vmsMovingTo(hostId)) if (isFenced(vm.spec) && moveOf(vm)?.live !== undefined) return true;
   return false;

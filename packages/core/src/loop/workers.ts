@@ -1,4 +1,5 @@
 /** The workers of a host. */
+
 import { assert } from '../base/assert.ts';
 import { BackupWorker } from '../host/backups/worker.ts';
 import { ChannelWorker } from '../host/channels/worker.ts';
@@ -13,11 +14,11 @@ import { StandbyWorker } from '../host/standby/worker.ts';
 import { SystemWorker } from '../host/system/worker.ts';
 import { VmWorker } from '../host/vm/worker.ts';
 import { VolumeWorker } from '../host/volumes/worker.ts';
-import type { FindWorker, WholeTurn, Worker, WorkerHost } from '../host/worker.ts';
+import type { FindWorker, Ticks, WholeTurn, Worker, WorkerHost } from '../host/worker.ts';
 import type { DriverInput } from '../ports/driver-input.ts';
 
 /** What the loop needs of a worker. */
-type AnyWorker = Pick<Worker<never, never, WholeTurn>, 'handle' | 'stateChanged' | 'tick' | 'run'>;
+type AnyWorker = Pick<Worker<never, never, WholeTurn>, 'handle' | 'stateChanged' | 'ticks' | 'run'>;
 
 /** They run in this order. VMs come last, because they wait for what the others have found in the same turn. */
 const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[] = [
@@ -41,7 +42,10 @@ const REST = { vmsPerTick: 200, ticksMax: 10 };
 
 /** All workers of a host. Most inputs concern none of them, and then a flush does not ask each one. */
 export class Workers {
-  readonly #all: AnyWorker[] = [];
+  readonly #all: { readonly worker: AnyWorker; readonly ticks: Ticks }[] = [];
+  /** Whether an input or the state may have made any of them due. */
+  #hasNews = true;
+  #isStateNew = false;
   #mayBeDue = true;
   readonly #hostId: number;
   #restTicks = 0;
@@ -49,22 +53,26 @@ export class Workers {
 
   constructor(host: WorkerHost) {
     this.#hostId = host.id;
-    for (const Kind of WORKERS) this.#all.push(new Kind(host, this.find));
+    for (const Kind of WORKERS) {
+      const worker = new Kind(host, this.find);
+      this.#all.push({ worker, ticks: worker.ticks });
+    }
   }
 
   readonly find: FindWorker = (kind) => {
-    for (const worker of this.#all) if (worker instanceof kind) return worker;
+    for (const { worker } of this.#all) if (worker instanceof kind) return worker;
     assert(false, `${kind.name} comes earlier in the list of workers`);
   };
 
   handle(input: DriverInput, nowMs: number): void {
     this.#mayBeDue = true;
-    for (const worker of this.#all) worker.handle(input, nowMs);
+    this.#hasNews = true;
+    for (const { worker } of this.#all) worker.handle(input, nowMs);
   }
 
   stateChanged(): void {
     this.#mayBeDue = true;
-    for (const worker of this.#all) worker.stateChanged();
+    this.#isStateNew = true;
   }
 
   /** Call this when the lease changes which VMs may run. */
@@ -77,7 +85,10 @@ export class Workers {
   tick(): void {
     this.#restTicks = Math.max(0, this.#restTicks - 1);
     this.#mayBeDue = true;
-    for (const worker of this.#all) worker.tick();
+    for (const { ticks } of this.#all) {
+      ticks.sinceRun++;
+      ticks.quiet--;
+    }
   }
 
   run(turn: WholeTurn): void {
@@ -87,8 +98,13 @@ export class Workers {
       Math.floor(turn.state.indexes.onHost(this.#hostId).size / REST.vmsPerTick),
     );
     this.#mayBeDue = false;
+    const asksAll = this.#hasNews || this.#isStateNew || turn.alone !== this.#isAlone;
+    if (this.#isStateNew) for (const { worker } of this.#all) worker.stateChanged();
+    this.#hasNews = false;
+    this.#isStateNew = false;
     this.#isAlone = turn.alone;
     // A run may wake a worker that has had its turn.
-    for (const worker of this.#all) if (worker.run(turn)) this.#mayBeDue = true;
+    for (const { worker, ticks } of this.#all)
+      if ((asksAll || ticks.quiet <= 0) && worker.run(turn)) this.#mayBeDue = true;
   }
 }

@@ -38,7 +38,7 @@ function lab() {
   const pass = (ticks: number, current = true): void => {
     for (let tick = 0; tick < ticks; tick++) {
       nowMs += 50;
-      worker.tick();
+      worker.ticks.sinceRun++;
       worker.stateChanged();
       worker.run({ state, current, nowMs, isLeader: true });
     }

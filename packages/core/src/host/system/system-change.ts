@@ -8,7 +8,7 @@
  */
 
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
-import { queuedBuilders } from '../../machine/rollout/fleet.ts';
+import { isQueuedBuilder } from '../../machine/rollout/fleet.ts';
 import { hostOf } from '../../machine/rollout/guard.ts';
 import { revisionStep } from '../../machine/rollout/revision.ts';
 import { activeOf } from '../../machine/rollout/rollout.ts';
@@ -134,7 +134,7 @@ export function nextSystemStep(state: ClusterState, hostId: number, system: Obse
   if (change !== undefined) return goOn(state, rollout, one, change, system);
   if (one.step === 'building') {
     const hasBuilt = system.built?.createdIndex === rollout.createdIndex;
-    if (!hasBuilt && queuedBuilders(state, rollout).has(hostId)) return undefined;
+    if (!hasBuilt && isQueuedBuilder(state, rollout, hostId)) return undefined;
     const step = revisionStep(state, rollout, hostId);
     return step === 'wait' ? undefined : reportBuilt(rollout, system, step === 'lock');
   }

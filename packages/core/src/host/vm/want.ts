@@ -64,7 +64,14 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(volume.mirror === undefined ? {} : { mirror: volume.mirror.name }),
   }));
   return {
-    ...{ name, uid, epoch, generation, spec, allocation, fenced: isFenced(spec), rebuilds: revision?.rebuilds ?? 0 },
+    name,
+    uid,
+    epoch,
+    generation,
+    spec,
+    allocation,
+    fenced: isFenced(spec),
+    rebuilds: revision?.rebuilds ?? 0,
     ...(volumes.length === 0 ? {} : { volumes }),
     ...(restore === undefined
       ? {}

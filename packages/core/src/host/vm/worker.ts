@@ -9,6 +9,7 @@ import { freezes } from '../../model/frozen.ts';
 import type { HostFacts } from '../../model/host.ts';
 import { streamOf } from '../../model/move.ts';
 import type { ClusterSources } from '../../model/sources.ts';
+import type { Vm } from '../../model/vm.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { withoutOthers } from '../marks.ts';
@@ -39,6 +40,19 @@ function actionName(action: DriverAction): string {
   return action.type === 'build' || action.type === 'start' ? action.vm.name : action.name;
 }
 
+/** A VM that the driver watches. Only one that freezes has a grace period. */
+interface Watched {
+  readonly vm: Vm;
+  readonly epoch: number;
+  readonly graceMs: number | undefined;
+}
+
+function isWatchedAlike({ vm, epoch, graceMs }: Watched, other: Watched | undefined): boolean {
+  const facts = ({ uid, generation, power, seenAddresses }: Vm): string =>
+    `${uid}.${generation}.${power}.${seenAddresses?.map(({ leased }) => leased)}`;
+  return epoch === other?.epoch && graceMs === other.graceMs && (vm === other.vm || facts(vm) === facts(other.vm));
+}
+
 /** One action at a time for each VM. */
 export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #volumes: VolumeWorker;
@@ -54,7 +68,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   /** The deadline with which the driver was last asked to thaw each VM that is still frozen. */
   #thawing = new Map<string, number>();
   protected override readonly schedule: Schedule = { runsAlone: true };
-  #watched = '';
+  #watched: readonly Watched[] = [];
   /** What the host's report was made from when the log last agreed with it. A comparison for each entry slows writes. */
   #agreed: readonly unknown[] = [];
   #kept: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
@@ -249,23 +263,22 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   #watch(state: ClusterState): void {
-    const incoming = [...state.vmsMovingTo(this.host.id)].filter((vm) => streamOf(vm) !== undefined);
-    const vms = [...state.vmsOnHost(this.host.id), ...incoming].flatMap((vm) => {
-      const epoch = incoming.includes(vm) ? streamOf(vm)?.index : vm.assignment?.epoch;
-      if (epoch === undefined) return [];
+    const vms: Watched[] = [];
+    const add = (vm: Vm, epoch: number | undefined): void => {
       // An older build, to which the host may go back until then, would never thaw it.
       const isFrozen = inForce(state, 6) && freezes(vm);
-      const freezing = isFrozen ? ({ freezes: true, graceMs: graceMsOnHost(state, vm) } as const) : {};
-      return [{ vm: { ...driverVm(vm, epoch), ...freezing }, power: vm.power }];
-    });
-    const watched = vms
-      .map(
-        ({ vm, power }) =>
-          `${vm.uid}.${vm.epoch}.${vm.generation}.${vm.graceMs}.${power}.${vm.seenAddresses?.map(({ leased }) => leased)}`,
-      )
-      .join(' ');
-    if (watched === this.#watched) return;
-    this.#watched = watched;
-    this.host.ports.driver.watch(vms);
+      if (epoch !== undefined) vms.push({ vm, epoch, graceMs: isFrozen ? graceMsOnHost(state, vm) : undefined });
+    };
+    for (const vm of state.vmsOnHost(this.host.id)) add(vm, vm.assignment?.epoch);
+    for (const vm of state.vmsMovingTo(this.host.id)) add(vm, streamOf(vm)?.index);
+    const before = this.#watched;
+    this.#watched = vms;
+    if (vms.length === before.length && vms.every((one, at) => isWatchedAlike(one, before[at]))) return;
+    this.host.ports.driver.watch(
+      vms.map(({ vm, epoch, graceMs }) => ({
+        vm: graceMs === undefined ? driverVm(vm, epoch) : { freezes: true, graceMs, ...driverVm(vm, epoch) },
+        power: vm.power,
+      })),
+    );
   }
 }

@@ -76,7 +76,7 @@ export class NotifyCluster extends SampleCluster {
         if (decision.type === 'command') this.apply(decision.command);
       }
       for (const worker of this.#workers) {
-        worker.tick();
+        worker.ticks.sinceRun++;
         worker.run({ state, current: true, nowMs });
       }
     }

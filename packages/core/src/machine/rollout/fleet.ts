@@ -4,23 +4,31 @@ import type { Rollout } from '../../model/rollout.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';
-import { hostsOf, takenHosts } from './guard.ts';
+import { hostOf, takenHosts } from './guard.ts';
 
 /** Most hosts of a rollout that build at the same time. Each one asks the flake's origin and the binary cache. */
 export const BUILDERS_MAX = 64;
 /** Time in ms per agent until all have a relay and a spare again, after a server was away. */
 const RETURN_MS_PER_AGENT = 90;
 
-/** Ids of the hosts that build only when others have finished. */
-export const queuedBuilders = memo((state, rollout: Rollout): ReadonlySet<number> => {
-  if (rollout.hosts.length <= BUILDERS_MAX) return new Set();
-  const ids = hostsOf(state, rollout)
-    .filter(({ step, hostId }) => step === 'building' && state.host(hostId)?.reachable === true)
-    .map(({ hostId }) => hostId);
+function wantsToBuild(state: ClusterState, rollout: Rollout, hostId: number): boolean {
+  return hostOf(state, rollout, hostId)?.step === 'building' && state.host(hostId)?.reachable === true;
+}
+
+const builders = memo((state, rollout: Rollout): readonly number[] => {
   // Confined hosts wait for the revision that another host finds.
-  const { first = [], last = [] } = Object.groupBy(ids, (id) => (isConfined(state, id) ? 'last' : 'first'));
-  return new Set([...first, ...last].slice(BUILDERS_MAX));
+  const [first, last]: [number[], number[]] = [[], []];
+  for (const id of rollout.hosts) {
+    if (wantsToBuild(state, rollout, id)) (isConfined(state, id) ? last : first).push(id);
+    if (first.length === BUILDERS_MAX) return first;
+  }
+  return [...first, ...last].slice(0, BUILDERS_MAX);
 });
+
+/** Whether a host builds only when others have finished. */
+export function isQueuedBuilder(state: ClusterState, rollout: Rollout, hostId: number): boolean {
+  return wantsToBuild(state, rollout, hostId) && !builders(state, rollout).includes(hostId);
+}
 
 /** Whether agents may follow this host. */
 export function isServer({ settings }: Host): boolean {

@@ -6,7 +6,7 @@
 import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import type { Rollout } from '../../model/rollout.ts';
-import { isTaken, type RolloutHost, rolloutHostName } from '../../model/rollout-host.ts';
+import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -20,13 +20,14 @@ export function listed(names: readonly string[]): string {
 }
 
 /** The records of a rollout's hosts. */
-export const hostsOf = memo((state, rollout: Rollout): readonly RolloutHost[] =>
-  rollout.hosts.map((hostId) => hostOf(state, rollout, hostId)).filter((one) => one !== undefined),
-);
+export const hostsOf = memo((state, rollout: Rollout): readonly RolloutHost[] => {
+  const byId = state.rolloutHosts(rollout.name);
+  return rollout.hosts.map((hostId) => byId?.get(hostId)).filter((one) => one !== undefined);
+});
 
 /** The record of one host. */
 export function hostOf(state: ClusterState, rollout: Rollout, hostId: number): RolloutHost | undefined {
-  return state.table('rollouthost').get(rolloutHostName({ rollout: rollout.name, hostId }));
+  return state.rolloutHosts(rollout.name)?.get(hostId);
 }
 
 /** Hosts that failed in a rollout: they went back, were never changed, or did not stay well. */

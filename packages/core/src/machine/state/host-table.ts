@@ -18,6 +18,9 @@ export class HostTable {
   readonly #idByName = new Map<string, number>();
   readonly #idByPeer = new Map<string, number>();
   readonly #removed = new Set<number>();
+  /** Ids of the hosts that are unreachable, and of those with a restart lease. */
+  readonly unreachable = new Set<number>();
+  readonly restarting = new Set<number>();
   #version = 0;
   /** Like {@link version}, but only for changes that concern connections. */
   membersVersion = 0;
@@ -60,6 +63,8 @@ export class HostTable {
     this.#idByPeer.set(host.peerId, host.id);
     this.#version += 1;
     if (host.removed !== undefined) this.#removed.add(host.id);
+    if (!host.reachable) this.unreachable.add(host.id);
+    if (host.restarting !== undefined) this.restarting.add(host.id);
     // The reachability of the others decides when a removed voter can be cut off.
     if (before === undefined || this.#removed.size > 0 || !isSameMember(before, host)) this.membersVersion += 1;
     return before;
@@ -74,7 +79,7 @@ export class HostTable {
   }
 
   #unname(host: Host): void {
-    this.#removed.delete(host.id);
+    for (const ids of [this.#removed, this.unreachable, this.restarting]) ids.delete(host.id);
     this.#idByName.delete(host.name);
     this.#idByPeer.delete(host.peerId);
   }

@@ -9,7 +9,7 @@ import type { Image } from '../../model/image.ts';
 import { displacedBy, moveTargetId } from '../../model/move.ts';
 import type { LabelPair } from '../../model/placement.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
+import { isFenced, type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
 import { awaitsLookup } from '../../model/vm-pins.ts';
 import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume.ts';
 import { ImageIndexes } from './image-indexes.ts';
@@ -26,6 +26,7 @@ interface HostIndex {
   /** VMs that are moving here and are still on other hosts. */
   readonly incoming: Set<string>;
   readonly load: Occupancy;
+  leased: number;
 }
 
 const EMPTY_HOST = new Occupancy('host');
@@ -40,6 +41,10 @@ export function vmSlot(vm: Vm): number {
 /** Whether the scheduler must find a host for it. */
 export function waitsForHost(vm: Vm): boolean {
   return vm.assignment === null && vm.power === 'running' && !vm.deleting;
+}
+
+function isLeased({ spec, power, status }: Vm): boolean {
+  return isFenced(spec) && (power === 'running' || status.pid !== undefined);
 }
 
 /** Indexes over all VMs. */
@@ -97,6 +102,11 @@ export class VmIndexes implements Loads {
   /** Names of the VMs assigned to a host, in no particular order. */
   onHost(hostId: number): ReadonlySet<string> {
     return this.#byHost.get(hostId)?.vms ?? EMPTY_SET;
+  }
+
+  /** Number of a host's fenced VMs that run or should run. */
+  leasedOn(hostId: number): number {
+    return this.#byHost.get(hostId)?.leased ?? 0;
   }
 
   /** Names of VMs that are leaving their hosts or will, in no particular order. */
@@ -374,6 +384,7 @@ export class VmIndexes implements Loads {
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.add(vm.name);
+    if (isLeased(vm)) this.#host(hostId).leased++;
     this.#take(hostId, vm);
     this.#everywhere.add(vm);
     this.#countPriority(vm, 1);
@@ -393,7 +404,7 @@ export class VmIndexes implements Loads {
     let host = this.#byHost.get(hostId);
     if (host === undefined) {
       const load = new Occupancy('host', undefined, { counts: this.#hostLabels, place: hostId });
-      host = { vms: new Set(), incoming: new Set(), load };
+      host = { vms: new Set(), incoming: new Set(), load, leased: 0 };
       this.#byHost.set(hostId, host);
     }
     return host;
@@ -436,6 +447,7 @@ export class VmIndexes implements Loads {
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.delete(vm.name);
+    if (isLeased(vm)) this.#host(hostId).leased--;
     this.#give(hostId, vm);
     this.#everywhere.remove(vm);
     this.#countPriority(vm, -1);

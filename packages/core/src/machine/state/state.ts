@@ -10,6 +10,7 @@ import type { ClusterEvent } from '../../model/event.ts';
 import type { Host } from '../../model/host.ts';
 import type { ReleasedAddress } from '../../model/network.ts';
 import type { Subject } from '../../model/object.ts';
+import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { AddressBook } from './address-book.ts';
 import { STATE_LIMITS, type StateLimits } from './history.ts';
@@ -118,6 +119,16 @@ export class ClusterState {
   /** Like {@link hostsVersion}, but only for changes that concern the connections between hosts. */
   get membersVersion(): number {
     return this.#tables.hosts.membersVersion;
+  }
+
+  /** Ids of the hosts that are unreachable, or that have a restart lease, in no particular order. The set is live. */
+  hostIds(which: 'unreachable' | 'restarting'): ReadonlySet<number> {
+    return this.#tables.hosts[which];
+  }
+
+  /** The records of a rollout's hosts, by host id. The map is live. */
+  rolloutHosts(rollout: string): ReadonlyMap<number, RolloutHost> | undefined {
+    return this.#tables.rolloutHosts.get(rollout);
   }
 
   /** Number of hosts. */

@@ -2,11 +2,13 @@
  * The objects of the state, one table per kind, and the indexes derived from them. Objects are added and removed only
  * here. Everyone else reads them through `ClusterState`.
  */
+
 import { assert } from '../../base/assert.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { nameOf, type Subject } from '../../model/object.ts';
 import { SUBJECT_KINDS, type SubjectKind, type Subjects } from '../../model/object-kinds.ts';
+import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { Vm } from '../../model/vm.ts';
 import { AddressBook } from './address-book.ts';
 import { History, type StateLimits } from './history.ts';
@@ -39,6 +41,8 @@ export class StateTables {
   readonly history: History;
   readonly addresses = new AddressBook();
   readonly indexes = new VmIndexes();
+  /** By the name of the rollout, and then by host id. */
+  readonly rolloutHosts = new Map<string, Map<number, RolloutHost>>();
   // Each kind maps to a table with another type. Object.fromEntries cannot express that.
   readonly #named = Object.fromEntries(SUBJECT_KINDS.filter(isNamed).map(namedTable)) as NamedTables;
   /** A shortcut to the table that is read most. */
@@ -144,6 +148,12 @@ export class StateTables {
         this.#named.device.put(object);
         this.indexes.devices.set(object.name, object);
         return undefined;
+      case 'rollouthost': {
+        this.#named.rollouthost.put(object);
+        const hosts = this.rolloutHosts.get(object.rollout) ?? new Map<number, RolloutHost>();
+        this.rolloutHosts.set(object.rollout, hosts.set(object.hostId, object));
+        return undefined;
+      }
       default:
         putNamed(this.#named, object.kind, object);
         return undefined;
@@ -186,6 +196,12 @@ export class StateTables {
         this.#named.device.delete(object);
         this.indexes.devices.delete(object.name);
         return;
+      case 'rollouthost': {
+        this.#named.rollouthost.delete(object);
+        const hosts = this.rolloutHosts.get(object.rollout);
+        if (hosts?.delete(object.hostId) && hosts.size === 0) this.rolloutHosts.delete(object.rollout);
+        return;
+      }
       default:
         deleteNamed(this.#named, object.kind, object);
     }
