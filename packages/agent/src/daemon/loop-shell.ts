@@ -148,7 +148,7 @@ export class LoopShell implements ClientPort {
       this.#armWake();
       // A flush decides and acts before it applies entries. Consequences of the new state must not wait for the next
       // input.
-      if (this.#loop.state.index !== index) this.#flushSoon();
+      if (this.#loop.state.index !== index && !this.#loop.isUnderLoad) this.#flushSoon();
     });
   }
 

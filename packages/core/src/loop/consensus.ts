@@ -2,6 +2,7 @@
  * Drives the Raft node. It turns the node's work into writes, messages and applied entries, and passes the completions
  * back. Storage writes are asynchronous messages, so several can be in progress while the next ones are prepared.
  */
+
 import { assert } from '../base/assert.ts';
 import type { ObjectRecordChange, RecordObject } from '../machine/state/record-codec.ts';
 import type { Ports } from '../ports/ports.ts';
@@ -29,8 +30,10 @@ import { AppliedWrites } from './applied-writes.ts';
 import { CommitNotices } from './commit-notices.ts';
 import { Compaction } from './compaction.ts';
 import type { LossStep } from './leader-loss.ts';
+import { Load } from './load.ts';
 import { LogMirror } from './log-mirror.ts';
 import type { LoopOptions } from './options.ts';
+import { QuorumFirst } from './quorum-first.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 
@@ -49,6 +52,8 @@ export interface ConsensusHost {
   readConfirmed(read: ReadState): void;
   /** The leader or this node's role has changed. */
   leadershipChanged(leader: NodeId, isLeader: boolean): void;
+  /** Whether a request waits for entries to be applied here. */
+  isAwaited(): boolean;
   /** Whether a peer was heard from recently. */
   isHeard(peer: NodeId): boolean;
   /** For each agent that has this host as its relay, the index after which it needs the log. */
@@ -87,7 +92,11 @@ export class Consensus {
   #votes: MsgVote[] = [];
   /** Term and vote that were last passed to the storage. */
   #promised: { term: number; vote: NodeId };
+  readonly load: Load;
   readonly #notices: CommitNotices;
+  readonly #quorumFirst: QuorumFirst;
+  /** Committed entries that wait for the next tick. */
+  readonly #toApply: MsgStorageApply[] = [];
   readonly #sender: SnapshotSender;
   readonly #receiver = new SnapshotReceiver();
   readonly #compaction: Compaction;
@@ -129,7 +138,9 @@ export class Consensus {
       maxInflightMsgs: 256,
       maxInflightBytes: 16 * 1024 * 1024,
     });
-    this.#notices = new CommitNotices((message) => ports.transport.send(message.to, { type: 'raft', message }));
+    this.load = new Load(options.loadPerTick);
+    this.#quorumFirst = new QuorumFirst((message) => ports.transport.send(message.to, { type: 'raft', message }));
+    this.#notices = new CommitNotices((message) => this.#quorumFirst.pass(message));
     this.#sender = new SnapshotSender({
       send: (to, chunk) => this.#ports.transport.send(to, chunk),
       finished: (to, ok) => this.#node.reportSnapshot(to, ok),
@@ -188,6 +199,9 @@ export class Consensus {
   /** Advances the election and heartbeat clocks by one tick. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
+    this.load.tick();
+    this.#apply();
+    this.#quorumFirst.restart(this.#isLeader && this.load.isHigh ? this.#applied.confState : undefined);
     this.#node.tick();
     if (this.#appliedWrites.due(nowMs)) this.#writeApplied();
     this.#sender.tick(nowMs);
@@ -195,18 +209,20 @@ export class Consensus {
 
   /** Whether {@link Consensus.wake} should be called soon. */
   get wantsWake(): boolean {
-    return this.#notices.any;
+    return this.#notices.any || this.#quorumFirst.any;
   }
 
   /** Sends messages that were held back long enough. */
   wake(): void {
     this.#notices.wake();
+    this.#quorumFirst.wake();
   }
 
   /** Handles a message from another host. Its sender has been verified. */
   receive(from: NodeId, message: ConsensusMessage): void {
     switch (message.type) {
       case 'raft':
+        this.#quorumFirst.received(from, message.message);
         this.#node.step(message.message);
         if (this.#isLeader && message.message.type === 'MsgProp') this.#notices.awaited(from, this.#node.lastIndex);
         return;
@@ -255,11 +271,13 @@ export class Consensus {
 
   /** Requests a read index. The answer comes through `readConfirmed`. */
   readIndex(context: string): void {
+    this.load.add(1);
     this.#node.readIndex(context);
   }
 
   /** Asks `to` to take over leadership. */
   transferLeader(to: NodeId): void {
+    this.#quorumFirst.restart();
     this.#node.transferLeader(to);
   }
 
@@ -285,6 +303,7 @@ export class Consensus {
 
   /** Does all outstanding work of the node. */
   flush(): void {
+    if (this.#toApply.length > 0 && this.#host.isAwaited()) this.#apply();
     while (this.#node.hasReady()) {
       const ready = this.#node.ready();
       if (ready.softState !== undefined)
@@ -303,6 +322,7 @@ export class Consensus {
     if (leader === this.#leader && isLeader === this.#isLeader) return;
     if (!isLeader) this.#sender.clear();
     this.#notices.clear();
+    this.#quorumFirst.restart();
     this.#proposed = [];
     this.#leader = leader;
     this.#isLeader = isLeader;
@@ -311,7 +331,7 @@ export class Consensus {
 
   #dispatch(message: Message): void {
     if (message.to === LOCAL_APPEND && message.type === 'MsgStorageAppend') this.#append(message);
-    else if (message.to === LOCAL_APPLY && message.type === 'MsgStorageApply') this.#apply(message);
+    else if (message.to === LOCAL_APPLY && message.type === 'MsgStorageApply') this.#committed(message);
     else if (message.type === 'MsgSnap') this.#sendSnapshot(message.to, message.term);
     else if (message.type === 'MsgVote') this.#votes.push(message);
     else this.#send(message);
@@ -338,6 +358,7 @@ export class Consensus {
   #append(append: MsgStorageAppend): void {
     let snapshot: ReceivedSnapshot | null = null;
     if (append.snapshot !== undefined) {
+      this.#apply();
       snapshot = this.#arrived;
       const { index } = append.snapshot;
       assert(snapshot?.snapshot.index === index, `the node installs a snapshot at ${index} that never arrived`);
@@ -367,7 +388,20 @@ export class Consensus {
     this.#lastAppend = token;
   }
 
-  #apply(apply: MsgStorageApply): void {
+  #committed(apply: MsgStorageApply): void {
+    this.#toApply.push(apply);
+    this.load.add(apply.entries.length);
+    const mayWait = this.load.isHigh && !this.#isLeader && !this.#host.isAwaited();
+    if (!mayWait || apply.entries.some(({ type }) => type === 'confChange')) this.#apply();
+  }
+
+  #apply(): void {
+    if (this.#toApply.length === 0) return;
+    for (const apply of this.#toApply.splice(0)) this.#applyBatch(apply);
+    this.#host.batchApplied(this.#applied);
+  }
+
+  #applyBatch(apply: MsgStorageApply): void {
     let { confState } = this.#applied;
     for (const entry of apply.entries) {
       let changed: ConfState | null = null;
@@ -380,7 +414,6 @@ export class Consensus {
     }
     if (this.#appliedWrites.due(this.#nowMs)) this.#writeApplied();
     this.#deliver(apply.responses);
-    this.#host.batchApplied(this.#applied);
   }
 
   /** Not synced: after a crash, the log restores the applied state. */

@@ -115,6 +115,7 @@ export class HostLoop {
       restore: ({ snapshot, records }) => this.#restore(snapshot, records),
       records: () => this.state.records(),
       readConfirmed: (read) => this.#readConfirmed(read.context, read.index),
+      isAwaited: () => this.#commands.size + this.#reads.size > 0,
       relayNeeds: () => this.#relays.needs(),
       leadershipChanged: (leader, isLeader) => this.#leadershipChanged(leader, isLeader),
       isHeard: (peer) =>
@@ -193,6 +194,11 @@ export class HostLoop {
   /** The lease of this host, for display. Undefined while no VM needs it. */
   get lease(): LeaseState | undefined {
     return this.#leases.isNeeded ? this.#leases.view(this.state, this.#alone.isOrdered) : undefined;
+  }
+
+  /** Whether the consequences of a new state wait for the next tick. */
+  get isUnderLoad(): boolean {
+    return this.#consensus.load.isHigh;
   }
 
   /** Whether this host follows the input `runAlone`. Check it after a {@link flush}. */
@@ -454,7 +460,7 @@ export class HostLoop {
     this.#reads.applied(meta.index);
     this.#control.stateChanged();
     this.#leases.stateChanged();
-    this.#workers.stateChanged();
+    this.#workers.stateChanged(this.isUnderLoad);
     this.#introductions.update(this.state);
   }
 

@@ -123,8 +123,8 @@ export class LeaderControl {
    */
   run(state: ClusterState, consensus: Consensus, { nowMs, wallMs }: Pick<Clocks, 'nowMs' | 'wallMs'>): void {
     if (!this.#dirty || consensus.applied.term !== consensus.node.term) return;
-    // Most controllers look at every host. In a large cluster, that must not happen for every change.
-    if (this.#ticks === 0 && state.hostCount > this.#options.directHosts) return;
+    // Most controllers look at every host. In a large cluster or under load, that must not happen for every change.
+    if (this.#ticks === 0 && (state.hostCount > this.#options.directHosts || consensus.load.isHigh)) return;
     this.#dirty = false;
     this.#ticks = 0;
     // A leader that was suspended received nothing meanwhile, so the silence of others in that time means nothing.

@@ -40,6 +40,8 @@ export interface LoopOptions extends CompactionOptions {
   readonly reads: 'quorum' | 'lease';
   /** Ticks between two runs of the leader's controllers when nothing has changed. */
   readonly controlTicks: number;
+  /** Entries and rounds of reads per tick from which on a host is under load (`load.ts`). The simulator lowers it. */
+  readonly loadPerTick: number;
   /** Most hosts of a cluster in which agents follow the leader itself. The same on all hosts; the simulator lowers it. */
   readonly directHosts: number;
   /** Command formats that this build reads. The simulator uses others to act as older and newer builds. */
@@ -61,6 +63,7 @@ export const DEFAULT_LOOP_OPTIONS = {
   proposalRetryMs: 1_000,
   reads: 'quorum',
   controlTicks: 4,
+  loadPerTick: 8,
   directHosts: 16,
   commandFormats: COMMAND_FORMATS,
 } as const satisfies Partial<LoopOptions>;

@@ -70,8 +70,9 @@ export class Workers {
     for (const { worker } of this.#all) worker.handle(input, nowMs);
   }
 
-  stateChanged(): void {
-    this.#mayBeDue = true;
+  /** With `mayWait`, the workers see the new state only after the next tick or input. */
+  stateChanged(mayWait = false): void {
+    if (!mayWait) this.#mayBeDue = true;
     this.#isStateNew = true;
   }
 

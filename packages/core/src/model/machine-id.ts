@@ -13,7 +13,7 @@ export function machineIdOf(uid: string): string {
   let lane = 0x811c_9dc5;
   // Each part starts from the hash of the previous one. With the same start all four would be equal.
   for (let at = 0; at < 4; at++) {
-    lane = hash(lane ^ at, `${uid}/machine-id`);
+    lane = hash(hash(lane ^ at, uid), '/machine-id');
     digits += lane.toString(16).padStart(8, '0');
   }
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');

@@ -1,5 +1,6 @@
 /** Finds the VMs on the host by inspecting it, and reports changes. */
 
+import { same } from '@n3x/core/machine/state/difference';
 import type { EvaluatedTap } from '@n3x/core/model/revision';
 import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
 import { isUnderWay } from '@n3x/core/ports/live';
@@ -99,8 +100,10 @@ export class Observer {
 
   /** Sets which VMs to probe, and how. Replaces the previous list. */
   watch(vms: readonly DriverVm[]): void {
+    const before = this.#watched;
     this.#watched = new Map(vms.map((vm) => [vm.name, vm]));
-    this.refresh();
+    // A check reads the files of all VMs, and the list matters only for those with a process.
+    if ([...this.#running.keys()].some((name) => !same(before.get(name), this.#watched.get(name)))) this.refresh();
   }
 
   /** Schedules a check that reports even without a change. */

@@ -178,6 +178,14 @@ function withBootState({ state, hostId }: ReconcileInput, vm: Vm, action: Driver
   return bootState === undefined ? action : { ...action, bootState };
 }
 
+/** Actions in progress from which on new VMs wait for their first build. Each waiting build has files, and is observed. */
+export const ACTIONS_MAX = 256;
+
+/** Whether a VM should run, and no host has done anything for it yet. */
+function isUntouched({ power, deleting, moving, status }: Vm): boolean {
+  return status.observedGeneration === 0 && power === 'running' && !deleting && moving === undefined;
+}
+
 /** Runs one reconciliation for one host. */
 export function reconcile(input: ReconcileInput): Reconciliation {
   const { state, hostId, inFlight, backoff, nowMs } = input;
@@ -276,6 +284,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
         reports.push({ name: vm.name, uid: vm.uid, epoch, status });
       continue;
     }
+    if (inFlight.size + actions.length >= ACTIONS_MAX && (found ?? underWay) === undefined && isUntouched(vm)) continue;
     if (found !== undefined && mayThaw(vm, found, input.lease)) thaw.push(vm.name);
     // Whatever else is due waits, because a frozen guest cannot shut down. Without a working switch it never could.
     const waitsFrozen = found?.frozen === true && !foreign && found.managed?.epoch === epoch;

@@ -34,14 +34,17 @@ export function differences(before: unknown, after: unknown): Difference[] {
 export function same(before: unknown, after: unknown): boolean {
   if (Object.is(before, after)) return true;
   if (!hasParts(before) || !hasParts(after) || Array.isArray(before) !== Array.isArray(after)) return false;
+  let fields = 0;
   // Plain values inherit no enumerable keys, and a for-in loop needs no list of keys.
   for (const key in before) {
-    if (!same(before[key], Object.hasOwn(after, key) ? after[key] : undefined)) return false;
+    const part = before[key];
+    if (part === undefined) continue;
+    const other = after[key];
+    if (!Object.is(part, other) && !(Object.hasOwn(after, key) && same(part, other))) return false;
+    fields++;
   }
-  for (const key in after) {
-    if (after[key] !== undefined && !Object.hasOwn(before, key)) return false;
-  }
-  return true;
+  for (const key in after) if (after[key] !== undefined) fields--;
+  return fields === 0;
 }
 
 /** A value for a message: short and on one line. */

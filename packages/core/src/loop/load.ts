@@ -1,0 +1,33 @@
+/**
+ * Tells whether a host is under load. Work for which nobody waits is then done once per tick, and not for each entry
+ * (`docs/decisions/load.md`).
+ */
+
+/** Ticks in a row that make a load, so that one burst delays nothing. */
+const TICKS = 2;
+
+/** Counts committed entries and rounds of reads. */
+export class Load {
+  readonly #perTick: number;
+  #work = 0;
+  #ticks = 0;
+
+  /** `perTick` is the option `loadPerTick` of a loop. */
+  constructor(perTick: number) {
+    this.#perTick = perTick;
+  }
+
+  /** Changes only with a tick. */
+  get isHigh(): boolean {
+    return this.#ticks >= TICKS;
+  }
+
+  add(work: number): void {
+    this.#work += work;
+  }
+
+  tick(): void {
+    this.#ticks = this.#work >= this.#perTick ? this.#ticks + 1 : 0;
+    this.#work = 0;
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * Under load, a leader needs only its fastest followers for a quorum. The others get their entries once per tick, in one
+ * message. Each tick begins with a race between all of them. This only delays and joins messages, so Raft stays safe.
+ */
+import { entriesSize } from '../raft/entry-size.ts';
+import type { ConfState, Entry, LogIndex, Message, MsgApp, MsgHeartbeat, NodeId } from '../raft/types.ts';
+
+/** Most payload bytes and messages that wait for one follower. Raft's window has room for many more. */
+const HELD_MAX = { bytes: 256 * 1024, messages: 64 };
+
+/** Wake-ups between two checks of the winners. A synced write must fit in between. */
+const CHECK_WAKES = 2;
+
+/** The first followers to answer for entries, or for reads. A slow disk delays only the former. */
+interface Race<Goal> {
+  goal?: Goal;
+  readonly winners: NodeId[];
+}
+
+interface HeldAppend {
+  readonly first: MsgApp;
+  readonly entries: Entry[];
+  commit: LogIndex;
+  bytes: number;
+  messages: number;
+}
+
+/** The messages held back by one leader. */
+export class QuorumFirst {
+  readonly #send: (message: Message) => void;
+  readonly #appends = new Map<NodeId, HeldAppend>();
+  readonly #heartbeats = new Map<NodeId, MsgHeartbeat>();
+  /** Followers on which a client has waited during this tick. */
+  readonly #asking = new Set<NodeId>();
+  /** Followers that have answered since the last check, and the wake-ups since then. */
+  readonly #answered = new Set<NodeId>();
+  #wakes = 0;
+  /** Unset while everything passes. */
+  #races: { voters: readonly NodeId[]; needed: number; writes: Race<LogIndex>; reads: Race<string> } | undefined;
+
+  constructor(send: (message: Message) => void) {
+    this.#send = send;
+  }
+
+  /** Whether any message is held back. */
+  get any(): boolean {
+    return this.#appends.size + this.#heartbeats.size > 0;
+  }
+
+  /** Sends all held messages. With a configuration, new races begin. Without one, everything passes from now on. */
+  restart(conf?: ConfState): void {
+    if (this.#races !== undefined) {
+      for (const to of [...this.#appends.keys(), ...this.#heartbeats.keys()]) this.#release(to);
+      this.#asking.clear();
+    }
+    this.#races =
+      conf?.votersOutgoing.length === 0
+        ? { voters: conf.voters, needed: conf.voters.length >> 1, writes: { winners: [] }, reads: { winners: [] } }
+        : undefined;
+  }
+
+  /** Sees each message of a follower before Raft does. */
+  received(from: NodeId, message: Message): void {
+    if (this.#races === undefined) return;
+    const { voters, needed, writes, reads } = this.#races;
+    let race: Race<unknown> | undefined;
+    if (message.type === 'MsgHeartbeatResp') {
+      if (message.context === reads.goal) race = reads;
+    } else if (message.type === 'MsgAppResp' && !message.reject) {
+      if (writes.goal !== undefined && message.index >= writes.goal) race = writes;
+    } else {
+      this.#asking.add(from);
+      this.#release(from);
+      return;
+    }
+    this.#answered.add(from);
+    if (race !== undefined && race.winners.length < needed && voters.includes(from) && !race.winners.includes(from))
+      race.winners.push(from);
+  }
+
+  /** Sends `message` or holds it back. */
+  pass(message: Message): void {
+    const races = this.#races;
+    if (races === undefined) {
+      this.#send(message);
+      return;
+    }
+    const { to } = message;
+    const mayWait = ({ winners }: Race<unknown>): boolean =>
+      winners.length === races.needed && !winners.includes(to) && !this.#asking.has(to);
+    if (message.type === 'MsgApp' && mayWait(races.writes)) this.#hold(message);
+    // An answer to the last round counts for all earlier ones.
+    else if (message.type === 'MsgHeartbeat' && message.context !== '' && mayWait(races.reads))
+      this.#heartbeats.set(to, message);
+    else {
+      if (message.type === 'MsgApp' && message.entries.length > 0)
+        races.writes.goal ??= message.index + message.entries.length;
+      if (message.type === 'MsgHeartbeat' && message.context !== '') races.reads.goal ??= message.context;
+      this.#release(to);
+      this.#send(message);
+    }
+  }
+
+  /** If a winner is silent, it has failed or the load has ended. Either way the others must not wait any longer. */
+  wake(): void {
+    if (this.#races === undefined || ++this.#wakes < CHECK_WAKES) return;
+    this.#wakes = 0;
+    const { writes, reads } = this.#races;
+    const isSilent = (id: NodeId): boolean => !this.#answered.has(id);
+    if (writes.winners.some(isSilent) || reads.winners.some(isSilent)) this.restart();
+    this.#answered.clear();
+  }
+
+  #hold(message: MsgApp): void {
+    const { to, index, term, entries, commit } = message;
+    const before = this.#appends.get(to);
+    if (before !== undefined && (before.first.term !== term || before.first.index + before.entries.length !== index))
+      this.#release(to);
+    const held = this.#appends.get(to) ?? { first: message, entries: [], commit, bytes: 0, messages: 0 };
+    this.#appends.set(to, held);
+    for (const entry of entries) held.entries.push(entry);
+    held.commit = commit;
+    held.bytes += entriesSize(entries);
+    if (++held.messages >= HELD_MAX.messages || held.bytes >= HELD_MAX.bytes) this.#release(to);
+  }
+
+  #release(to: NodeId): void {
+    const [held, heartbeat] = [this.#appends.get(to), this.#heartbeats.get(to)];
+    this.#appends.delete(to);
+    this.#heartbeats.delete(to);
+    if (held !== undefined) this.#send({ ...held.first, entries: held.entries, commit: held.commit });
+    if (heartbeat !== undefined) this.#send(heartbeat);
+  }
+}
