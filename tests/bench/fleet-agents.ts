@@ -1,5 +1,5 @@
 /**
- * A process with many agents. Each has its own libp2p node, transport and loop. Their disks answer immediately, and their
+ * A process with many agents. Each has its own libp2p node, transport and loop. Their disks store nothing, and their
  * drivers do nothing. They share the decoded records of their first state, to fit on one machine.
  */
 
@@ -36,6 +36,15 @@ const codec = new SharedCodec();
 const log = (): void => undefined;
 const leases = new Map<number, number>();
 let lapses = 0;
+
+/** Writes that have not been answered. An agent applies its entries when the answer comes. */
+const writes: (() => void)[] = [];
+
+/** Answers one write per turn. Else the heartbeats of all agents would wait until hundreds of them have applied an entry. */
+function answerWrites(): void {
+  writes.shift()?.();
+  if (writes.length > 0) setImmediate(answerWrites);
+}
 
 async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key: Uint8Array): Promise<void> {
   let isFlushing = false;
@@ -74,7 +83,12 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     {
       ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
       system: timedSystem(later),
-      storage: { write: ({ token }) => later({ type: 'stored', token, outcome: { ok: true } }) },
+      storage: {
+        write: ({ token }) => {
+          if (writes.push(() => handle({ type: 'stored', token, outcome: { ok: true } })) === 1)
+            setImmediate(answerWrites);
+        },
+      },
     },
     stored,
     codec,

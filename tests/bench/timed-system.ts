@@ -4,7 +4,7 @@ import type { DriverInput } from '@n3x/core/ports/driver-input';
 import type { ObservedChange, ObservedSystem, SystemAction, SystemPort } from '@n3x/core/ports/system';
 
 const ACTION_MS = 500;
-const WATCH_MS = 60_000;
+const LONGER_MS: Partial<Record<SystemAction['type'], number>> = { build: 20_000, watch: 60_000 };
 const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
 const PASSED = { ok: true, message: '' };
 
@@ -49,7 +49,7 @@ export function timedSystem(tell: (input: DriverInput) => void): SystemPort {
     tell({ type: 'systemDone', token, outcome: { ok: true } });
   };
   return {
-    perform: (token, action) => void setTimeout(finish, action.type === 'watch' ? WATCH_MS : ACTION_MS, token, action),
+    perform: (token, action) => void setTimeout(finish, LONGER_MS[action.type] ?? ACTION_MS, token, action),
     cancel: () => undefined,
   };
 }

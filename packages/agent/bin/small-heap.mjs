@@ -17,6 +17,15 @@ const BUSY = 0.2;
 /** Looks in a row that find it busy before each compiler is used. */
 const LOOKS = { maglev: 2, turbofan: 4 };
 
+/**
+ * While Maglev is off, V8 looks at a function again only after TurboFan's number of calls, even if Maglev comes meanwhile. So
+ * that number is low until then. Maglev's own numbers are lower than V8's, because a write runs much code only once.
+ */
+const MAGLEV = {
+  off: '--no-maglev --invocation-count-for-turbofan=200 --minimum-invocations-after-ic-update=100',
+  on: '--maglev --invocation-count-for-turbofan=3000 --invocation-count-for-maglev=150',
+};
+
 /** Sets a flag when what it depends on changes. */
 function flag(on, off) {
   let isOn = false;
@@ -32,7 +41,8 @@ export function keepHeapSmallWhileIdle() {
   setFlagsFromString('--force-emit-interrupt-budget-checks');
   const growth = flag('--semi-space-growth-factor=2', '--semi-space-growth-factor=1');
   // n3xd is measured on Node 24, so Maglev stays off on older versions.
-  const maglev = flag(Number.parseInt(process.versions.node, 10) >= 24 ? '--maglev' : '--no-maglev', '--no-maglev');
+  const maglev =
+    Number.parseInt(process.versions.node, 10) >= 24 ? flag(MAGLEV.on, MAGLEV.off) : flag('--no-maglev', '--no-maglev');
   const turbofan = flag('--turbofan', '--no-turbofan');
   let before;
   let busyLooks = 0;
