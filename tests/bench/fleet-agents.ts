@@ -35,6 +35,8 @@ const TICK_MS = 200;
 const codec = new SharedCodec();
 const log = (): void => undefined;
 const leases = new Map<number, number>();
+/** The agents find their NixOS only when the parent says so. Until then, a rollout waits. */
+const systems = Promise.withResolvers<void>();
 let lapses = 0;
 
 /** Writes that have not been answered. An agent applies its entries when the answer comes. */
@@ -82,7 +84,7 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     { ...DEFAULT_LOOP_OPTIONS, tickMs: TICK_MS, hostId, bootId: `boot${hostId}`, bootstrapPeers: [] },
     {
       ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
-      system: timedSystem(later),
+      system: timedSystem((input) => void systems.promise.then(() => later(input))),
       storage: {
         write: ({ token }) => {
           if (writes.push(() => handle({ type: 'stored', token, outcome: { ok: true } })) === 1)
@@ -108,5 +110,8 @@ for (const { hostId, key } of order.agents) {
   await startAgent(order, hostId, key);
   await new Promise(setImmediate);
 }
-process.on('message', tell);
+process.on('message', (message: object) => {
+  if ('hasSystem' in message) systems.resolve();
+  tell();
+});
 tell();

@@ -9,7 +9,7 @@
  *
  * docs/measurements.md has the memory of an idle n3xd.
  */
-import { setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 const LOOK_MS = 1_000;
 /** Share of a core from which on n3xd counts as busy. An idle leader of a few hosts takes 3 %. */
@@ -26,6 +26,13 @@ const MAGLEV = {
   on: '--maglev --invocation-count-for-turbofan=3000 --invocation-count-for-maglev=150',
 };
 
+/** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
+const YOUNG_BYTES = 24 * 1024 * 1024;
+
+function youngBytes() {
+  return getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
+}
+
 /** Sets a flag when what it depends on changes. */
 function flag(on, off) {
   let isOn = false;
@@ -39,6 +46,8 @@ function flag(on, off) {
 /** To be called before anything large is loaded: starting makes the most garbage. */
 export function keepHeapSmallWhileIdle() {
   setFlagsFromString('--force-emit-interrupt-budget-checks');
+  // By default, V8 waits until the old generation has up to four times its live size.
+  setFlagsFromString('--heap-growing-percent=60');
   const growth = flag('--semi-space-growth-factor=2', '--semi-space-growth-factor=1');
   // n3xd is measured on Node 24, so Maglev stays off on older versions.
   const maglev =
@@ -54,7 +63,7 @@ export function keepHeapSmallWhileIdle() {
     before = process.cpuUsage();
     busyLooks = isBusy ? busyLooks + 1 : 0;
     mostLooks = Math.max(mostLooks, busyLooks);
-    growth(isBusy);
+    growth(isBusy && youngBytes() < YOUNG_BYTES);
     maglev(mostLooks >= LOOKS.maglev);
     turbofan(mostLooks >= LOOKS.turbofan);
   };

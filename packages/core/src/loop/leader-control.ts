@@ -10,6 +10,7 @@ import { HoldExpiry } from '../control/hold-expiry.ts';
 import { ImageControl } from '../control/images.ts';
 import { KeepingUp } from '../control/keeping-up.ts';
 import { LockExpiry } from '../control/lock-expiry.ts';
+import { Pace } from '../control/pace.ts';
 import { CONTROL_OPTIONS, type Decision, type LeaderView, type PeerView, plan } from '../control/plan.ts';
 import { RelayedAgents } from '../control/relayed-agents.ts';
 import { Rollouts } from '../control/rollouts.ts';
@@ -45,6 +46,7 @@ export class LeaderControl {
   /** Which hosts keep up with the log. */
   readonly keepingUp = new KeepingUp();
   readonly relayed = new RelayedAgents();
+  readonly #pace = new Pace();
   #dirty = true;
   #ticks = 0;
   #leaderSinceMs: number | null = null;
@@ -125,6 +127,7 @@ export class LeaderControl {
     if (!this.#dirty || consensus.applied.term !== consensus.node.term) return;
     // Most controllers look at every host. In a large cluster or under load, that must not happen for every change.
     if (this.#ticks === 0 && (state.hostCount > this.#options.directHosts || consensus.load.isHigh)) return;
+    if (!this.#pace.begin(nowMs)) return;
     this.#dirty = false;
     this.#ticks = 0;
     // A leader that was suspended received nothing meanwhile, so the silence of others in that time means nothing.
@@ -174,7 +177,8 @@ export class LeaderControl {
   #carryOut(decision: Decision, state: ClusterState, consensus: Consensus, nowMs: number): void {
     switch (decision.type) {
       case 'command':
-        if (!this.relayed.isTooEarly(state, decision.command, nowMs))
+        if (this.relayed.isTooEarly(state, decision.command, nowMs)) return;
+        if (state.hostCount <= this.#options.directHosts || this.#pace.admits(decision.command.type, state.hostCount))
           this.#own.offer(decision.key, decision.command, nowMs);
         return;
       case 'confChange':

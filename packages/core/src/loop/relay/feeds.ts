@@ -4,6 +4,7 @@
  */
 
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
+import { entriesSize } from '../../raft/entry-size.ts';
 import type { LogIndex, NodeId } from '../../raft/types.ts';
 import type { FollowMessage, SnapshotAck } from '../../wire/peer-message.ts';
 import { SnapshotSender } from '../snapshot-sender.ts';
@@ -11,6 +12,8 @@ import type { RelayParts } from './parts.ts';
 
 /** Most payload bytes of a feed, unless one entry is larger. */
 const FEED_BYTES = 256 * 1024;
+/** Payload bytes of all feeds in one tick. Agents that are far behind get only half, so that the others keep their leases. */
+const BYTES_PER_TICK = 2 * 1024 * 1024;
 /** Most feeds in one tick for which nobody waits. */
 const FEEDS_PER_TICK = 12;
 /** Most agents that get a snapshot at the same time. */
@@ -36,6 +39,9 @@ export class Feeds {
   readonly #feeds = new Map<NodeId, Feed>();
   readonly #urgent = new Set<NodeId>();
   readonly #snapshots: SnapshotSender;
+  /** The agents that are too far behind to get a feed during this tick. */
+  readonly #putOff = new Set<NodeId>();
+  #bytesLeft = BYTES_PER_TICK;
   #nowMs = 0;
   #encodedMs = Number.NEGATIVE_INFINITY;
 
@@ -98,6 +104,9 @@ export class Feeds {
     this.#nowMs = nowMs;
     if (this.#feeds.size === 0) return;
     this.#snapshots.tick(nowMs);
+    this.#bytesLeft = BYTES_PER_TICK;
+    this.#putOff.clear();
+    this.flush();
     let left = FEEDS_PER_TICK;
     for (const [id, feed] of this.#feeds) {
       if (nowMs - feed.heardMs > 2 * CONTROL_OPTIONS.lostAfterMs) this.end(id);
@@ -119,8 +128,14 @@ export class Feeds {
     const { transport, consensus } = this.#parts;
     const after = feed.sent;
     if (feed.applied < after || after >= consensus.applied.index) return false;
+    if (this.#bytesLeft <= 0 || this.#putOff.has(id)) return false;
     const entries = consensus.appliedAfter(after, FEED_BYTES);
     if (entries === undefined) return this.#sendSnapshot(id, feed);
+    if (after + entries.length < consensus.applied.index && this.#bytesLeft <= BYTES_PER_TICK / 2) {
+      this.#putOff.add(id);
+      return false;
+    }
+    this.#bytesLeft -= entriesSize(entries);
     transport.send(id, { type: 'feed', term: consensus.node.term, after, entries });
     feed.sent += entries.length;
     this.#feeds.delete(id);
