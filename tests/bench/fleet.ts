@@ -125,6 +125,7 @@ async function withFleet(measure: (fleet: Fleet) => Promise<void>, last?: Comman
     await Promise.all(cluster.hosts.map((host) => host.start()));
     await allLeased(children);
     const startSeconds = (performance.now() - beganMs) / 1000;
+    process.stderr.write(`all agents have a lease after ${round(startSeconds)} s\n`);
     await pause(SETTLE_MS);
     const lapsesDuring = async (work: () => Promise<unknown>): Promise<number> => {
       const { lapses } = await ask(children);

@@ -18,3 +18,13 @@ t.test("frames are those of the library's own cipher, and a changed or shortened
     t.throws(() => open(sealed.subarray(0, at % 16)));
   }
 });
+
+t.test('a shared key is that of the library, and a weak or short public key is refused', async (t) => {
+  const other = pureJsCrypto.generateX25519KeyPair();
+  for (const own of [NOISE_CRYPTO.generateX25519KeyPair(), pureJsCrypto.generateX25519KeyPair()]) {
+    const shared = (publicKey: Uint8Array) => NOISE_CRYPTO.generateX25519SharedKey(own.privateKey, publicKey);
+    t.same([...shared(other.publicKey)], [...pureJsCrypto.generateX25519SharedKey(other.privateKey, own.publicKey)]);
+    t.throws(() => shared(new Uint8Array(32)));
+    t.throws(() => shared(other.publicKey.subarray(1)));
+  }
+});

@@ -2,7 +2,7 @@ import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
 import { RelayedAgents } from './relayed-agents.ts';
 
-t.test('a leader waits for an agent only while others arrive, and for a minute at most', async (t) => {
+t.test('a leader waits for an agent only while others arrive, and for three minutes at most', async (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2', { settings: { role: 'agent' } });
   const agents = new RelayedAgents();
@@ -14,6 +14,6 @@ t.test('a leader waits for an agent only while others arrive, and for a minute a
   agents.reported(3, 1, 0);
   agents.reported(3, 1, 3_000);
   t.same([waits(3_999), waits(3_999, 1), waits(4_000)], [true, false, false]);
-  agents.reported(4, 1, 59_000);
-  t.same([waits(59_999), waits(60_000)], [true, false]);
+  agents.reported(4, 1, 179_000);
+  t.same([waits(179_999), waits(180_000)], [true, false]);
 });

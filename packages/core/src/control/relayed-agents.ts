@@ -6,7 +6,7 @@ import type { LogIndex, NodeId } from '../raft/types.ts';
 import { CONTROL_OPTIONS } from './decision.ts';
 
 /** Longest time in ms after the first report for which a leader waits for further agents. */
-const RETURN_MS = 60_000;
+const RETURN_MS = 180_000;
 /** Time in ms per host after the start of this daemon, during which agents may still be dialling it. */
 const START_MS = 60;
 

@@ -3,6 +3,7 @@
  * the three parts that a host may have: agent, relay and leader. In a small cluster it does nothing.
  */
 
+import { memo } from '../../machine/state/memo.ts';
 import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 import type { AgentReport, GrantsMessage, PeerMessage, RelayMessage } from '../../wire/peer-message.ts';
 import type { Introductions } from '../introductions.ts';
@@ -16,6 +17,10 @@ import { DIRECT, type Topology } from './topology.ts';
 const INVITE_MS = 1_000;
 /** Further agents that a host dials at a time, and for how long in ms. */
 const CALLS = { byLeader: 32, byAgent: 4, ms: 3_000 };
+
+const withAddress = memo((state) =>
+  [...state.hosts()].filter(({ addresses }) => addresses.length > 0).map(({ id }) => id),
+);
 
 /** The relaying of one host. */
 export class Relays {
@@ -203,11 +208,9 @@ export class Relays {
     const { hostId, consensus } = this.#parts;
     const { relayed, relays } = this.#topology;
     const isStranded = this.following?.isLost === true && !relays.some((id) => this.#connected.has(id));
-    const agents = isStranded || consensus.isLeader ? [...relayed] : [];
-    const wanted = agents.filter((id) => {
-      const { addresses = [], reachable } = this.#parts.state().host(id) ?? {};
-      return addresses.length > 0 && (isStranded || !reachable);
-    });
+    const state = this.#parts.state();
+    const agents = isStranded || consensus.isLeader ? withAddress(state) : [];
+    const wanted = agents.filter((id) => relayed.has(id) && (isStranded || state.hostIds('unreachable').has(id)));
     const last = this.#called.at(-1) ?? hostId;
     const inTurn = [...wanted.filter((id) => id > last), ...wanted.filter((id) => id <= last)];
     this.#called = inTurn.slice(0, isStranded ? CALLS.byAgent : CALLS.byLeader);
