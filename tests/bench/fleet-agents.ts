@@ -1,5 +1,5 @@
 /**
- * A process with many agents. Each has its own libp2p node, transport and loop. Their disks store nothing, and their
+ * A process with many agents. Each has its own libp2p node, transport and loop. Their disks answer immediately, and their
  * drivers do nothing. They share the decoded records of their first state, to fit on one machine.
  */
 
@@ -39,15 +39,6 @@ const leases = new Map<number, number>();
 const systems = Promise.withResolvers<void>();
 let lapses = 0;
 
-/** Writes that have not been answered. An agent applies its entries when the answer comes. */
-const writes: (() => void)[] = [];
-
-/** Answers one write per turn. Else the heartbeats of all agents would wait until hundreds of them have applied an entry. */
-function answerWrites(): void {
-  writes.shift()?.();
-  if (writes.length > 0) setImmediate(answerWrites);
-}
-
 async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key: Uint8Array): Promise<void> {
   let isFlushing = false;
   const handle = (input: LoopInput): void => {
@@ -85,12 +76,7 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     {
       ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
       system: timedSystem((input) => void systems.promise.then(() => later(input))),
-      storage: {
-        write: ({ token }) => {
-          if (writes.push(() => handle({ type: 'stored', token, outcome: { ok: true } })) === 1)
-            setImmediate(answerWrites);
-        },
-      },
+      storage: { write: ({ token }) => later({ type: 'stored', token, outcome: { ok: true } }) },
     },
     stored,
     codec,
