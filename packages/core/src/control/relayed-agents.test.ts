@@ -17,3 +17,20 @@ t.test('a leader waits for an agent only while others arrive, and for three minu
   agents.reported(4, 1, 179_000);
   t.same([waits(179_999), waits(180_000)], [true, false]);
 });
+
+t.test('a slow return of many agents may have long gaps, and a quick one may not', async (t) => {
+  const cluster = new SampleCluster();
+  cluster.join('n2', { settings: { role: 'agent' } });
+  for (const [everyMs, untilMs] of [
+    [1, 4_500],
+    [100, 65_000],
+  ] as const) {
+    const agents = new RelayedAgents();
+    for (let at = 0; at <= 500; at++) agents.reported(3 + at, 1, at * everyMs);
+    const waits = (nowMs: number) =>
+      agents.isTooEarly(cluster.state, { type: 'hostReachable', hostId: 2, reachable: false }, nowMs);
+    t.same([waits(untilMs - 1), waits(untilMs)], [true, false]);
+    agents.reported(1_000, 1, 100_000);
+    t.notOk(waits(104_000), 'a straggler does not bring the long wait back');
+  }
+});

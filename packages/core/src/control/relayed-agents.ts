@@ -7,6 +7,8 @@ import { CONTROL_OPTIONS } from './decision.ts';
 
 /** Longest time in ms after the first report for which a leader waits for further agents. */
 const RETURN_MS = 180_000;
+/** Longest gap in ms between two arrivals, per agent that has arrived. An agent may pause as long between two dials. */
+const GAP_MS = 30;
 /** Time in ms per host after the start of this daemon, during which agents may still be dialling it. */
 const START_MS = 60;
 
@@ -21,8 +23,12 @@ export class RelayedAgents {
 
   reported(id: NodeId, applied: LogIndex, nowMs: number): void {
     if (this.applied.size === 0) this.#firstMs = nowMs;
-    if (!this.applied.has(id))
-      this.#waitsUntilMs = Math.min(nowMs + CONTROL_OPTIONS.lostAfterMs, this.#firstMs + RETURN_MS);
+    if (!this.applied.has(id)) {
+      // If agents keep arriving, the servers are busy with handshakes, and a short gap does not mean that all are back.
+      const arrivingMs = nowMs < this.#waitsUntilMs ? nowMs - this.#firstMs : 0;
+      const gapMs = Math.max(CONTROL_OPTIONS.lostAfterMs, Math.min(arrivingMs, this.applied.size * GAP_MS));
+      this.#waitsUntilMs = Math.min(nowMs + gapMs, this.#firstMs + RETURN_MS);
+    }
     this.applied.set(id, applied);
   }
 
