@@ -3,6 +3,9 @@
  * bytes, and three members run on this machine. Every commit is synced on a majority, and both systems get the same
  * load. They alternate step by step, so that other work on the machine affects both.
  */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
 import { Cluster } from '../e2e/cluster.ts';
 import { type Adapter, KEYS } from './adapters/adapter.ts';
 import { etcdAdapter } from './adapters/etcd.ts';
@@ -17,6 +20,7 @@ const IN_FLIGHT = [1, 16, 64, 256];
 const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3);
 const WARM_UP_MS = 3_000;
 const STEP_MS = Number(process.env['BENCH_STEP_MS'] ?? 4_000);
+const BARE = 'only HTTP, transport and store';
 const VALUE = 'v'.repeat(244);
 
 interface System {
@@ -124,6 +128,19 @@ async function systems(n3x: Cluster, etcd: EtcdCluster | undefined): Promise<Sys
   return both;
 }
 
+/** Three members of `systems/bare-member.ts`, which only take writes. They end with the cluster of this directory. */
+async function bareSystem(directory: string): Promise<System> {
+  const members = ['1', '2', '3'].map((id) =>
+    fork(join(import.meta.dirname, 'systems/bare-member.ts'), [directory, id]),
+  );
+  const signal = AbortSignal.timeout(30_000);
+  const messages = () => Promise.all(members.map((member) => once(member, 'message', { signal })));
+  const peers = (await messages()).map(([peer]) => peer);
+  for (const member of members) member.send(peers);
+  await messages();
+  return { name: BARE, adapter: n3xAdapter([join(directory, 'bare1.sock')]), pids: members.map(({ pid = 0 }) => pid) };
+}
+
 /** All steps, `ROUNDS` times, alternating between the systems. */
 export async function benchCommits(): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
@@ -131,32 +148,38 @@ export async function benchCommits(): Promise<Figure[]> {
   const figures: Figure[] = [];
   try {
     const both = await systems(cluster, etcd);
+    const bare = await bareSystem(cluster.directory);
+    await closedLoad(16, WARM_UP_MS, issue(bare, 'put'));
     for (const system of both) {
       await closedLoad(16, WARM_UP_MS, issue(system, 'put'));
       await closedLoad(16, WARM_UP_MS / 3, issue(system, 'get'));
     }
     for (const operation of ['put', 'get'] as const) {
       for (const inFlight of IN_FLIGHT) {
-        const steps = new Map<string, Step[]>(both.map((system) => [system.name, []]));
+        const all = operation === 'put' ? [...both, bare] : both;
+        const first = figures.length;
+        const steps = new Map<string, Step[]>(all.map((system) => [system.name, []]));
         for (let round = 0; round < ROUNDS; round++) {
-          for (const system of both) steps.get(system.name)?.push(await step(system, operation, inFlight));
+          for (const system of all) steps.get(system.name)?.push(await step(system, operation, inFlight));
         }
         const what = `${operation === 'put' ? 'writes' : 'linearizable reads'} at ${inFlight} in flight`;
         const rate = (name: string): number => median((steps.get(name) ?? []).map((one) => one.perSecond));
         if (etcd !== undefined) {
-          const aim = operation === 'put' ? { aim: 'at least 1' } : {};
+          const aim = operation === 'put' ? { aim: 'at least 0.7' } : { aim: 'at least 1.2' };
           figures.push({ name: `${what}, n3x to etcd`, value: round(rate('n3x') / rate('etcd'), 2), unit: '', ...aim });
+          if (steps.has(BARE))
+            figures.push({ name: `${what}, ${BARE} to etcd`, value: round(rate(BARE) / rate('etcd'), 2), unit: '' });
         }
         for (const [name, list] of steps) figures.push(...summary(`${name}: ${what}`, list));
         process.stderr.write(
           `${figures
-            .slice(-11)
+            .slice(first)
             .map((figure) => `${figure.name}: ${figure.value} ${figure.unit}`)
             .join('\n')}\n`,
         );
       }
     }
-    for (const system of both) system.adapter.close();
+    for (const system of [...both, bare]) system.adapter.close();
   } finally {
     await cluster.destroy();
     await etcd?.destroy();

@@ -30,7 +30,7 @@ export const SECTIONS = {
   commits: {
     title: 'Writes and reads, compared with etcd',
     about: 'Three members on one machine, values of 256 bytes, every commit synced. Medians of three.',
-    hidden: /at (16|256) in flight(?!, failed)|processor time/,
+    hidden: /: .* at (16|256) in flight(?!, failed)|^only(?!.*failed)|processor time/,
     needsEtcd: true,
   },
   create: {

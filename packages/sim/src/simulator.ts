@@ -175,7 +175,7 @@ class Run {
     this.#world = new World({
       random: this.#random.fork('world'),
       ...{ links: PROFILES['calm']?.links ?? profile.links, latency: profile.disk, driver: profile.driver },
-      loop: { ...this.#compaction, ...profile.loop },
+      loop: { ...this.#compaction, ...profile.loop, ...(options.workload.isLoaded && { loadPerTick: 0 }) },
       codec: profile.codec ?? 'reference',
       ...{ cluster, clusterId: '5'.repeat(32), formats: profile.upgradesFrom ?? COMMAND_FORMATS },
       stateCodec: this.#stateCodec,

@@ -16,6 +16,7 @@ import { IMAGE_MUTATIONS } from './images.ts';
 import { INSTALL_MUTATIONS } from './installs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
 import { LIVE_MUTATIONS } from './live-moves.ts';
+import { LOAD_MUTATIONS } from './load.ts';
 import { LOCK_MUTATIONS } from './locks.ts';
 import { LOOP_MUTATIONS } from './loop.ts';
 import { MACHINE_MUTATIONS } from './machine.ts';
@@ -93,6 +94,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
   ...SHAPING_MUTATIONS,
+  ...LOAD_MUTATIONS,
   ...RELAY_MUTATIONS,
   ...DEVICE_MUTATIONS,
   ...INSTALL_MUTATIONS,

@@ -111,6 +111,8 @@ export interface Workload {
   readonly agents?: number;
   /** In a cluster with more hosts, agents follow relays. Default: as in n3xd. */
   readonly directHosts?: number;
+  /** The hosts always work as they do under load. */
+  readonly isLoaded?: true;
   /** Agents propose more than they may, and hosts change their roles. */
   readonly brokenAgents?: true;
   /** Adds VMs with secrets. */

@@ -381,9 +381,21 @@ function relayed(name: string, like: string, more: Partial<Workload> = {}): Reco
   return { [name]: { ...base, name, summary, agents: 4, directHosts: 3, ...more } };
 }
 
+/** The workload `like`, with hosts that do all they can only once per tick. */
+function loaded(like: string): Record<string, Workload> {
+  const [name, base] = [`loaded-${like}`, OF_SMALL_CLUSTERS[like]];
+  assert(base !== undefined, `there is a workload ${like}`);
+  return {
+    [name]: { ...base, name, summary: `like ${like}, with hosts that always work as under load`, isLoaded: true },
+  };
+}
+
 /** All workloads by name. */
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
   ...OF_SMALL_CLUSTERS,
+  ...loaded('writes'),
+  ...loaded('failover'),
+  ...loaded('membership'),
   ...relayed('relays', 'failover'),
   ...relayed('relay-clients', 'mixed'),
   ...relayed('relay-roles', 'agents'),

@@ -24,7 +24,7 @@ import type { Timeline } from './timeline.ts';
 
 /** The loop options that vary between runs. */
 export type HostLoopOptions = Pick<LoopOptions, 'compactAfterEntries' | 'keepEntries' | 'lagEntries'> &
-  Partial<Pick<LoopOptions, 'electionTicks' | 'heartbeatTicks' | 'reads'>>;
+  Partial<Pick<LoopOptions, 'electionTicks' | 'heartbeatTicks' | 'reads' | 'loadPerTick'>>;
 
 /** One run of the daemon. */
 export interface DaemonRun {

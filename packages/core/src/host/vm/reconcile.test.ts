@@ -3,6 +3,7 @@ import t from 'tap';
 import type { DriverAction } from '../../ports/driver.ts';
 import { Backoff } from './backoff.ts';
 import { Host } from './model-host.test-data.ts';
+import { ACTIONS_MAX } from './reconcile.ts';
 
 t.test('built, started, ready', (t) => {
   const host = new Host();
@@ -368,4 +369,21 @@ t.test('after a recovery: a VM whose name is taken by what is left over says so'
   t.same(host.settle(), []);
   t.match(host.vm().status, { phase: 'failed', reason: 'LeftOver', message: /another VM with this name/ });
   t.end();
+});
+
+t.test('behind very many builds, only new VMs wait', async (t) => {
+  const host = new Host();
+  host.run('old');
+  host.settle();
+  host.run('new');
+  host.run('deleted');
+  const [build] = host.look().actions;
+  if (build === undefined) throw new Error('a build');
+  for (let at = 0; at < ACTIONS_MAX; at++) host.inFlight.set(`other${at}`, build);
+  host.cluster.apply({ type: 'vmDelete', name: 'deleted' });
+  host.cluster.apply({ type: 'vmRestart', name: 'old' });
+  t.same(host.settle(), ['stop old', 'start old']);
+  t.equal(host.cluster.state.vm('deleted'), undefined);
+  host.inFlight.delete('other0');
+  t.same(host.settle(), ['build new', 'start new']);
 });
