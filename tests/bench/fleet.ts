@@ -25,9 +25,10 @@ const PROCESSES = 2;
 /** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
 const SETTLE_MS = 20_000 + HOSTS * 60;
 const IDLE_MS = 15_000;
-const LIMIT_MS = 120_000;
-/** Few hosts at a time, because this machine applies each entry 1,000 times. */
-const ROLLOUT = sampleRolloutSpec({ flake: 'github:example/hosts', canary: 1, maxUnavailable: 8 });
+const LIMIT_MS = 300_000;
+/** All clocks are this much slower during a rollout, because one machine applies each entry 1,000 times. */
+const SLOWNESS = 4;
+const ROLLOUT = sampleRolloutSpec({ flake: 'github:example/hosts', canary: 1, maxUnavailable: 48 });
 const ROLLOUT_MS = 1_800_000;
 
 function residentKib(pid: number): number {
@@ -102,10 +103,17 @@ interface Fleet {
   lapsesDuring(work: () => Promise<unknown>): Promise<number>;
 }
 
-async function withFleet(measure: (fleet: Fleet) => Promise<void>, last?: Command): Promise<Figure[]> {
+async function withFleet(
+  measure: (fleet: Fleet) => Promise<void>,
+  last?: Command,
+  nodeFlags: string[] = [],
+): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
   const children = Array.from({ length: PROCESSES }, () =>
-    fork(join(import.meta.dirname, 'fleet-agents.ts'), { serialization: 'advanced' }),
+    fork(join(import.meta.dirname, 'fleet-agents.ts'), {
+      serialization: 'advanced',
+      execArgv: ['--max-old-space-size=9000', ...nodeFlags],
+    }),
   );
   const figures: Figure[] = [];
   const add = (name: string, value: number, unit: string, aim?: string): void => {
@@ -119,6 +127,7 @@ async function withFleet(measure: (fleet: Fleet) => Promise<void>, last?: Comman
     await pause(3_000);
     const smallKib = residentKib((await cluster.leader()).pid);
     await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')));
+    for (const host of cluster.hosts) host.nodeFlags = nodeFlags;
     const order = await addAgents(cluster, last);
     await ask(children, (at) => ({ ...order, agents: order.agents.filter(({ hostId }) => hostId % PROCESSES === at) }));
     const beganMs = performance.now();
@@ -187,13 +196,18 @@ export function benchFleetRollout(): Promise<Figure[]> {
           process.stderr.write(`${rollout.state}: ${JSON.stringify(rollout.steps)}\n`);
           return rollout.state !== 'running' && rollout;
         });
-        const tookMs = performance.now() - beganMs;
+        const tookMs = (performance.now() - beganMs) / SLOWNESS;
         add('updated agents', steps.updated ?? 0, '', String(AGENTS));
-        add('time of the rollout', tookMs / 1000, 's');
-        add('leader: share of a core', ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs, '%');
+        add('time of the rollout by these clocks', tookMs / 1000, 's');
+        add(
+          'leader: processor time, as a share of that time',
+          ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs,
+          '%',
+        );
       });
       add('leases that ended', lapses, '', '0');
     },
     { type: 'rolloutCreate', name: 'all', plan: false, spec: ROLLOUT },
+    ['--import', `${import.meta.resolve('./slow-clocks.mjs')}?factor=${SLOWNESS}&from=${Date.now()}`],
   );
 }

@@ -72,7 +72,7 @@ export const SECTIONS = {
   rollout: {
     title: 'A rollout over a thousand hosts',
     about:
-      'The same cluster updates its agents, eight at a time. They run no Nix: a build takes 20 s, and each other step half a second. The rollout exists before they start, because two cores cannot create it on 1,000 hosts within a lease.',
+      'The same cluster updates its agents, 48 at a time. All clocks run at a quarter of their speed, because two cores apply each entry 1,000 times. The agents run no Nix: a build takes 5 s, and each other step half a second. The rollout exists before they start.',
   },
   placement: {
     title: 'Placement',

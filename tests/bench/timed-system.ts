@@ -4,7 +4,7 @@ import type { DriverInput } from '@n3x/core/ports/driver-input';
 import type { ObservedChange, ObservedSystem, SystemAction, SystemPort } from '@n3x/core/ports/system';
 
 const ACTION_MS = 500;
-const LONGER_MS: Partial<Record<SystemAction['type'], number>> = { build: 20_000, watch: 60_000 };
+const LONGER_MS: Partial<Record<SystemAction['type'], number>> = { build: 5_000, watch: 60_000 };
 const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
 const PASSED = { ok: true, message: '' };
 

@@ -2,35 +2,46 @@
  * Every entry goes to every host. In a large cluster, the leader must not decide faster than relays can pass its entries on.
  * Else the loss of some hosts would make all others fall behind, and lose their leases.
  */
-import type { Command } from '../machine/command.ts';
 
-/** Entries times hosts: per second, and for one type of command in one pass. */
-const COPIES = { perSecond: 256_000, perPass: 128_000 };
+import type { Command } from '../machine/command.ts';
+import { encodeValue } from '../machine/state/record-codec.ts';
+
+/** Bytes per ms for all hosts together: what two relays send, less a reserve for the changes of users. */
+const BYTES_PER_MS = 56_000;
+/** Bytes of an entry besides its command. */
+const ENVELOPE_BYTES = 80;
+/** Commands of one type in one pass, times hosts. */
+const COPIES_PER_PASS = 128_000;
 /** Longest rest in ms. A much longer one would look like a suspension of the leader. */
 const REST_MAX_MS = 1_000;
+
+/** Most commands of one type in one pass. A controller that remembers its position must stop there. */
+export function commandsPerPass(hosts: number): number {
+  return Math.floor(COPIES_PER_PASS / hosts);
+}
 
 /** The pace of one leader. A decision that gets no room is made again in a later pass. */
 export class Pace {
   /** Each type has its own room, so that a mass of failovers does not keep their VMs from being placed. */
-  readonly #copies = new Map<Command['type'], number>();
+  readonly #counts = new Map<Command['type'], number>();
   #passMs = 0;
   #restMs = 0;
 
   /** Begins a pass, unless the entries of the last one need more time. */
   begin(nowMs: number): boolean {
     if (nowMs < this.#passMs + Math.min(REST_MAX_MS, this.#restMs)) return false;
-    this.#copies.clear();
+    this.#counts.clear();
     this.#passMs = nowMs;
     this.#restMs = 0;
     return true;
   }
 
   /** Whether this pass has room for one more command. */
-  admits(type: Command['type'], hosts: number): boolean {
-    const copies = (this.#copies.get(type) ?? 0) + hosts;
-    if (copies > COPIES.perPass) return false;
-    this.#copies.set(type, copies);
-    this.#restMs += (hosts * 1000) / COPIES.perSecond;
+  admits(command: Command, hosts: number): boolean {
+    const count = this.#counts.get(command.type) ?? 0;
+    if (count >= commandsPerPass(hosts)) return false;
+    this.#counts.set(command.type, count + 1);
+    this.#restMs += (hosts * (encodeValue(command).length + ENVELOPE_BYTES)) / BYTES_PER_MS;
     return true;
   }
 }

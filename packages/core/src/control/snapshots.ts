@@ -18,6 +18,7 @@ import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '.
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { type Effort, searchesPerPass } from '../scheduler/effort.ts';
 import type { Decision, LeaderView } from './decision.ts';
+import { commandsPerPass } from './pace.ts';
 import { chooseReplicaHosts } from './replica-hosts.ts';
 
 /** Time in ms between the starts of two passes over all VMs and snapshots. */
@@ -160,7 +161,8 @@ export class SnapshotControl {
     }
     const effort = { searches: searchesPerPass(state) };
     const decisions: Decision[] = [];
-    for (let left = LOOKS_PER_CALL; left > 0 && effort.searches > 0; left--) {
+    const room = commandsPerPass(state.hostCount);
+    for (let left = LOOKS_PER_CALL; left > 0 && effort.searches > 0 && decisions.length < room; left--) {
       const look = this.#looks.pop();
       if (look === undefined) break;
       decisions.unshift(...look(state, wallMs, effort));

@@ -336,6 +336,8 @@ export class HostLoop {
     if (step !== undefined) this.#consensus.leaderLost(step);
     this.#handOver.tick(this.#consensus, nowMs);
     this.#consensus.tick(nowMs);
+    // A tick may apply entries, and a list of a past state needs all changes up to the present one.
+    this.#publish();
     this.#relays.tick(nowMs, this.#leader);
     this.#judgeQuorum();
     this.#alone.tick(this.#current === 'yes', nowMs);

@@ -177,8 +177,8 @@ export class LeaderControl {
   #carryOut(decision: Decision, state: ClusterState, consensus: Consensus, nowMs: number): void {
     switch (decision.type) {
       case 'command':
-        if (this.relayed.isTooEarly(state, decision.command, nowMs)) return;
-        if (state.hostCount <= this.#options.directHosts || this.#pace.admits(decision.command.type, state.hostCount))
+        if (this.#own.has(decision.key) || this.relayed.isTooEarly(state, decision.command, nowMs)) return;
+        if (state.hostCount <= this.#options.directHosts || this.#pace.admits(decision.command, state.hostCount))
           this.#own.offer(decision.key, decision.command, nowMs);
         return;
       case 'confChange':

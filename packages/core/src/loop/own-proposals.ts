@@ -37,6 +37,11 @@ export class OwnProposals {
     this.#queue.push({ requestId, command });
   }
 
+  /** Whether a command with this key is in progress. */
+  has(key: string): boolean {
+    return this.#underWay.has(key);
+  }
+
   /** Keys of the commands in progress. */
   keys(): ReadonlySet<string> {
     return new Set(this.#underWay.keys());

@@ -43,10 +43,13 @@ t.test('a larger group needs more followers, and one that changes needs all', as
   t.equal(setUp({ ...CONF, votersOutgoing: [1] }).append(2), '2:2 3:2 4:2');
 });
 
-t.test('the others take over from a winner that is silent', async (t) => {
-  const { first, look, append } = setUp();
+t.test('the others take over from a winner whose disk hangs', async (t) => {
+  const { first, look, append, answer } = setUp();
   append(2);
-  for (let wakes = 0; wakes < 4; wakes++) first.wake();
+  for (let wakes = 0; wakes < 4; wakes++) {
+    answer(3, { type: 'MsgHeartbeatResp', context: '' });
+    first.wake();
+  }
   t.same([look(), first.any, append(3)], ['2:2 4:2', false, '2:3 3:3 4:3']);
 });
 

@@ -15,6 +15,12 @@ const CHECK_WAKES = 2;
 interface Race<Goal> {
   goal?: Goal;
   readonly winners: NodeId[];
+  /** Followers that have answered since the last check. */
+  readonly answered: Set<NodeId>;
+}
+
+function newRace<Goal>(): Race<Goal> {
+  return { winners: [], answered: new Set() };
 }
 
 interface HeldAppend {
@@ -32,8 +38,7 @@ export class QuorumFirst {
   readonly #heartbeats = new Map<NodeId, MsgHeartbeat>();
   /** Followers on which a client has waited during this tick. */
   readonly #asking = new Set<NodeId>();
-  /** Followers that have answered since the last check, and the wake-ups since then. */
-  readonly #answered = new Set<NodeId>();
+  /** Wake-ups since the last check. */
   #wakes = 0;
   /** Unset while everything passes. */
   #races: { voters: readonly NodeId[]; needed: number; writes: Race<LogIndex>; reads: Race<string> } | undefined;
@@ -54,8 +59,8 @@ export class QuorumFirst {
       this.#asking.clear();
     }
     this.#races =
-      conf?.votersOutgoing.length === 0
-        ? { voters: conf.voters, needed: conf.voters.length >> 1, writes: { winners: [] }, reads: { winners: [] } }
+      conf?.votersOutgoing.length === 0 && conf.voters.length > 1
+        ? { voters: conf.voters, needed: conf.voters.length >> 1, writes: newRace(), reads: newRace() }
         : undefined;
   }
 
@@ -65,15 +70,16 @@ export class QuorumFirst {
     const { voters, needed, writes, reads } = this.#races;
     let race: Race<unknown> | undefined;
     if (message.type === 'MsgHeartbeatResp') {
+      reads.answered.add(from);
       if (message.context === reads.goal) race = reads;
     } else if (message.type === 'MsgAppResp' && !message.reject) {
+      writes.answered.add(from);
       if (writes.goal !== undefined && message.index >= writes.goal) race = writes;
     } else {
       this.#asking.add(from);
       this.#release(from);
       return;
     }
-    this.#answered.add(from);
     if (race !== undefined && race.winners.length < needed && voters.includes(from) && !race.winners.includes(from))
       race.winners.push(from);
   }
@@ -106,9 +112,9 @@ export class QuorumFirst {
     if (this.#races === undefined || ++this.#wakes < CHECK_WAKES) return;
     this.#wakes = 0;
     const { writes, reads } = this.#races;
-    const isSilent = (id: NodeId): boolean => !this.#answered.has(id);
-    if (writes.winners.some(isSilent) || reads.winners.some(isSilent)) this.restart();
-    this.#answered.clear();
+    const isStuck = ({ winners, answered }: Race<unknown>): boolean => winners.some((id) => !answered.has(id));
+    if ((this.#appends.size > 0 && isStuck(writes)) || (this.#heartbeats.size > 0 && isStuck(reads))) this.restart();
+    for (const { answered } of [writes, reads]) answered.clear();
   }
 
   #hold(message: MsgApp): void {

@@ -102,7 +102,11 @@ export class Observer {
   watch(vms: readonly DriverVm[]): void {
     const before = this.#watched;
     this.#watched = new Map(vms.map((vm) => [vm.name, vm]));
-    // A check reads the files of all VMs, and the list matters only for those with a process.
+    this.#refreshIfOutdated(before);
+  }
+
+  /** A check reads the files of all VMs, and the list matters only for those with a process. */
+  #refreshIfOutdated(before: ReadonlyMap<string, DriverVm>): void {
     if ([...this.#running.keys()].some((name) => !same(before.get(name), this.#watched.get(name)))) this.refresh();
   }
 
@@ -125,6 +129,7 @@ export class Observer {
     const { layout } = this.#options;
     const found: ObservedVm[] = [];
     const running = new Map<string, number>();
+    const watched = this.#watched;
     this.#looks += 1;
     for (const name of await layout.names()) {
       const vm = await this.#lookAt(name);
@@ -139,6 +144,7 @@ export class Observer {
       this.#probes.delete(name);
     }
     this.#running = running;
+    this.#refreshIfOutdated(watched);
     this.processes = found.flatMap(({ name, managed, process, bootedRunner: runner }) =>
       managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
     );

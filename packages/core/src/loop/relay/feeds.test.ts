@@ -23,7 +23,7 @@ t.test('after a burst, a relay feeds its agents over many ticks, and those that 
   }
   const done: number[] = [];
   let mostEntries = 0;
-  for (let tick = 0; tick < 150; tick++) {
+  for (let tick = 0; tick < 60; tick++) {
     feeds.tick(tick * 50);
     let count = 0;
     for (const [id, { after, entries }] of sent) {

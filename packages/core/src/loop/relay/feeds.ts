@@ -12,7 +12,7 @@ import type { RelayParts } from './parts.ts';
 
 /** Most payload bytes of a feed, unless one entry is larger. */
 const FEED_BYTES = 256 * 1024;
-/** Payload bytes of all feeds in one tick. Agents that are far behind get only half, so that the others keep their leases. */
+/** Payload bytes of all feeds in one tick. Half is reserved for agents that keep up, so that they keep their leases. */
 const BYTES_PER_TICK = 2 * 1024 * 1024;
 /** Most feeds in one tick for which nobody waits. */
 const FEEDS_PER_TICK = 12;
@@ -104,7 +104,8 @@ export class Feeds {
     this.#nowMs = nowMs;
     if (this.#feeds.size === 0) return;
     this.#snapshots.tick(nowMs);
-    this.#bytesLeft = BYTES_PER_TICK;
+    // The others get what the last tick has left of the reserve.
+    this.#bytesLeft = BYTES_PER_TICK + (this.#putOff.size > 0 ? Math.min(this.#bytesLeft, BYTES_PER_TICK / 2) : 0);
     this.#putOff.clear();
     this.flush();
     let left = FEEDS_PER_TICK;
