@@ -35,8 +35,6 @@ const TICK_MS = 200;
 const codec = new SharedCodec();
 const log = (): void => undefined;
 const leases = new Map<number, number>();
-/** The agents find their NixOS only when the parent says so. Until then, a rollout waits. */
-const systems = Promise.withResolvers<void>();
 let lapses = 0;
 
 async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key: Uint8Array): Promise<void> {
@@ -75,7 +73,7 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     { ...DEFAULT_LOOP_OPTIONS, tickMs: TICK_MS, hostId, bootId: `boot${hostId}`, bootstrapPeers: [] },
     {
       ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
-      system: timedSystem((input) => void systems.promise.then(() => later(input))),
+      system: timedSystem(later),
       storage: { write: ({ token }) => later({ type: 'stored', token, outcome: { ok: true } }) },
     },
     stored,
@@ -96,8 +94,5 @@ for (const { hostId, key } of order.agents) {
   await startAgent(order, hostId, key);
   await new Promise(setImmediate);
 }
-process.on('message', (message: object) => {
-  if ('hasSystem' in message) systems.resolve();
-  tell();
-});
+process.on('message', tell);
 tell();

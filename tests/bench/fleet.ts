@@ -8,9 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { openStore } from '@n3x/agent/store/level-store';
 import { createIdentity, identityToBytes } from '@n3x/agent/transport/identity';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
-import type { Command } from '@n3x/core/machine/command';
 import { SampleCluster } from '@n3x/core/machine/sample';
-import { sampleRolloutSpec } from '@n3x/core/machine/sample-rollout';
 import { STATE_LIMITS } from '@n3x/core/machine/state/history';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { Cluster, until } from '../e2e/cluster.ts';
@@ -20,15 +18,14 @@ import { processCpuMs } from './process-cpu.ts';
 import { round } from './statistics.ts';
 
 const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 1_000);
-const AGENTS = HOSTS - 3;
+/** Each host applies each entry. In a rollout over 1,000, two cores fall behind by more than a lease. */
+const ROLLOUT_HOSTS = Number(process.env['BENCH_HOSTS'] ?? 150);
 const PROCESSES = 2;
 /** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
-const SETTLE_MS = 20_000 + HOSTS * 60;
+const settleMs = (hosts: number): number => 20_000 + hosts * 60;
 const IDLE_MS = 15_000;
-const LIMIT_MS = 300_000;
-/** All clocks are this much slower during a rollout, because one machine applies each entry 1,000 times. */
-const SLOWNESS = 4;
-const ROLLOUT = sampleRolloutSpec({ flake: 'github:example/hosts', canary: 1, maxUnavailable: 48 });
+const LIMIT_MS = 120_000;
+const ROLLOUT = '--flake github:example/hosts --name all --max-unavailable 8 --soak 0s --no-wait';
 const ROLLOUT_MS = 1_800_000;
 
 function residentKib(pid: number): number {
@@ -36,7 +33,7 @@ function residentKib(pid: number): number {
 }
 
 /** Adds the agents to the stores of the stopped servers. With real joins, this machine would apply each one 1,000 times. */
-async function addAgents(cluster: Cluster, last?: Command): Promise<FleetOrder> {
+async function addAgents(cluster: Cluster, count: number): Promise<FleetOrder> {
   const stores = await Promise.all(
     cluster.hosts.map((host) => openStore(join(host.dataDirectory, 'db'), { onStored: () => undefined })),
   );
@@ -45,7 +42,7 @@ async function addAgents(cluster: Cluster, last?: Command): Promise<FleetOrder> 
   const sample = new SampleCluster(STATE_LIMITS, ClusterState.fromRecords(first.applied.index, first.records));
   const { state } = sample;
   const agents: FleetOrder['agents'][number][] = [];
-  for (let number = 0; number < AGENTS; number++) {
+  for (let number = 0; number < count; number++) {
     sample.join(`a${number}`, { settings: { role: 'agent' } });
     const [host, identity] = [state.hostByName(`a${number}`), await createIdentity()];
     if (host === undefined) throw new Error(`agent ${number} was refused`);
@@ -58,7 +55,6 @@ async function addAgents(cluster: Cluster, last?: Command): Promise<FleetOrder> 
     sample.create(`vm${hostId}`, { source: { kind: 'inline' } });
     if (!sample.assign(`vm${hostId}`, hostId).ok) throw new Error(`host ${hostId} takes no VM`);
   }
-  if (last !== undefined && !sample.apply(last).ok) throw new Error(`${last.type} was refused`);
   const meta = { index: state.index, term: first.hardState.term + 1, confState };
   const records = [...state.records()].filter(([key]) => !/^(event|request|token)\//.test(key));
   for (const store of stores) {
@@ -82,11 +78,11 @@ async function ask(
   return (await Promise.all(answers)).reduce((a, b) => ({ leased: a.leased + b.leased, lapses: a.lapses + b.lapses }));
 }
 
-async function allLeased(children: readonly ChildProcess[]): Promise<void> {
+async function allLeased(children: readonly ChildProcess[], agents: number): Promise<void> {
   await until('every agent has a lease', LIMIT_MS, async () => {
     await pause(500);
     const { leased } = await ask(children);
-    if (leased < AGENTS) throw new Error(`${leased} of ${AGENTS} have one`);
+    if (leased < agents) throw new Error(`${leased} of ${agents} have one`);
     return true;
   });
 }
@@ -103,17 +99,10 @@ interface Fleet {
   lapsesDuring(work: () => Promise<unknown>): Promise<number>;
 }
 
-async function withFleet(
-  measure: (fleet: Fleet) => Promise<void>,
-  last?: Command,
-  nodeFlags: string[] = [],
-): Promise<Figure[]> {
+async function withFleet(hosts: number, measure: (fleet: Fleet) => Promise<void>): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
   const children = Array.from({ length: PROCESSES }, () =>
-    fork(join(import.meta.dirname, 'fleet-agents.ts'), {
-      serialization: 'advanced',
-      execArgv: ['--max-old-space-size=9000', ...nodeFlags],
-    }),
+    fork(join(import.meta.dirname, 'fleet-agents.ts'), { serialization: 'advanced' }),
   );
   const figures: Figure[] = [];
   const add = (name: string, value: number, unit: string, aim?: string): void => {
@@ -127,23 +116,20 @@ async function withFleet(
     await pause(3_000);
     const smallKib = residentKib((await cluster.leader()).pid);
     await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')));
-    for (const host of cluster.hosts) host.nodeFlags = nodeFlags;
-    const order = await addAgents(cluster, last);
+    const order = await addAgents(cluster, hosts - 3);
     await ask(children, (at) => ({ ...order, agents: order.agents.filter(({ hostId }) => hostId % PROCESSES === at) }));
     const beganMs = performance.now();
     await Promise.all(cluster.hosts.map((host) => host.start()));
-    await allLeased(children);
+    await allLeased(children, hosts - 3);
     const startSeconds = (performance.now() - beganMs) / 1000;
-    process.stderr.write(`all agents have a lease after ${round(startSeconds)} s\n`);
-    await pause(SETTLE_MS);
+    await pause(settleMs(hosts));
     const lapsesDuring = async (work: () => Promise<unknown>): Promise<number> => {
       const { lapses } = await ask(children);
       await work();
       await pause(12_000);
-      await allLeased(children);
+      await allLeased(children, hosts - 3);
       return (await ask(children)).lapses - lapses;
     };
-    await ask(children, () => ({ hasSystem: true }));
     await measure({ cluster, smallKib, startSeconds, add, lapsesDuring });
     return figures;
   } finally {
@@ -154,8 +140,8 @@ async function withFleet(
 
 /** The return of all agents, the cost at rest, and the loss of the leader and of a relay. */
 export function benchFleet(): Promise<Figure[]> {
-  return withFleet(async ({ cluster, smallKib, startSeconds, add, lapsesDuring }) => {
-    add(`start of the servers until all ${AGENTS} agents have a lease`, startSeconds, 's', 'at most 60');
+  return withFleet(HOSTS, async ({ cluster, smallKib, startSeconds, add, lapsesDuring }) => {
+    add(`start of the servers until all ${HOSTS - 3} agents have a lease`, startSeconds, 's', 'at most 60');
     const leader = await cluster.leader();
     const pids = [leader, ...cluster.hosts.filter((host) => host !== leader)].map(({ pid }) => pid);
     const before = pids.map(processCpuMs);
@@ -166,7 +152,7 @@ export function benchFleet(): Promise<Figure[]> {
     add('idle leader: share of a core', own, '%', 'under 20');
     add(
       'idle leader: more resident memory per host and its VM',
-      (residentKib(leader.pid) - smallKib) / AGENTS,
+      (residentKib(leader.pid) - smallKib) / (HOSTS - 3),
       'KiB',
       'under 50',
     );
@@ -175,39 +161,29 @@ export function benchFleet(): Promise<Figure[]> {
 
     add('leases that ended after kill -9 of the leader', await lapsesDuring(() => leader.kill('SIGKILL')), '', '0');
     await leader.start();
-    await pause(SETTLE_MS);
+    await pause(settleMs(HOSTS));
     add('leases that ended after a relay froze', await lapsesDuring(() => leader.kill('SIGSTOP')), '', '0');
   });
 }
 
-/**
- * A rollout over all agents. The servers are left out, because this machine has no NixOS. It is part of the first state,
- * because its creation writes a record for each host on each host. Two cores need longer than a lease for that.
- */
+/** A rollout over all agents. The servers are left out, because this machine has no NixOS. */
 export function benchFleetRollout(): Promise<Figure[]> {
-  return withFleet(
-    async ({ cluster, add, lapsesDuring }) => {
-      const leader = await cluster.leader();
-      const lapses = await lapsesDuring(async () => {
-        const [beganMs, cpuMs] = [performance.now(), processCpuMs(leader.pid)];
-        const { steps } = await until('the rollout has ended', ROLLOUT_MS, async () => {
-          await pause(10_000);
-          const rollout = await leader.json<RolloutView>(['rollout', 'status', 'all']);
-          process.stderr.write(`${rollout.state}: ${JSON.stringify(rollout.steps)}\n`);
-          return rollout.state !== 'running' && rollout;
-        });
-        const tookMs = (performance.now() - beganMs) / SLOWNESS;
-        add('updated agents', steps.updated ?? 0, '', String(AGENTS));
-        add('time of the rollout by these clocks', tookMs / 1000, 's');
-        add(
-          'leader: processor time, as a share of that time',
-          ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs,
-          '%',
-        );
+  return withFleet(ROLLOUT_HOSTS, async ({ cluster, add, lapsesDuring }) => {
+    const leader = await cluster.leader();
+    const lapses = await lapsesDuring(async () => {
+      const [beganMs, cpuMs] = [performance.now(), processCpuMs(leader.pid)];
+      await leader.json(['rollout', 'start', ...ROLLOUT.split(' ')]);
+      const { steps } = await until('the rollout has ended', ROLLOUT_MS, async () => {
+        await pause(10_000);
+        const rollout = await leader.json<RolloutView>(['rollout', 'status', 'all']);
+        process.stderr.write(`${rollout.state}: ${JSON.stringify(rollout.steps)}\n`);
+        return rollout.state !== 'running' && rollout;
       });
-      add('leases that ended', lapses, '', '0');
-    },
-    { type: 'rolloutCreate', name: 'all', plan: false, spec: ROLLOUT },
-    ['--import', `${import.meta.resolve('./slow-clocks.mjs')}?factor=${SLOWNESS}&from=${Date.now()}`],
-  );
+      const tookMs = performance.now() - beganMs;
+      add('updated agents', steps.updated ?? 0, '', String(ROLLOUT_HOSTS - 3));
+      add('time of the rollout', tookMs / 1000, 's');
+      add('leader: share of a core', ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs, '%');
+    });
+    add('leases that ended', lapses, '', '0');
+  });
 }

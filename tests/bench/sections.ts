@@ -70,9 +70,9 @@ export const SECTIONS = {
       'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests.',
   },
   rollout: {
-    title: 'A rollout over a thousand hosts',
+    title: 'A rollout over 150 hosts',
     about:
-      'The same cluster updates its agents, 48 at a time. All clocks run at a quarter of their speed, because two cores apply each entry 1,000 times. The agents run no Nix: a build takes 5 s, and each other step half a second. The rollout exists before they start.',
+      'A smaller cluster of the same kind updates its agents, eight at a time. They run no Nix: each step of a change takes half a second.',
   },
   placement: {
     title: 'Placement',

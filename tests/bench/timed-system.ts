@@ -4,7 +4,7 @@ import type { DriverInput } from '@n3x/core/ports/driver-input';
 import type { ObservedChange, ObservedSystem, SystemAction, SystemPort } from '@n3x/core/ports/system';
 
 const ACTION_MS = 500;
-const LONGER_MS: Partial<Record<SystemAction['type'], number>> = { build: 5_000, watch: 60_000 };
+const WATCH_MS = 60_000;
 const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
 const PASSED = { ok: true, message: '' };
 
@@ -40,7 +40,10 @@ function after(system: ObservedSystem, action: SystemAction): ObservedSystem {
 }
 
 /** `tell` must pass its input to the loop only later. */
-export function timedSystem(tell: (input: DriverInput) => void): SystemPort {
+export function timedSystem(
+  tell: (input: DriverInput) => void,
+  wait: (then: () => void, ms: number) => unknown = setTimeout,
+): SystemPort {
   let system: ObservedSystem = { running: OLD, next: OLD };
   tell({ type: 'systemObserved', system });
   const finish = (token: number, action: SystemAction): void => {
@@ -49,7 +52,7 @@ export function timedSystem(tell: (input: DriverInput) => void): SystemPort {
     tell({ type: 'systemDone', token, outcome: { ok: true } });
   };
   return {
-    perform: (token, action) => void setTimeout(finish, LONGER_MS[action.type] ?? ACTION_MS, token, action),
+    perform: (token, action) => void wait(() => finish(token, action), action.type === 'watch' ? WATCH_MS : ACTION_MS),
     cancel: () => undefined,
   };
 }

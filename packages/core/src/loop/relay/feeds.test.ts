@@ -36,7 +36,7 @@ t.test('after a burst, a relay feeds its agents over many ticks, and those that 
     if (tick === 0) t.same(done, [100]);
     mostEntries = Math.max(mostEntries, count);
   }
-  t.ok(mostEntries < 2_400, `${mostEntries} entries in one tick`);
+  t.ok(mostEntries < 3_400, `${mostEntries} entries fit into one tick and the reserve of the last`);
   t.same(
     done.toSorted((a, b) => a - b),
     ids,

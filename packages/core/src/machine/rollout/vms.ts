@@ -39,7 +39,8 @@ function isAwaited(state: ClusterState, rollout: Rollout, vm: Vm): boolean {
 
 /** The VMs of these hosts that are not ready again. */
 export function awaitedVms(state: ClusterState, rollout: Rollout, hosts: readonly RolloutHost[]): Vm[] {
-  return [...new Set(hosts.flatMap((one) => listedVms(state, one)))].filter((vm) => isAwaited(state, rollout, vm));
+  const listing = hosts.filter(({ vms }) => vms !== undefined);
+  return [...new Set(listing.flatMap((one) => listedVms(state, one)))].filter((vm) => isAwaited(state, rollout, vm));
 }
 
 /** VMs with their hosts, as the subject of a sentence: `VM web on n2 is`. */

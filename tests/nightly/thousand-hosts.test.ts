@@ -1,0 +1,56 @@
+/** A rollout, and the loss of a rack, with the loops of 1,000 hosts. It needs about 10 GiB of memory. */
+
+import { once } from 'node:events';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { sampleRolloutSpec } from '@n3x/core/machine/sample-rollout';
+import { LoopFleet } from './loop-fleet.ts';
+
+const HOSTS = 1_000;
+const RACK = 300;
+
+const TRIALS = {
+  rack(fleet: LoopFleet) {
+    const lost = Array.from({ length: RACK }, (_, at) => HOSTS - at);
+    for (const id of lost) fleet.loops.delete(id);
+    const seconds = fleet.until(120, () =>
+      [...fleet.state.vms()].every(({ assignment }) => fleet.loops.has(assignment?.hostId ?? 0)),
+    );
+    return { seconds, unreachable: fleet.state.hostIds('unreachable').size };
+  },
+  rollout(fleet: LoopFleet) {
+    fleet.command({
+      type: 'rolloutCreate',
+      name: 'all',
+      plan: false,
+      spec: sampleRolloutSpec({ canary: 1, maxUnavailable: 100 }),
+    });
+    const rollout = () => fleet.state.table('rollout').get('all');
+    const seconds = fleet.until(900, () => rollout()?.state !== 'running');
+    return { seconds, message: rollout()?.message };
+  },
+};
+
+if (isMainThread) {
+  const { default: t } = await import('tap');
+  t.setTimeout(3_600_000);
+  const expected = { rack: { unreachable: RACK }, rollout: { message: `${HOSTS} updated` } };
+  for (const [trial, facts] of Object.entries(expected)) {
+    t.test(`${trial}: no other lease ends`, async (t) => {
+      // Only a thread can get a larger heap without a flag.
+      const thread = new Worker(import.meta.filename, {
+        workerData: trial,
+        resourceLimits: { maxOldGenerationSizeMb: 12_000 },
+      });
+      const [{ seconds, ...found }] = await once(thread, 'message');
+      t.same(found, { ...facts, lapses: [] }, `after ${seconds} virtual s`);
+    });
+  }
+} else {
+  const fleet = new LoopFleet(HOSTS);
+  // By then, the agents have moved from the leader to the other two servers.
+  fleet.until(90, () => fleet.leases.size === HOSTS - 3 && fleet.time.nowMs > 60_000);
+  const facts = TRIALS[workerData as keyof typeof TRIALS](fleet);
+  const { nowMs } = fleet.time;
+  fleet.until(30, () => [...fleet.leases].every(([id, endMs]) => endMs > nowMs + 10_000 || !fleet.loops.has(id)));
+  parentPort?.postMessage({ ...facts, lapses: fleet.lapses });
+}
