@@ -1,4 +1,4 @@
-/** A rollout, and the loss of a rack, with the loops of 1,000 hosts. It needs about 10 GiB of memory. */
+/** A rollout, and the loss of a rack, with the loops of 1,000 hosts. */
 
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';

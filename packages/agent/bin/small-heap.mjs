@@ -14,6 +14,8 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 const LOOK_MS = 1_000;
 /** Share of a core from which on n3xd counts as busy. An idle leader of a few hosts takes 3 %. */
 const BUSY = 0.2;
+/** The start does not count as work. It ends with the first quiet look, or after so many. */
+const START_LOOKS = 5;
 /** Looks in a row that find it busy before each compiler is used. */
 const LOOKS = { maglev: 2, turbofan: 4 };
 
@@ -54,12 +56,14 @@ export function keepHeapSmallWhileIdle() {
     Number.parseInt(process.versions.node, 10) >= 24 ? flag(MAGLEV.on, MAGLEV.off) : flag('--no-maglev', '--no-maglev');
   const turbofan = flag('--turbofan', '--no-turbofan');
   let before;
+  let startLooks = START_LOOKS;
   let busyLooks = 0;
   let mostLooks = 0;
   const look = () => {
     const { user, system } = process.cpuUsage(before);
-    // The first look is at the start, which is no work.
-    const isBusy = before !== undefined && user + system > BUSY * LOOK_MS * 1_000;
+    const works = user + system > BUSY * LOOK_MS * 1_000;
+    const isBusy = works && startLooks === 0;
+    startLooks = works ? Math.max(0, startLooks - 1) : 0;
     before = process.cpuUsage();
     busyLooks = isBusy ? busyLooks + 1 : 0;
     mostLooks = Math.max(mostLooks, busyLooks);

@@ -41,8 +41,8 @@ export const OTHERS_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'others-vms-cleared', summary: 'a microVM that no cluster object stands for is removed', ...COMMON },
     rewrites: [
       {
-        find: 'if (managed === undefined || isOwnVm(state, hostId, { name: vm.name, ...managed })) return vm;',
-        replace: 'if (managed === undefined || state.vm(vm.name)?.uid !== managed.uid) return vm;',
+        find: 'isOwnVm(state, hostId, { name: vm.name, uid: vm.managed.uid, mark: vm.managed.mark })',
+        replace: 'state.vm(vm.name)?.uid !== vm.managed.uid',
       },
     ],
   },
