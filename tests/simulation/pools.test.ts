@@ -12,7 +12,13 @@ t.test('old images are removed when their pool is back', async (t) => {
 });
 
 t.test('replicas leave pools that fail or are full', async (t) => {
-  holds(t, 'replica-pools', ['calm', 'default'], { failedHostsReplaced: 1, fullHostsReplaced: 1 }, 40_000);
+  holds(
+    t,
+    'replica-pools',
+    ['calm', 'default', 'calm', 'calm', 'calm', 'calm'],
+    { failedHostsReplaced: 1, fullHostsReplaced: 1 },
+    40_000,
+  );
 });
 
 t.test('a VM whose stop was confirmed fails over from a silent host', async (t) => {
