@@ -8,7 +8,7 @@ import { encodeValue } from '../machine/state/record-codec.ts';
 
 /** Bytes per ms for all hosts together: what two relays send, less a reserve for the changes of users. */
 const BYTES_PER_MS = 56_000;
-/** Bytes of an entry besides its command. */
+/** Bytes of an entry without its command. */
 const ENVELOPE_BYTES = 80;
 /** Commands of one type in one pass, times hosts. */
 const COPIES_PER_PASS = 128_000;

@@ -40,7 +40,7 @@ function actionName(action: DriverAction): string {
   return action.type === 'build' || action.type === 'start' ? action.vm.name : action.name;
 }
 
-/** A VM that the driver watches. Only one that freezes has a grace period. */
+/** A VM that the driver watches. It has a grace period only if it freezes. */
 interface Watched {
   readonly vm: Vm;
   readonly epoch: number;
