@@ -12,8 +12,10 @@ import { SampleCluster } from '@n3x/core/machine/sample';
 import { STATE_LIMITS } from '@n3x/core/machine/state/history';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { Cluster, until } from '../e2e/cluster.ts';
+import { n3xAdapter } from './adapters/n3x.ts';
 import type { Figure } from './figure.ts';
 import type { AgentCounts, FleetOrder } from './fleet-agents.ts';
+import { closedLoad } from './load.ts';
 import { processCpuMs } from './process-cpu.ts';
 import { round } from './statistics.ts';
 
@@ -22,10 +24,11 @@ const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 1_000);
 const ROLLOUT_HOSTS = Number(process.env['BENCH_HOSTS'] ?? 150);
 const PROCESSES = 2;
 /** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
-const settleMs = (hosts: number): number => 20_000 + hosts * 60;
+const settleMs = (hosts: number): number => 20_000 + hosts * 105;
 const IDLE_MS = 15_000;
 const LIMIT_MS = 120_000;
 const ROLLOUT = '--flake github:example/hosts --name all --max-unavailable 8 --soak 0s --no-wait';
+const BURST_MS = 20_000;
 const ROLLOUT_MS = 1_800_000;
 
 function residentKib(pid: number): number {
@@ -52,8 +55,8 @@ async function addAgents(cluster: Cluster, count: number): Promise<FleetOrder> {
   const confState = { ...first.applied.confState, learners: agents.map(({ hostId }) => hostId) };
   sample.members([...confState.voters], confState.learners);
   for (const { hostId } of agents) {
-    sample.create(`vm${hostId}`, { source: { kind: 'inline' } });
-    if (!sample.assign(`vm${hostId}`, hostId).ok) throw new Error(`host ${hostId} takes no VM`);
+    sample.create(`vm-${hostId}`, { source: { kind: 'inline' } });
+    if (!sample.assign(`vm-${hostId}`, hostId).ok) throw new Error(`host ${hostId} takes no VM`);
   }
   const meta = { index: state.index, term: first.hardState.term + 1, confState };
   const records = [...state.records()].filter(([key]) => !/^(event|request|token)\//.test(key));
@@ -166,7 +169,7 @@ export function benchFleet(): Promise<Figure[]> {
   });
 }
 
-/** A rollout over all agents. The servers are left out, because this machine has no NixOS. */
+/** A rollout over all agents, and a burst of writes. The servers are left out, because this machine has no NixOS. */
 export function benchFleetRollout(): Promise<Figure[]> {
   return withFleet(ROLLOUT_HOSTS, async ({ cluster, add, lapsesDuring }) => {
     const leader = await cluster.leader();
@@ -185,5 +188,14 @@ export function benchFleetRollout(): Promise<Figure[]> {
       add('leader: share of a core', ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs, '%');
     });
     add('leases that ended', lapses, '', '0');
+    const adapter = n3xAdapter(cluster.hosts.map(({ socket }) => socket));
+    const lapsesInBurst = await lapsesDuring(async () => {
+      const { perSecond, failed } = await closedLoad(64, BURST_MS, (number) =>
+        adapter.put(4, String(number).padEnd(256)),
+      );
+      add('writes at 64 in flight', perSecond, '/s');
+      add('writes that failed', failed, '', '0');
+    }).finally(() => adapter.close());
+    add('leases that ended during these writes', lapsesInBurst, '', '0');
   });
 }

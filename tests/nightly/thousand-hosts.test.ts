@@ -48,7 +48,7 @@ if (isMainThread) {
 } else {
   const fleet = new LoopFleet(HOSTS);
   // By then, the agents have moved from the leader to the other two servers.
-  fleet.until(90, () => fleet.leases.size === HOSTS - 3 && fleet.time.nowMs > 60_000);
+  fleet.until(150, () => fleet.leases.size === HOSTS - 3 && fleet.time.nowMs > 110_000);
   const facts = TRIALS[workerData as keyof typeof TRIALS](fleet);
   const { nowMs } = fleet.time;
   fleet.until(30, () => [...fleet.leases].every(([id, endMs]) => endMs > nowMs + 10_000 || !fleet.loops.has(id)));

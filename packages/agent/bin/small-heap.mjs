@@ -28,6 +28,9 @@ const MAGLEV = {
   on: '--maglev --invocation-count-for-turbofan=3000 --invocation-count-for-maglev=150',
 };
 
+/** Quiet looks in a row after work, from which on V8 compacts the heap. By itself it does so only if almost nothing runs. */
+const QUIET_LOOKS = 10;
+
 /** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
 const YOUNG_BYTES = 24 * 1024 * 1024;
 
@@ -52,13 +55,15 @@ export function keepHeapSmallWhileIdle() {
   setFlagsFromString('--heap-growing-percent=60');
   const growth = flag('--semi-space-growth-factor=2', '--semi-space-growth-factor=1');
   // n3xd is measured on Node 24, so Maglev stays off on older versions.
-  const maglev =
-    Number.parseInt(process.versions.node, 10) >= 24 ? flag(MAGLEV.on, MAGLEV.off) : flag('--no-maglev', '--no-maglev');
+  const isCurrent = Number.parseInt(process.versions.node, 10) >= 24;
+  const maglev = isCurrent ? flag(MAGLEV.on, MAGLEV.off) : flag('--no-maglev', '--no-maglev');
   const turbofan = flag('--turbofan', '--no-turbofan');
+  const saving = isCurrent ? flag('--memory-saver-mode', '--no-memory-saver-mode') : undefined;
   let before;
   let startLooks = START_LOOKS;
   let busyLooks = 0;
   let mostLooks = 0;
+  let quietLooks = 0;
   const look = () => {
     const { user, system } = process.cpuUsage(before);
     const works = user + system > BUSY * LOOK_MS * 1_000;
@@ -67,6 +72,8 @@ export function keepHeapSmallWhileIdle() {
     before = process.cpuUsage();
     busyLooks = isBusy ? busyLooks + 1 : 0;
     mostLooks = Math.max(mostLooks, busyLooks);
+    quietLooks = works ? 0 : quietLooks + 1;
+    saving?.(mostLooks > 0 && quietLooks >= QUIET_LOOKS);
     growth(isBusy && youngBytes() < YOUNG_BYTES);
     maglev(mostLooks >= LOOKS.maglev);
     turbofan(mostLooks >= LOOKS.turbofan);

@@ -145,7 +145,7 @@ class Run {
     this.#volumeData = new VolumeData(() => this.#state, trustsLeases);
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
     this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
-    this.#parts.push(...partsOf(options.workload, () => this.#world, view.state, this.#random, trustsLeases));
+    this.#parts.push(...partsOf(options, () => this.#world, view.state, this.#random, trustsLeases));
     this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||

@@ -134,6 +134,7 @@ export class HostLoop {
           random: ports.random.fork('relay'),
         },
         state: () => this.state,
+        readable: (data) => replica.readable(data),
         runsAlone: () => this.runsAlone,
         read: (done) => this.#prove(done),
         readConfirmed: (context, index) => this.#readConfirmed(context, index),
@@ -438,9 +439,10 @@ export class HostLoop {
   }
 
   #propose(): void {
-    if (!this.#quorum.isThere) return;
+    if (!this.#quorum.isThere || !(this.#own.hasQueued || this.#commands.hasUnproposed)) return;
     propose({
-      consensus: this.#relays.following ?? this.#consensus,
+      consensus: this.#relays.following ?? this.#relays.intake ?? this.#consensus,
+      topology: this.#introductions.topology,
       own: this.#own,
       commands: this.#commands,
       encode: (requestId, command, principal, permit) =>

@@ -1,4 +1,5 @@
 /** Proposes waiting commands of the loop itself and of this host's clients. */
+
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import type { Permit } from '../model/actor.ts';
@@ -6,13 +7,16 @@ import type { TracePort } from '../ports/trace.ts';
 import type { Consensus } from './consensus.ts';
 import type { OwnProposals } from './own-proposals.ts';
 import type { PendingCommands } from './pending.ts';
+import { tooLarge } from './relay/entry-size.ts';
+import type { Topology } from './relay/topology.ts';
 
 /** Most payload bytes in one proposal message to the leader. */
 const PROPOSAL_BATCH_BYTES = 1024 * 1024;
 
 /** The source and the destination of proposals. */
 export interface Proposing {
-  readonly consensus: Pick<Consensus, 'propose'> & Partial<Pick<Consensus, 'isLeader' | 'isBusy'>>;
+  readonly consensus: Pick<Consensus, 'propose'> & Partial<Pick<Consensus, 'isBusy'>>;
+  readonly topology: Topology;
   readonly own: OwnProposals;
   readonly commands: PendingCommands;
   readonly encode: (requestId: string, command: Command, principal?: string, permit?: Permit) => Uint8Array;
@@ -23,7 +27,7 @@ export interface Proposing {
 }
 
 /** Proposes as many waiting commands as the log accepts now. Call this only while a leader with a quorum is known. */
-export function propose({ consensus, own, commands, encode, unreadable, nowMs, trace }: Proposing): void {
+export function propose({ consensus, topology, own, commands, encode, unreadable, nowMs, trace }: Proposing): void {
   if (own.hasQueued) {
     // Commands of a newer format are dropped. They are decided again until they can be written.
     const readable = own.take().filter(({ command }) => unreadable(command) === undefined);
@@ -33,7 +37,7 @@ export function propose({ consensus, own, commands, encode, unreadable, nowMs, t
   }
   if (!commands.hasUnproposed) return;
   // Group commit: new commands wait until part of the current batches is committed, and then go together.
-  if (consensus.isLeader && consensus.isBusy) return;
+  if (consensus.isBusy) return;
   const waiting = commands.takeUnproposed().filter(({ requestId, command }) => {
     const refusal = unreadable(command);
     if (refusal !== undefined) commands.applied(requestId, refusal);
@@ -48,10 +52,12 @@ export function propose({ consensus, own, commands, encode, unreadable, nowMs, t
       const pending = waiting[end];
       if (pending === undefined) break;
       const payload = encode(pending.requestId, pending.command, pending.principal, pending.permit);
-      payloads.push(payload);
+      const error = pending.proposedAtMs === null ? tooLarge(topology, payload.length) : undefined;
+      if (error === undefined) payloads.push(payload);
+      else commands.applied(pending.requestId, { ok: false, index: 0, error });
       bytes += payload.length;
     }
-    if (!consensus.propose(payloads)) break;
+    if (payloads.length > 0 && !consensus.propose(payloads)) break;
     for (const pending of waiting.slice(done, end)) pending.proposedAtMs = nowMs;
     if (trace !== undefined) for (const { requestId } of waiting.slice(done, end)) trace.proposed(requestId);
     done = end;

@@ -4,6 +4,21 @@ import type { Mutation } from './mutation.ts';
 /** The planted bugs of relays. */
 export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
+    ...{ name: 'bursts-pass', summary: 'the leader takes all changes, however far an agent is behind' },
+    ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
+    rewrites: [{ find: 'this.#tickBytes >= this.#roomBytes &&', replace: 'false &&' }],
+  },
+  {
+    ...{ name: 'forwarded-bursts-pass', summary: 'only the clients of the leader wait for the agents' },
+    ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
+    rewrites: [{ find: ' && intake.passes(message.from, entry.data)', replace: '' }],
+  },
+  {
+    ...{ name: 'burst-blocks-others', summary: 'the changes of other users wait behind a burst' },
+    ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
+    rewrites: [{ find: 'proposal.by.principal}`, `', replace: '0}`, `' }],
+  },
+  {
     ...{ name: 'servers-in-a-row', summary: 'a rollout takes the next server before the agents are back' },
     ...{ budget: 30, workload: 'relay-rollouts', profile: 'default', hosts: 3 },
     rewrites: [{ find: 'serverPauseMs: look.pauseMs', replace: 'serverPauseMs: 0' }],

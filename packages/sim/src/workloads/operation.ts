@@ -109,6 +109,8 @@ export interface Workload {
   readonly access?: true;
   /** Least number of agents at the start. */
   readonly agents?: number;
+  /** Users send bursts of changes, and the last host has a thin link. */
+  readonly bursts?: true;
   /** In a cluster with more hosts, agents follow relays. Default: as in n3xd. */
   readonly directHosts?: number;
   /** The hosts always work as they do under load. */

@@ -2,15 +2,16 @@
 
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { RunOptions } from '../run-types.ts';
 import type { World } from '../world/world.ts';
 import { BackupParts } from './backups.ts';
+import { burstParts } from './bursts.ts';
 import { deviceParts } from './devices.ts';
 import { ImageParts } from './images.ts';
 import { InstallParts } from './installs.ts';
 import { LiveParts } from './live-moves.ts';
 import { MirrorParts } from './mirrors.ts';
 import { NotificationParts } from './notifications.ts';
-import type { Workload } from './operation.ts';
 import type { Parts } from './parts.ts';
 import { relayParts } from './relays.ts';
 import { SecretParts } from './secrets.ts';
@@ -20,7 +21,7 @@ import { vouchingParts } from './vouching.ts';
 
 /** Their parts. */
 export function partsOf(
-  workload: Workload,
+  { workload, profile, faults }: RunOptions,
   world: () => World,
   state: () => ClusterState | undefined,
   random: Random,
@@ -40,5 +41,6 @@ export function partsOf(
   if (workload.installs) parts.push(new InstallParts(world, state, random.fork('installs')));
   if (workload.shaping) parts.push(new ShapingParts(world, state, random.fork('shaping')));
   if (workload.directHosts) parts.push(relayParts(world, state, random.fork('relays'), workload.directHosts));
+  if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), profile.name === 'calm' && !faults?.length));
   return parts;
 }

@@ -398,6 +398,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   ...loaded('membership'),
   ...relayed('relays', 'failover'),
   ...relayed('relay-clients', 'mixed'),
+  ...relayed('relay-bursts', 'failover', {
+    bursts: true,
+    summary: 'like relays, with bursts of changes and one agent on a thin link',
+  }),
   ...relayed('relay-roles', 'agents'),
   ...relayed('relay-rollouts', 'rollouts'),
   // Joins and leaves take this cluster across the limit, in both directions.

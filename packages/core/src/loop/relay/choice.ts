@@ -62,6 +62,11 @@ export class RelayChoice {
     if (this.linked.length < relays.length) this.linked = relays;
   }
 
+  /** Stops dialling, until the next review or failure. */
+  keepConnected({ connected }: RelayView): void {
+    this.linked = this.linked.filter((id) => id === this.relay || connected.has(id));
+  }
+
   /** Moves towards the two best relays. It gives up no connection before both are there. */
   review(view: RelayView): void {
     this.#noteUnconnected(view);

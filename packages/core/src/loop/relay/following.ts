@@ -19,7 +19,7 @@ export const SPARE_MS = 10_000;
 /** Longest wait in ms for a confirmation, and for the next piece of a snapshot. */
 const PATIENCE_MAX_MS = 10_000;
 /** Mean time between two reviews of the choice. It grows with the cluster, so that servers get new connections slowly. */
-const REVIEW_MS = { least: 2_000, perHost: 20 };
+const REVIEW_MS = { least: 2_000, perHost: 30 };
 /** Most unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
@@ -139,6 +139,7 @@ export class Following {
     if (sentMs === undefined) return;
     for (const earlier of this.#sentMs.keys()) if (earlier <= beat) this.#sentMs.delete(earlier);
     const isNews = leader !== this.leader;
+    if (this.isLost) this.#makeWay();
     this.#leader = leader;
     this.#confirmedMs = this.#nowMs;
     this.#roundTripMs = isNews && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
@@ -173,8 +174,20 @@ export class Following {
       if (this.#nowMs < this.#reviewMs) return;
       this.choice.review(this.#view);
     }
+    this.#planReview(0);
+  }
+
+  /** After a restart of the servers, the first connections of other agents matter more than a spare. */
+  #makeWay(): void {
+    const hosts = this.#parts.state().hostCount;
+    if (hosts * REVIEW_MS.perHost <= REVIEW_MS.least) return;
+    this.choice.keepConnected(this.#view);
+    this.#planReview((hosts * REVIEW_MS.perHost) / 2);
+  }
+
+  #planReview(laterMs: number): void {
     const meanMs = Math.max(REVIEW_MS.least, this.#parts.state().hostCount * REVIEW_MS.perHost);
-    this.#reviewMs = this.#nowMs + meanMs / 2 + this.#parts.random.below(meanMs);
+    this.#reviewMs = this.#nowMs + laterMs + meanMs / 2 + this.#parts.random.below(meanMs);
   }
 
   #follow(to: NodeId, { wants = 'next', beat = 0, read = '' }: Partial<FollowMessage>): void {

@@ -18,8 +18,6 @@ export class Gathering {
   readonly #parts: RelayParts;
   readonly #feeds: Feeds;
   readonly #reports = new Map<NodeId, AgentReport>();
-  /** Agents whose next acknowledgement is reported. Their heartbeats alone would always show them one heartbeat behind. */
-  readonly #catchingUp = new Map<NodeId, LogIndex>();
   #asked = new Map<NodeId, Asked>();
   #isDue = false;
   #isReading = false;
@@ -31,10 +29,7 @@ export class Gathering {
   }
 
   follow(id: NodeId, { applied, beat, read }: FollowMessage): void {
-    if (beat > 0 || applied >= (this.#catchingUp.get(id) ?? Number.POSITIVE_INFINITY)) {
-      this.#catchingUp.delete(id);
-      this.#reports.set(id, { ...this.#reports.get(id), id, applied });
-    }
+    this.#reports.set(id, { ...this.#reports.get(id), id, applied });
     if (beat === 0 && read === '') return;
     const before = this.#asked.get(id);
     this.#asked.set(id, { beat: beat || (before?.beat ?? 0), read: read || (before?.read ?? '') });
@@ -46,10 +41,6 @@ export class Gathering {
     const applied = this.#feeds.appliedBy(id);
     if (applied !== undefined) this.#reports.set(id, { id, applied, renewal });
     return applied !== undefined;
-  }
-
-  end(id: NodeId): void {
-    this.#catchingUp.delete(id);
   }
 
   /** The reports to send now, if any. Call it on every tick, also without a leader: old reports would hide a lost agent. */
@@ -83,7 +74,6 @@ export class Gathering {
       this.#parts.transport.send(id, { type: 'confirm', beat, read, index, leader });
       this.#feeds.probe(id);
       this.#feeds.hurry(id, index);
-      if (beat > 0 && (this.#feeds.appliedBy(id) ?? index) < index) this.#catchingUp.set(id, index);
     }
   }
 }

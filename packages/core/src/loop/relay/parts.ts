@@ -1,6 +1,7 @@
 /** What the code for relays needs from its loop. */
 
 import type { Random } from '../../base/random.ts';
+import type { Proposal } from '../../machine/command.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { ReadOutcome } from '../../ports/client.ts';
 import type { JournalPort } from '../../ports/journal.ts';
@@ -17,6 +18,8 @@ export interface RelayParts {
   readonly journal: Pick<JournalPort, 'log'>;
   readonly random: Random;
   state(): ClusterState;
+  /** Like `Replica.readable`. */
+  readable(data: Uint8Array): Proposal | undefined;
   /** Whether the host follows the input `runAlone`. */
   runsAlone(): boolean;
   /** Begins a linearizable read. */

@@ -4,12 +4,14 @@
  */
 
 import { memo } from '../../machine/state/memo.ts';
+import type { MsgProp } from '../../raft/types.ts';
 import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 import type { AgentReport, GrantsMessage, PeerMessage, RelayMessage } from '../../wire/peer-message.ts';
 import type { Introductions } from '../introductions.ts';
 import { Feeds } from './feeds.ts';
 import { Following, SPARE_MS } from './following.ts';
 import { Gathering } from './gathering.ts';
+import { Intake } from './intake.ts';
 import type { RelayParts } from './parts.ts';
 import { DIRECT, type Topology } from './topology.ts';
 
@@ -26,6 +28,8 @@ const withAddress = memo((state) =>
 export class Relays {
   /** Set while this host follows a relay. */
   following: Following | undefined;
+  /** Set while this host leads a large cluster. */
+  intake: Intake | undefined;
   readonly #parts: RelayParts;
   readonly #introductions: Introductions;
   readonly #feeds: Feeds;
@@ -60,7 +64,7 @@ export class Relays {
     else {
       this.#connected.delete(id);
       this.#followedMs.delete(id);
-      this.#end(id);
+      this.#feeds.end(id);
     }
     this.following?.stream(id, isOpen);
   }
@@ -69,8 +73,7 @@ export class Relays {
   receive(from: NodeId, message: PeerMessage): Exclude<PeerMessage, RelayMessage> | undefined {
     switch (message.type) {
       case 'raft':
-        if (message.message.type === 'MsgProp') this.#feeds.hurry(from);
-        return message;
+        return message.message.type === 'MsgProp' ? this.#proposed(from, message.message) : message;
       case 'snapshotChunk':
         return message.isRelayed && this.following?.takesPiece(from, message) !== true ? undefined : message;
       case 'snapshotAck':
@@ -89,6 +92,16 @@ export class Relays {
     }
   }
 
+  #proposed(from: NodeId, message: MsgProp): Extract<PeerMessage, { type: 'raft' }> | undefined {
+    this.#feeds.hurry(from);
+    const { intake } = this;
+    if (intake === undefined) return { type: 'raft', message };
+    const entries = message.entries.filter(
+      (entry) => entry.type === 'normal' && intake.passes(message.from, entry.data),
+    );
+    return entries.length === 0 ? undefined : { type: 'raft', message: { ...message, entries } };
+  }
+
   #handle(from: NodeId, message: RelayMessage): void {
     if (message.type === 'confirm') this.following?.confirmed(from, message);
     else if (message.type === 'feed') this.following?.fed(from, message);
@@ -97,7 +110,7 @@ export class Relays {
     else if (!this.#topology.relayed.has(from)) this.#introductions.greet(this.#parts.state(), from);
     else if (this.following === undefined) {
       this.#followedMs.set(from, this.#nowMs);
-      if (message.wants === 'nothing') this.#end(from);
+      if (message.wants === 'nothing') this.#feeds.end(from);
       else {
         this.#feeds.follow(from, message);
         this.#gathering.follow(from, message);
@@ -123,6 +136,9 @@ export class Relays {
     this.#feeds.tick(nowMs);
     const reports = this.#gathering.takeReports(nowMs);
     if (reports !== undefined && leader !== NONE) this.#deliver(leader, { type: 'reports', reports });
+    // A former leader must not forward the proposals of others as its own.
+    if (this.#topology === DIRECT || this.#parts.consensus.node.role !== 'leader') this.intake = undefined;
+    this.intake?.tick(nowMs);
     if (this.#topology === DIRECT) return;
     if (this.following === undefined && nowMs >= this.#inviteMs) this.#invite();
     if (nowMs >= this.#callMs) this.#call();
@@ -146,6 +162,8 @@ export class Relays {
       this.#grants.clear();
     }
     this.#feeds.flush();
+    if (this.#topology !== DIRECT && this.#parts.consensus.isLeader)
+      this.intake ??= new Intake(this.#parts, this.#nowMs);
   }
 
   #arrange(leader: NodeId): void {
@@ -162,11 +180,6 @@ export class Relays {
     this.following?.setRelays(relays);
   }
 
-  #end(id: NodeId): void {
-    this.#feeds.end(id);
-    this.#gathering.end(id);
-  }
-
   /** The leader can be a relay too. */
   #deliver(to: NodeId, message: RelayMessage): void {
     if (to === this.#parts.hostId) this.#handle(to, message);
@@ -177,7 +190,10 @@ export class Relays {
     if (!this.#parts.consensus.isLeader) return;
     for (const { id, applied, renewal } of reports) {
       // The leader must hear all other hosts itself, since it counts on them as voters.
-      if (this.#topology.relayed.has(id)) this.#parts.heard(id, applied);
+      if (this.#topology.relayed.has(id)) {
+        this.#parts.heard(id, applied);
+        this.intake?.window.reported(id, applied, this.#parts.consensus.node.committed);
+      }
       if (renewal === undefined || id === this.#parts.hostId) continue;
       this.#via.set(id, relay);
       this.#parts.renewal(id, renewal);

@@ -1,0 +1,104 @@
+/**
+ * The leader of a large cluster lets the changes of users wait while the agents are behind. Reports of hosts and its own
+ * decisions never wait here. To the sender, this looks like a slow link: it proposes a change again until it is applied.
+ */
+
+import type { NodeId } from '../../raft/types.ts';
+import { DEFAULT_LOOP_OPTIONS } from '../options.ts';
+import type { RelayParts } from './parts.ts';
+import { Window } from './window.ts';
+
+/** Bytes that may wait. Further changes are dropped, and come again. */
+const WAITING_BYTES = { all: 32 * 1024 * 1024, perLane: 1024 * 1024 };
+/** A change that has not come again for so many ms has lost its client. */
+const ABANDONED_MS = 3 * DEFAULT_LOOP_OPTIONS.proposalRetryMs;
+/** Least time in ms between two lines in the journal. */
+const QUIET_MS = 60_000;
+
+/** The waiting changes of one user and one type, by host and request id. The oldest comes first. */
+interface Lane {
+  readonly changes: Map<string, { readonly data: Uint8Array; readonly seenMs: number }>;
+  bytes: number;
+}
+
+/** The intake of one leader in one term. Times are monotonic, in ms. */
+export class Intake {
+  readonly window: Window;
+  readonly #parts: RelayParts;
+  /** They take turns, so that a burst delays neither other users nor the renewal of a lock. */
+  readonly #lanes = new Map<string, Lane>();
+  #bytes = 0;
+  #nowMs: number;
+  #loggedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: RelayParts, nowMs: number) {
+    this.#parts = parts;
+    this.#nowMs = nowMs;
+    this.window = new Window(nowMs);
+  }
+
+  /** Whether a proposal of this host may enter the log now. If not, a later tick proposes it. */
+  passes(from: NodeId, data: Uint8Array): boolean {
+    if (this.#lanes.size === 0 && this.window.admits(data.length)) return true;
+    const proposal = this.#parts.readable(data);
+    if (proposal?.by === undefined) {
+      this.window.count(data.length);
+      return true;
+    }
+    this.#hold(`${proposal.command.type} ${proposal.by.principal}`, `${from} ${proposal.requestId}`, data);
+    return false;
+  }
+
+  /** Like `Consensus.isBusy`. */
+  get isBusy(): boolean {
+    return this.#parts.consensus.isBusy;
+  }
+
+  /** Like `Consensus.propose`. */
+  propose(payloads: readonly Uint8Array[]): boolean {
+    const passed = payloads.filter((data) => this.passes(this.#parts.hostId, data));
+    // The caller tells clients that a dropped change had no effect, which is not true of one that waits here.
+    return passed.length === 0 || this.#parts.consensus.propose(passed) || passed.length < payloads.length;
+  }
+
+  tick(nowMs: number): void {
+    const { consensus } = this.#parts;
+    this.#nowMs = nowMs;
+    this.window.tick(nowMs, consensus.node.lastIndex);
+    const payloads: Uint8Array[] = [];
+    for (const [name, lane] of this.#lanes) {
+      const [first] = lane.changes;
+      if (first === undefined) break;
+      const [key, { data, seenMs }] = first;
+      if (nowMs - seenMs <= ABANDONED_MS) {
+        if (!this.window.admits(data.length)) break;
+        payloads.push(data);
+      }
+      lane.changes.delete(key);
+      this.#grow(lane, -data.length);
+      this.#lanes.delete(name);
+      if (lane.changes.size > 0) this.#lanes.set(name, lane);
+    }
+    if (payloads.length > 0) consensus.propose(payloads);
+  }
+
+  #hold(name: string, key: string, data: Uint8Array): void {
+    const lane: Lane = this.#lanes.get(name) ?? { changes: new Map(), bytes: 0 };
+    const before = lane.changes.get(key);
+    const moreBytes = data.length - (before?.data.length ?? 0);
+    if (moreBytes > 0 && (lane.bytes >= WAITING_BYTES.perLane || this.#bytes >= WAITING_BYTES.all)) return;
+    // A copy, because a view would keep its whole frame in memory.
+    lane.changes.set(key, { data: new Uint8Array(data), seenMs: this.#nowMs });
+    this.#grow(lane, moreBytes);
+    this.#lanes.set(name, lane);
+    if (before === undefined || this.#nowMs - this.#loggedMs < QUIET_MS) return;
+    this.#loggedMs = this.#nowMs;
+    const slowest = this.#parts.state().host(this.window.slowest)?.name ?? 'unknown';
+    this.#parts.journal.log('warn', 'relay.changesWait', { bytes: this.#bytes, slowest });
+  }
+
+  #grow(lane: Lane, bytes: number): void {
+    lane.bytes += bytes;
+    this.#bytes += bytes;
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * How far the log may run ahead of the agents. An agent needs every entry for its next lease, so it must never lack more
+ * than it can take in about a second. The window is what all agents have taken of the last second's entries.
+ */
+
+import { CONTROL_OPTIONS } from '../../control/decision.ts';
+import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
+
+/** Time in ms for which entries widen the window, once all agents have them. */
+const SPAN_MS = 1_000;
+/** The window of a quiet cluster. */
+const LEAST_BYTES = 16 * 1024;
+/** The rate that no agent can prevent, however slow it is or claims to be. `control/pace.ts` leaves room for it. */
+const LEAST_BYTES_PER_MS = 24;
+/** Time in ms for which an unused part of that rate is kept, to bridge two ticks. */
+const SAVED_MS = 100;
+/** Time in ms after which an agent that is silent or stuck no longer counts. */
+const STUCK_MS = 2 * CONTROL_OPTIONS.lostAfterMs;
+
+/** The entries of one tick, up to `index`. */
+interface Portion {
+  readonly index: LogIndex;
+  readonly bytes: number;
+  readonly atMs: number;
+}
+
+/** The window of one leader in one term. Times are monotonic, in ms. */
+export class Window {
+  /** The agent that was furthest behind at the last tick with entries on their way. */
+  slowest: NodeId = NONE;
+  readonly #agents = new Map<NodeId, { readonly applied: LogIndex; readonly movedMs: number }>();
+  #portions: Portion[] = [];
+  #roomBytes = LEAST_BYTES;
+  #tickBytes = 0;
+  #nowMs: number;
+  /** From when on the least rate allows another entry. */
+  #freeMs: number;
+
+  constructor(nowMs: number) {
+    this.#nowMs = nowMs;
+    this.#freeMs = nowMs;
+    // Stands for the agents that a new leader has not heard yet.
+    this.#agents.set(NONE, { applied: 0, movedMs: nowMs - STUCK_MS / 2 });
+  }
+
+  /** Counts an entry if there is room. Any room is enough, so that a large entry does not wait forever. */
+  admits(bytes: number): boolean {
+    if (this.#tickBytes >= this.#roomBytes && this.#nowMs < this.#freeMs) return false;
+    const fromMs = Math.min(this.#nowMs, Math.max(this.#freeMs, this.#nowMs - SAVED_MS));
+    this.#freeMs = fromMs + Math.min(bytes / LEAST_BYTES_PER_MS, CONTROL_OPTIONS.lostAfterMs);
+    this.count(bytes);
+    return true;
+  }
+
+  /** Counts an entry that cannot wait. */
+  count(bytes: number): void {
+    this.#tickBytes += bytes;
+  }
+
+  reported(id: NodeId, applied: LogIndex, committed: LogIndex): void {
+    if (applied >= committed || applied !== this.#agents.get(id)?.applied)
+      this.#agents.set(id, { applied, movedMs: this.#nowMs });
+  }
+
+  tick(nowMs: number, lastIndex: LogIndex): void {
+    if (this.#tickBytes > 0) this.#portions.push({ index: lastIndex, bytes: this.#tickBytes, atMs: this.#nowMs });
+    this.#tickBytes = 0;
+    this.#nowMs = nowMs;
+    if (this.#portions.length === 0) return;
+    const applied = this.#appliedByAll();
+    this.#portions = this.#portions.filter(({ index, atMs }) => nowMs - atMs <= (index > applied ? STUCK_MS : SPAN_MS));
+    this.#roomBytes = LEAST_BYTES;
+    for (const { index, bytes } of this.#portions) this.#roomBytes += index > applied ? -bytes : bytes;
+  }
+
+  #appliedByAll(): LogIndex {
+    let least = Number.POSITIVE_INFINITY;
+    for (const [id, { applied, movedMs }] of this.#agents) {
+      if (applied >= least || this.#nowMs - movedMs > STUCK_MS) continue;
+      least = applied;
+      this.slowest = id;
+    }
+    return least;
+  }
+}
