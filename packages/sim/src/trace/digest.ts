@@ -2,7 +2,7 @@
 
 /** Two 32-bit FNV-1a lanes over numbers and texts. */
 export class Digest {
-  #high = 0x811c9dc5;
+  #high = 0x811c9dc5 | 0;
   #low = 0x2f0b4c47;
   #count = 0;
 

@@ -15,7 +15,8 @@ const TAGS = 16;
  * together.
  */
 class ValueHash {
-  #high = 0x811c9dc5;
+  // Signed, because V8 would store a larger number as a float, and convert it for each word.
+  #high = 0x811c9dc5 | 0;
   #low = 0x2f0b4c47;
 
   /** Both lanes in one safe integer. The first is cut to 21 bits. */
@@ -112,6 +113,12 @@ function hashOnce(key: string, object: object): number {
   return hash;
 }
 
+const HEX_BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
+function hex(word: number): string {
+  return `${HEX_BYTES[word >>> 24]}${HEX_BYTES[(word >>> 16) & 255]}${HEX_BYTES[(word >>> 8) & 255]}${HEX_BYTES[word & 255]}`;
+}
+
 /** The sum of all record hashes, updated with every change. */
 export class RecordHash {
   #high = 0;
@@ -151,7 +158,6 @@ export class RecordHash {
 
   /** 16 hex digits. */
   digest(): string {
-    const hex = (word: number): string => (word >>> 0).toString(16).padStart(8, '0');
     this.#digest ??= hex(this.#high) + hex(this.#low);
     return this.#digest;
   }

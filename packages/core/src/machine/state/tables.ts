@@ -71,13 +71,13 @@ export class StateTables {
   }
 
   /** VMs assigned to a host, in no particular order. */
-  *vmsOnHost(hostId: number): Generator<Vm> {
-    yield* this.#vmsNamed(this.indexes.onHost(hostId));
+  vmsOnHost(hostId: number): Generator<Vm> {
+    return this.#vmsNamed(this.indexes.onHost(hostId));
   }
 
   /** VMs on other hosts that this host reserves room for, in no particular order. */
-  *vmsMovingTo(hostId: number): Generator<Vm> {
-    yield* this.#vmsNamed(this.indexes.incoming(hostId));
+  vmsMovingTo(hostId: number): Generator<Vm> {
+    return this.#vmsNamed(this.indexes.incoming(hostId));
   }
 
   *#vmsNamed(names: Iterable<string>): Generator<Vm> {
