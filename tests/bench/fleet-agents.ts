@@ -65,7 +65,8 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
   });
   await transport.start();
   const arm = (deadlineMs: number): void => {
-    if ((leases.get(hostId) ?? deadlineMs) < performance.now()) lapses++;
+    const lateMs = Math.ceil(performance.now() - (leases.get(hostId) ?? deadlineMs));
+    if (lateMs > 0 && ++lapses <= 5) process.stderr.write(`host ${hostId} had no lease for ${lateMs} ms\n`);
     leases.set(hostId, deadlineMs);
     later({ type: 'fenceArmed', deadlineMs, outcome: { ok: true } });
   };

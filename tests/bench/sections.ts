@@ -72,7 +72,7 @@ export const SECTIONS = {
   rollout: {
     title: 'A rollout over 150 hosts',
     about:
-      'A smaller cluster of the same kind updates its agents, eight at a time. They run no Nix: each step of a change takes half a second.',
+      'A smaller cluster of the same kind updates its agents, eight at a time. They run no Nix: each step of a change takes half a second. Then clients write to all servers for 20 s.',
   },
   placement: {
     title: 'Placement',

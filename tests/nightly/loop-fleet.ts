@@ -47,6 +47,7 @@ export class LoopFleet {
   readonly loops = new Map<number, HostLoop>();
   /** No disk keeps a record. */
   readonly #codec = Object.assign(new SharedCodec(), { encode: () => NOTHING });
+  #commands = 0;
 
   constructor(hosts: number) {
     const ids = Array.from({ length: hosts }, (_, at) => at + 1);
@@ -63,8 +64,15 @@ export class LoopFleet {
 
   /** Sends a command to the first server. */
   command(command: Command): void {
-    const id = this.state.index;
-    this.#tell(1, { type: 'command', id, requestId: `test${id}`, command, deadlineMs: this.time.nowMs + 10_000 });
+    const id = ++this.#commands;
+    this.#tell(1, {
+      type: 'command',
+      id,
+      requestId: `test${id}`,
+      command,
+      principal: 'root',
+      deadlineMs: this.time.nowMs + 60_000,
+    });
   }
 
   /** Runs until the condition holds, and returns the virtual seconds. Throws after `limitSeconds`. */

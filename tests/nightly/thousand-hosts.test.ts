@@ -1,4 +1,4 @@
-/** A rollout, and the loss of a rack, with the loops of 1,000 hosts. */
+/** A rollout, a burst of changes, and the loss of a rack, with the loops of 1,000 hosts. */
 
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
@@ -7,6 +7,7 @@ import { LoopFleet } from './loop-fleet.ts';
 
 const HOSTS = 1_000;
 const RACK = 300;
+const BURST = 250;
 
 const TRIALS = {
   rack(fleet: LoopFleet) {
@@ -16,6 +17,11 @@ const TRIALS = {
       [...fleet.state.vms()].every(({ assignment }) => fleet.loops.has(assignment?.hostId ?? 0)),
     );
     return { seconds, unreachable: fleet.state.hostIds('unreachable').size };
+  },
+  burst(fleet: LoopFleet) {
+    const names = Array.from({ length: BURST }, (_, at) => `vm${at + 4}`);
+    for (const name of names) fleet.command({ type: 'annotate', kind: 'vm', name, set: { note: 'n'.repeat(4_000) } });
+    return { seconds: fleet.until(60, () => names.every((name) => fleet.state.vm(name)?.annotations !== undefined)) };
   },
   rollout(fleet: LoopFleet) {
     fleet.command({
@@ -33,7 +39,7 @@ const TRIALS = {
 if (isMainThread) {
   const { default: t } = await import('tap');
   t.setTimeout(3_600_000);
-  const expected = { rack: { unreachable: RACK }, rollout: { message: `${HOSTS} updated` } };
+  const expected = { burst: {}, rack: { unreachable: RACK }, rollout: { message: `${HOSTS} updated` } };
   for (const [trial, facts] of Object.entries(expected)) {
     t.test(`${trial}: no other lease ends`, async (t) => {
       // Only a thread can get a larger heap without a flag.

@@ -16,3 +16,7 @@ t.test('hosts change their roles, the cluster crosses the limit, and an agent pr
   holds(t, 'relay-roles', ['default', 'lossy'], { roleChanges: 3, forgedFeeds: 10 });
   holds(t, 'relay-limit', ['default', 'released'], { feeds: 10 }, 30_000);
 });
+
+t.test('bursts of changes cost an agent on a thin link nothing, and take effect once under faults', async (t) => {
+  holds(t, 'relay-bursts', ['calm', 'calm', 'default', 'lossy'], { burstChanges: 1_000 }, 20_000);
+});

@@ -22,10 +22,11 @@ const LOOKS = { maglev: 2, turbofan: 4 };
 /**
  * While Maglev is off, V8 looks at a function again only after TurboFan's number of calls, even if Maglev comes meanwhile. So
  * that number is low until then. Maglev's own numbers are lower than V8's, because a write runs much code only once.
+ * TurboFan's is higher, because compiling all that code takes it longer than a burst of changes lasts.
  */
 const MAGLEV = {
   off: '--no-maglev --invocation-count-for-turbofan=200 --minimum-invocations-after-ic-update=100',
-  on: '--maglev --invocation-count-for-turbofan=3000 --invocation-count-for-maglev=150',
+  on: '--maglev --invocation-count-for-turbofan=20000 --invocation-count-for-maglev=150',
 };
 
 /** Quiet looks in a row after work, from which on V8 compacts the heap. By itself it does so only if almost nothing runs. */

@@ -8,9 +8,9 @@ import { CONTROL_OPTIONS } from './decision.ts';
 
 /** The commit index at some time, and the last verdict on the host that must reach it. */
 interface Goal {
-  readonly index: LogIndex;
-  readonly sinceMs: number;
-  readonly keepsUp: boolean | undefined;
+  index: LogIndex;
+  sinceMs: number;
+  keepsUp: boolean | undefined;
 }
 
 /** What one leader has seen. Times are monotonic, in ms. */
@@ -36,14 +36,15 @@ export class KeepingUp {
   judge(id: NodeId, match: LogIndex, committed: LogIndex, isHeard: boolean, nowMs: number): boolean | undefined {
     const goal = this.#goals.get(id) ?? { index: committed, sinceMs: nowMs, keepsUp: undefined };
     const tookMs = nowMs - goal.sinceMs;
-    let next = goal;
-    if (!isHeard) next = { index: committed, sinceMs: nowMs, keepsUp: undefined };
-    else if (match >= goal.index) {
+    // Changed in place. New goals for all hosts in each pass would fill the old generation of the heap.
+    if (!isHeard || match >= goal.index) {
       const keepsUp = goal.keepsUp !== false || tookMs <= CONTROL_OPTIONS.backWithinMs || match >= committed;
-      next = { index: committed, sinceMs: nowMs, keepsUp };
-    } else if (tookMs > CONTROL_OPTIONS.lostAfterMs) next = { ...goal, keepsUp: false };
-    this.#goals.set(id, next);
-    return next.keepsUp;
+      goal.keepsUp = isHeard ? keepsUp : undefined;
+      goal.index = committed;
+      goal.sinceMs = nowMs;
+    } else if (tookMs > CONTROL_OPTIONS.lostAfterMs) goal.keepsUp = false;
+    this.#goals.set(id, goal);
+    return goal.keepsUp;
   }
 
   /** Whether the last verdict was that the host does not keep up. */

@@ -1,5 +1,7 @@
 /** The machine id of a guest: its `/etc/machine-id` (machine-id(5)) and the UUID of its firmware. */
 
+import { hex } from '../base/hex.ts';
+
 /** FNV-1a over the UTF-16 units of a text. */
 function hash(start: number, text: string): number {
   let value = start;
@@ -14,7 +16,7 @@ export function machineIdOf(uid: string): string {
   // Each part starts from the hash of the previous one. With the same start all four would be equal.
   for (let at = 0; at < 4; at++) {
     lane = hash(hash(lane ^ at, uid), '/machine-id');
-    digits += lane.toString(16).padStart(8, '0');
+    digits += hex(lane);
   }
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
 }

@@ -10,6 +10,7 @@ import type { HostFacts } from '../../model/host.ts';
 import { streamOf } from '../../model/move.ts';
 import type { ClusterSources } from '../../model/sources.ts';
 import type { Vm } from '../../model/vm.ts';
+import type { DriverVm } from '../../ports/driver.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { withoutOthers } from '../marks.ts';
@@ -69,6 +70,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   #thawing = new Map<string, number>();
   protected override readonly schedule: Schedule = { runsAlone: true };
   #watched: readonly Watched[] = [];
+  /** Most VMs stay the same when one changes. */
+  readonly #driverVms = new WeakMap<Vm, DriverVm>();
   /** What the host's report was made from when the log last agreed with it. A comparison for each entry slows writes. */
   #agreed: readonly unknown[] = [];
   #kept: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
@@ -274,11 +277,15 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const before = this.#watched;
     this.#watched = vms;
     if (vms.length === before.length && vms.every((one, at) => isWatchedAlike(one, before[at]))) return;
-    this.host.ports.driver.watch(
-      vms.map(({ vm, epoch, graceMs }) => ({
-        vm: graceMs === undefined ? driverVm(vm, epoch) : { freezes: true, graceMs, ...driverVm(vm, epoch) },
-        power: vm.power,
-      })),
-    );
+    this.host.ports.driver.watch(vms.map((one) => ({ vm: this.#forDriver(one), power: one.vm.power })));
+  }
+
+  #forDriver({ vm, epoch, graceMs }: Watched): DriverVm {
+    const known = this.#driverVms.get(vm);
+    if (known?.epoch === epoch && known.graceMs === graceMs) return known;
+    const made: DriverVm =
+      graceMs === undefined ? driverVm(vm, epoch) : { freezes: true, graceMs, ...driverVm(vm, epoch) };
+    this.#driverVms.set(vm, made);
+    return made;
   }
 }

@@ -28,7 +28,7 @@ interface Portion {
 export class Window {
   /** The agent that was furthest behind at the last tick with entries on their way. */
   slowest: NodeId = NONE;
-  readonly #agents = new Map<NodeId, { readonly applied: LogIndex; readonly movedMs: number }>();
+  readonly #agents = new Map<NodeId, { applied: LogIndex; movedMs: number }>();
   #portions: Portion[] = [];
   #roomBytes = LEAST_BYTES;
   #tickBytes = 0;
@@ -58,8 +58,12 @@ export class Window {
   }
 
   reported(id: NodeId, applied: LogIndex, committed: LogIndex): void {
-    if (applied >= committed || applied !== this.#agents.get(id)?.applied)
-      this.#agents.set(id, { applied, movedMs: this.#nowMs });
+    const agent = this.#agents.get(id);
+    if (agent === undefined) this.#agents.set(id, { applied, movedMs: this.#nowMs });
+    else if (applied >= committed || applied !== agent.applied) {
+      agent.applied = applied;
+      agent.movedMs = this.#nowMs;
+    }
   }
 
   tick(nowMs: number, lastIndex: LogIndex): void {

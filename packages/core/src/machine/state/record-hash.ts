@@ -2,7 +2,9 @@
  * A hash over a set of records that can be updated record by record: the sum of the records' own hashes, lane by lane.
  * It finds divergence between hosts. It offers no protection against forged records.
  */
+
 import { assert } from '../../base/assert.ts';
+import { hex } from '../../base/hex.ts';
 import { sortKeys } from './key-order.ts';
 
 /** Prefix of each value, so that values of different types have different hashes. */
@@ -111,12 +113,6 @@ function hashOnce(key: string, object: object): number {
     OF_FROZEN.set(object, hash);
   }
   return hash;
-}
-
-const HEX_BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
-
-function hex(word: number): string {
-  return `${HEX_BYTES[word >>> 24]}${HEX_BYTES[(word >>> 16) & 255]}${HEX_BYTES[(word >>> 8) & 255]}${HEX_BYTES[word & 255]}`;
 }
 
 /** The sum of all record hashes, updated with every change. */

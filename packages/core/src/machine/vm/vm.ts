@@ -183,27 +183,28 @@ export function draftVm(
     ...(inForce(state, 3) ? { machineId: machineIdOf(command.uid) } : {}),
   };
   const vm: Vm = {
-    kind: 'vm',
-    name,
-    uid: command.uid,
-    generation: 1,
-    modifiedIndex: at.index,
-    createdAtMs: at.atMs,
-    spec,
-    power,
-    restarts: 0,
-    deleting: false,
+    // In the order of the stored form, which saves a copy.
     allocation,
     assignment: null,
-    ...(drafted.volumes.length === 0 ? {} : { volumes: drafted.volumes }),
+    createdAtMs: at.atMs,
+    deleting: false,
+    generation: 1,
+    kind: 'vm',
+    modifiedIndex: at.index,
+    name,
+    power,
+    restarts: 0,
+    spec,
     status: {
-      phase: power === 'running' ? 'pending' : 'stopped',
-      reason: power === 'running' ? 'Created' : 'NotStarted',
       message: power === 'running' ? 'waits for a host' : '',
-      sinceMs: at.atMs,
       observedGeneration: 0,
       observedRestarts: 0,
+      phase: power === 'running' ? 'pending' : 'stopped',
+      reason: power === 'running' ? 'Created' : 'NotStarted',
+      sinceMs: at.atMs,
     },
+    uid: command.uid,
+    ...(drafted.volumes.length === 0 ? {} : { volumes: drafted.volumes }),
   };
   const overQuota = quotaRefusal(state, undefined, vm, 'be created', drafted.taken);
   if (overQuota !== undefined) return { type: 'refused', verdict: overQuota };
