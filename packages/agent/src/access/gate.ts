@@ -35,16 +35,18 @@ const forwardedSchema = z.strictObject({
   ip: z.string().max(64).optional(),
 });
 
-const callers = new WeakMap<IncomingMessage, Caller>();
+/** A field of the request. A WeakMap with an entry for each request would slow every garbage collection. */
+const CALLER = Symbol('caller');
+type Entered = IncomingMessage & { [CALLER]?: Caller };
 
 /** The caller of a request; undefined if the gate has not let it in. */
-export function knownCaller(request: IncomingMessage): Caller | undefined {
-  return callers.get(request);
+export function knownCaller(request: Entered): Caller | undefined {
+  return request[CALLER];
 }
 
 /** The caller of a request that the gate has let in. */
 export function callerOf(request: IncomingMessage): Caller {
-  const caller = callers.get(request);
+  const caller = knownCaller(request);
   assert(caller !== undefined, 'the request has passed the gate');
   return caller;
 }
@@ -75,9 +77,9 @@ export class Gate {
   }
 
   /** Identifies the caller, or rejects. `route` is undefined for an unknown path. */
-  async enter(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Promise<Caller> {
+  async enter(request: Entered, entrance: Entrance, route: Route | undefined): Promise<Caller> {
     const caller = new Caller(this.#host, this.#policies, await this.#identify(request, entrance, route));
-    callers.set(request, caller);
+    request[CALLER] = caller;
     return caller;
   }
 

@@ -27,7 +27,12 @@ export class Budgets {
   /** For each connection: its way in, and a function for each open request that ends it. */
   readonly #about = new WeakMap<
     Duplex,
-    { readonly pool: Set<Duplex>; readonly requests: Set<() => void>; readonly isRoot: boolean }
+    {
+      readonly pool: Set<Duplex>;
+      readonly requests: Set<() => void>;
+      readonly isRoot: boolean;
+      readonly isMain: boolean;
+    }
   >();
   readonly #used = new Map<string, number>();
   /** The budgets that each open request uses. */
@@ -49,7 +54,8 @@ export class Budgets {
     }
     this.#connections.set(name, pool.add(stream));
     const requests = new Set<() => void>();
-    this.#about.set(stream, { pool, requests, isRoot: entrance.via !== 'tls' && !('user' in entrance) });
+    const isRoot = entrance.via !== 'tls' && !('user' in entrance);
+    this.#about.set(stream, { pool, requests, isRoot, isMain: isRoot && entrance.via === 'socket' });
     stream.once('close', () => {
       pool.delete(stream);
       for (const end of requests) end();
@@ -58,10 +64,16 @@ export class Budgets {
   }
 
   /** Counts a request until its answer or its connection closes. Returns false if the connection has too many. */
-  begin(request: IncomingMessage, answer: { once(event: 'close', then: () => void): unknown }): boolean {
+  begin(
+    request: IncomingMessage,
+    answer: { once(event: 'close', then: () => void): unknown },
+    isStream: boolean,
+  ): boolean {
     const { socket } = request;
     const about = this.#about.get(socket);
     if (socket.destroyed || (about?.isRoot === false && about.requests.size >= this.#limits.pipelined)) return false;
+    // Only root can send this, and no budget limits it.
+    if (about?.isMain && !isStream && request.headers.authorization === undefined) return true;
     const end = (): void => {
       for (const name of this.#held.get(request) ?? []) this.#add(name, -1);
       this.#held.delete(request);

@@ -1,6 +1,5 @@
 /** Connects the route table with its handlers. */
 
-import type { Readable } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
 import { type OperationId, ROUTES, type RouteBody, type RouteParams, type RouteQuery } from '@n3x/core/api/routes';
 import { CONSOLE_UPGRADE, SCREEN_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/schemas';
@@ -130,11 +129,12 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...VOLUME_HANDLERS,
 };
 
-const BY_PATH = new Map(Object.values<Route>(ROUTES).map((route) => [`${route.method} ${route.path}`, route]));
+const BY_PATH = new Map<string | undefined, Route[]>();
+for (const route of Object.values<Route>(ROUTES)) BY_PATH.set(route.path, [...(BY_PATH.get(route.path) ?? []), route]);
 
 /** The route that is registered under this method and pattern. */
 export function routeAt(method: string, pattern: string | undefined): Route | undefined {
-  return BY_PATH.get(`${method === 'HEAD' ? 'GET' : method} ${pattern}`);
+  return BY_PATH.get(pattern)?.find((route) => route.method === (method === 'HEAD' ? 'GET' : method));
 }
 
 /** Registers every route in the table. */
@@ -162,7 +162,7 @@ export function registerRoutes(app: FastifyInstance, context: RouterContext): vo
     handler: (request, reply) => {
       readCall(backend, request, reply, 'getOpenApi');
       document ??= openApiText(backend.local().version);
-      return document.then((text) => sendJson(reply, 200, text));
+      return document.then((text) => asJson(reply, 200).send(text));
     },
   });
 }
@@ -188,7 +188,8 @@ function registerJson<Id extends JsonId>(app: FastifyInstance, backend: ApiBacke
       const dryRun = call.dryRun && { events: call.dryRun.eventsFor(call.caller) };
       const result = call.caller.shown(dryRun ? Object.assign({ dryRun }, answer) : answer);
       const body = isLargeList(result) ? listText(result) : JSON.stringify(result);
-      return sendJson(reply, created && !dryRun && isNew(result) ? 201 : 200, body);
+      asJson(reply, created && !dryRun && isNew(result) ? 201 : 200);
+      return body;
     },
   });
 }
@@ -240,8 +241,8 @@ function streamType({ answer }: Route): string {
   return answer.type === 'lines' ? 'application/x-ndjson' : 'text/plain; charset=utf-8';
 }
 
-function sendJson(reply: FastifyReply, status: number, body: string | Readable): FastifyReply {
-  return reply.code(status).header('content-type', 'application/json; charset=utf-8').send(body);
+function asJson(reply: FastifyReply, status: number): FastifyReply {
+  return reply.code(status).header('content-type', 'application/json; charset=utf-8');
 }
 
 /** The request, with its input parsed by the route's schemas. Throws unless the caller may use the route. */

@@ -94,7 +94,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     answer: ServerResponse | Duplex,
     check = refuseCrossSite,
   ): Entrance => {
-    if (!budgets.begin(request, answer)) {
+    if (!budgets.begin(request, answer, isStream(route))) {
       request.socket.destroy();
       throw new N3xError('N3X_OVERLOADED', 'this connection has too many open requests');
     }
@@ -261,9 +261,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
 
 function timeAnswer({ metrics }: ApiBackend, route: Route | undefined, answer: ServerResponse): void {
   const beganMs = performance.now();
-  answer.once('finish', () =>
-    metrics.answered(route?.tag ?? 'unknown', answer.statusCode, performance.now() - beganMs),
-  );
+  answer.on('finish', () => metrics.answered(route?.tag ?? 'unknown', answer.statusCode, performance.now() - beganMs));
 }
 
 function isStream(route: Route | undefined): boolean {

@@ -157,12 +157,12 @@ export class DaemonBackend implements ApiBackend {
 
   async readBarrier(options: Omit<RequestOptions, 'requestId'>): Promise<number> {
     const member = this.#daemon.requireMember();
-    return this.#explained(member, member.shell.readBarrier(options));
+    return await this.#explained(member, member.shell.readBarrier(options));
   }
 
   async command(command: Command, options: RequestOptions): Promise<CommandResult & { ok: true }> {
     const member = this.#daemon.requireMember();
-    return this.#explained(member, member.shell.command(command, options));
+    return await this.#explained(member, member.shell.command(command, options));
   }
 
   /** Runs `work`. If that finds no quorum because this host is no longer a member, the error says so. */

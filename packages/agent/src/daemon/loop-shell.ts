@@ -32,6 +32,7 @@ export function monotonicMs(): number {
 }
 
 interface Waiter<T> {
+  readonly signal: AbortSignal;
   readonly resolve: (value: T) => void;
   readonly reject: (error: N3xError) => void;
 }
@@ -45,6 +46,8 @@ export class LoopShell implements ClientPort {
   readonly #leased: boolean;
   readonly #commands = new Map<number, Waiter<CommandResult & { ok: true }>>();
   readonly #reads = new Map<number, Waiter<number>>();
+  /** Many requests may share a signal, which gets only one listener. */
+  readonly #watched = new WeakSet<AbortSignal>();
   readonly #listeners = new Set<ChangeListener>();
   readonly #history: ChangeHistory;
   readonly #meter = new LoopMeter(() => performance.now());
@@ -156,7 +159,7 @@ export class LoopShell implements ClientPort {
   command(command: Command, options: RequestOptions): Promise<CommandResult & { ok: true }> {
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
-      this.#commands.set(id, { resolve, reject });
+      this.#commands.set(id, { signal: options.signal, resolve, reject });
       this.#cancelOn(options.signal, id, reject);
       this.handle({
         type: 'command',
@@ -174,7 +177,7 @@ export class LoopShell implements ClientPort {
   readBarrier(options: Omit<RequestOptions, 'requestId'>): Promise<number> {
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
-      this.#reads.set(id, { resolve, reject });
+      this.#reads.set(id, { signal: options.signal, resolve, reject });
       this.#cancelOn(options.signal, id, reject);
       this.handle({ type: 'read', id, deadlineMs: deadline(options.timeoutMs) });
     });
@@ -253,13 +256,22 @@ export class LoopShell implements ClientPort {
       );
       return;
     }
-    const cancel = (): void => {
-      if (!this.#commands.delete(id) && !this.#reads.delete(id)) return;
-      this.handle({ type: 'cancel', id });
-      reject(new N3xError(ERROR_CODES.timeout, 'the client has disconnected', { details: { outcome: 'unknown' } }));
-    };
-    if (signal.aborted) cancel();
-    else signal.addEventListener('abort', cancel, { once: true });
+    if (signal.aborted) this.#cancel(signal);
+    else if (!this.#watched.has(signal)) {
+      this.#watched.add(signal);
+      signal.addEventListener('abort', () => this.#cancel(signal), { once: true });
+    }
+  }
+
+  #cancel(aborted: AbortSignal): void {
+    for (const waiters of [this.#commands, this.#reads]) {
+      for (const [id, { signal, reject }] of waiters) {
+        if (signal !== aborted) continue;
+        waiters.delete(id);
+        this.handle({ type: 'cancel', id });
+        reject(new N3xError(ERROR_CODES.timeout, 'the client has disconnected', { details: { outcome: 'unknown' } }));
+      }
+    }
   }
 }
 

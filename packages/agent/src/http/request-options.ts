@@ -1,6 +1,8 @@
 /** Reads options from a request's headers: its id and its time limit. */
+
 import { randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
+import type { Duplex } from 'node:stream';
 import { DEFAULT_TIMEOUT_MS, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 
@@ -42,5 +44,18 @@ export function abortWhenGone(response: ServerResponse): AbortSignal {
   response.once('close', () => {
     if (!response.writableFinished) controller.abort();
   });
+  return controller.signal;
+}
+
+const closings = new WeakMap<Duplex, AbortSignal>();
+
+/** A signal that fires when a connection closes. All its requests share it, so they must leave no listeners on it. */
+export function abortWhenClosed(connection: Duplex): AbortSignal {
+  if (connection.destroyed) return AbortSignal.abort();
+  const known = closings.get(connection);
+  if (known !== undefined) return known;
+  const controller = new AbortController();
+  connection.once('close', () => controller.abort());
+  closings.set(connection, controller.signal);
   return controller.signal;
 }

@@ -10,7 +10,7 @@ import type { Cluster } from '@n3x/core/model/cluster';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Caller } from '../../access/caller.ts';
 import { callerOf } from '../../access/gate.ts';
-import { abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
+import { abortWhenClosed, abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
 import type { DryRun } from './dry-run.ts';
 import { hideFormerProjects, isPast, type Moment, pastState } from './past-state.ts';
@@ -63,10 +63,10 @@ export class Call<Id extends OperationId = OperationId> {
   }
 
   /** Options for a changing request. The client receives the request id, which it needs for a retry. */
-  options(command?: Command): RequestOptions {
+  options(command?: Command, signal = this.signal): RequestOptions {
     const requestId = requestIdOf(this.request.headers);
     this.reply.header('n3x-request-id', requestId);
-    const { caller, timeoutMs, signal } = this;
+    const { caller, timeoutMs } = this;
     const inLog = caller.requestId(requestId);
     this.backend.spans?.identify(this.reply.raw, inLog);
     return {
@@ -103,7 +103,7 @@ export class Call<Id extends OperationId = OperationId> {
       this.#isCurrent = false;
       return now;
     }
-    await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: this.signal });
+    await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: abortWhenClosed(this.request.socket) });
     this.caller.recheck();
     // While waiting for the barrier, the host may have left its cluster, or its state may have been replaced.
     return this.stateNow();
@@ -135,7 +135,7 @@ export class Call<Id extends OperationId = OperationId> {
       return await this.suggesting(this.dryRun.command(state, command, this.backend.local().term, this.signal));
     }
     this.stateNow();
-    let options = this.options(command);
+    let options = this.options(command, abortWhenClosed(this.request.socket));
     for (let attempt = 1; ; attempt++) {
       if (attempt > 1) options = { ...options, permit: this.caller.permit(command) };
       try {
