@@ -9,7 +9,7 @@
  *
  * docs/measurements.md has the memory of an idle n3xd.
  */
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const LOOK_MS = 1_000;
 /** Share of a core from which on n3xd counts as busy. An idle leader of a few hosts takes 3 %. */
@@ -29,8 +29,11 @@ const MAGLEV = {
   on: '--maglev --invocation-count-for-turbofan=20000 --invocation-count-for-maglev=150',
 };
 
-/** Quiet looks in a row after work, from which on V8 compacts the heap. By itself it does so only if almost nothing runs. */
-const QUIET_LOOKS = 10;
+/**
+ * After work and so many quiet looks, each full collection also compacts the heap. By itself, V8 does that only if almost
+ * nothing runs. The pauses are about three times as long, so a large heap is left alone.
+ */
+const SAVING = { looks: 10, heapBytes: 128 * 1024 * 1024 };
 
 /** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
 const YOUNG_BYTES = 24 * 1024 * 1024;
@@ -74,7 +77,7 @@ export function keepHeapSmallWhileIdle() {
     busyLooks = isBusy ? busyLooks + 1 : 0;
     mostLooks = Math.max(mostLooks, busyLooks);
     quietLooks = works ? 0 : quietLooks + 1;
-    saving?.(mostLooks > 0 && quietLooks >= QUIET_LOOKS);
+    saving?.(mostLooks > 0 && quietLooks >= SAVING.looks && getHeapStatistics().used_heap_size < SAVING.heapBytes);
     growth(isBusy && youngBytes() < YOUNG_BYTES);
     maglev(mostLooks >= LOOKS.maglev);
     turbofan(mostLooks >= LOOKS.turbofan);

@@ -310,7 +310,7 @@ export class HostLoop {
     this.#leases.run({
       state: this.state,
       leadership: this.#consensus,
-      leader: this.#leader,
+      leader: this.#relays.following?.lastLeader ?? this.#leader,
       proveLeadership: () => this.#proveLeadership(),
       current,
       runsAlone: this.#alone.isOrdered,
@@ -442,6 +442,7 @@ export class HostLoop {
     if (!this.#quorum.isThere || !(this.#own.hasQueued || this.#commands.hasUnproposed)) return;
     propose({
       consensus: this.#relays.following ?? this.#relays.intake ?? this.#consensus,
+      state: this.state,
       topology: this.#introductions.topology,
       own: this.#own,
       commands: this.#commands,

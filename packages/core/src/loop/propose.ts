@@ -2,6 +2,7 @@
 
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
+import type { ClusterState } from '../machine/state/state.ts';
 import type { Permit } from '../model/actor.ts';
 import type { TracePort } from '../ports/trace.ts';
 import type { Consensus } from './consensus.ts';
@@ -16,6 +17,7 @@ const PROPOSAL_BATCH_BYTES = 1024 * 1024;
 /** The source and the destination of proposals. */
 export interface Proposing {
   readonly consensus: Pick<Consensus, 'propose'> & Partial<Pick<Consensus, 'isBusy'>>;
+  readonly state: ClusterState;
   readonly topology: Topology;
   readonly own: OwnProposals;
   readonly commands: PendingCommands;
@@ -27,7 +29,17 @@ export interface Proposing {
 }
 
 /** Proposes as many waiting commands as the log accepts now. Call this only while a leader with a quorum is known. */
-export function propose({ consensus, topology, own, commands, encode, unreadable, nowMs, trace }: Proposing): void {
+export function propose({
+  consensus,
+  state,
+  topology,
+  own,
+  commands,
+  encode,
+  unreadable,
+  nowMs,
+  trace,
+}: Proposing): void {
   if (own.hasQueued) {
     // Commands of a newer format are dropped. They are decided again until they can be written.
     const readable = own.take().filter(({ command }) => unreadable(command) === undefined);
@@ -52,7 +64,7 @@ export function propose({ consensus, topology, own, commands, encode, unreadable
       const pending = waiting[end];
       if (pending === undefined) break;
       const payload = encode(pending.requestId, pending.command, pending.principal, pending.permit);
-      const error = pending.proposedAtMs === null ? tooLarge(topology, payload.length) : undefined;
+      const error = pending.proposedAtMs === null ? tooLarge(state, topology, payload.length) : undefined;
       if (error === undefined) payloads.push(payload);
       else commands.applied(pending.requestId, { ok: false, index: 0, error });
       bytes += payload.length;

@@ -11,7 +11,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'forwarded-bursts-pass', summary: 'only the clients of the leader wait for the agents' },
     ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
-    rewrites: [{ find: ' && intake.passes(message.from, entry.data)', replace: '' }],
+    rewrites: [{ find: ' && intake.passes([message.from, from], entry.data)', replace: '' }],
   },
   {
     ...{ name: 'burst-blocks-others', summary: 'the changes of other users wait behind a burst' },

@@ -62,9 +62,11 @@ export class RelayChoice {
     if (this.linked.length < relays.length) this.linked = relays;
   }
 
-  /** Stops dialling, until the next review or failure. */
-  keepConnected({ connected }: RelayView): void {
-    this.linked = this.linked.filter((id) => id === this.relay || connected.has(id));
+  /** Stops dialling, until the next review or failure. But the leader alone is not enough. */
+  keepConnected(view: RelayView): void {
+    const kept = this.linked.filter((id) => id === this.relay || view.connected.has(id));
+    const others = this.#ranked(view).filter((id) => id !== view.leader && view.isReachable(id));
+    this.linked = kept.some((id) => id !== view.leader) ? kept : [...kept, ...others.slice(0, 1)];
   }
 
   /** Moves towards the two best relays. It gives up no connection before both are there. */

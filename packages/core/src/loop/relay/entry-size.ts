@@ -2,15 +2,18 @@
 
 import type { ErrorBody } from '../../base/errors.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
 import type { Topology } from './topology.ts';
 
 /** What a relay sends in two seconds; see `feeds.ts`. */
 const RELAY_KIB = 80 * 1024;
 
 /** Why an entry is too large for this cluster; undefined if it is not. */
-export function tooLarge({ relayed, relays }: Topology, bytes: number): ErrorBody | undefined {
+export function tooLarge(state: ClusterState, { relayed, relays }: Topology, bytes: number): ErrorBody | undefined {
+  if (relayed.size === 0) return undefined;
+  const working = relays.filter((id) => !state.hostIds('unreachable').has(id));
   // The leader is no relay while there is another one.
-  const limitKib = Math.floor((RELAY_KIB * Math.max(1, relays.length - 1)) / relayed.size);
+  const limitKib = Math.floor((RELAY_KIB * Math.max(1, working.length - 1)) / relayed.size);
   const sizeKib = Math.ceil(bytes / 1024);
   if (sizeKib <= limitKib) return undefined;
   const message = `this change has ${sizeKib} KiB, but the servers can pass at most ${limitKib} KiB on to ${relayed.size} agents in time: split it, or add servers`;

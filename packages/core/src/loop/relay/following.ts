@@ -61,6 +61,11 @@ export class Following {
     return this.isLost ? NONE : this.#leader;
   }
 
+  /** Like {@link leader}, but for longer. A lease outlasts that, and the first answer after an election must renew it. */
+  get lastLeader(): NodeId {
+    return this.#nowMs - this.#confirmedMs > 2 * CONTROL_OPTIONS.lostAfterMs ? NONE : this.#leader;
+  }
+
   /** Whether no relay has confirmed anything for a while. */
   get isLost(): boolean {
     return this.#nowMs - this.#confirmedMs > CONTROL_OPTIONS.lostAfterMs;
@@ -139,8 +144,8 @@ export class Following {
     if (sentMs === undefined) return;
     for (const earlier of this.#sentMs.keys()) if (earlier <= beat) this.#sentMs.delete(earlier);
     const isNews = leader !== this.leader;
-    if (this.isLost) this.#makeWay();
     this.#leader = leader;
+    if (this.isLost) this.#makeWay();
     this.#confirmedMs = this.#nowMs;
     this.#roundTripMs = isNews && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
     this.#failures = 0;

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { SampleCluster } from '../../machine/sample.ts';
 import { PendingCommands } from '../pending.ts';
 import { propose } from '../propose.ts';
 import { Intake } from './intake.ts';
@@ -17,10 +18,16 @@ function leader() {
   };
   const readable = (data: Uint8Array) => {
     const [principal, requestId] = textOf(data).split('/');
-    return { requestId, command: { type: 'annotate' }, by: principal === '' ? undefined : { principal } };
+    return {
+      requestId,
+      command: { type: requestId?.startsWith('lock') ? 'lockRenew' : 'annotate' },
+      by: principal === '' ? undefined : { principal },
+    };
   };
   const journal = { log: (_level: string, event: string, fields: object) => lines.push({ event, ...fields }) };
-  const state = () => ({ host: (id: number) => ({ name: `n${id}` }) });
+  const sample = new SampleCluster();
+  for (const name of ['n2', 'n3', 'n4']) sample.join(name);
+  const state = () => sample.state;
   const intake = new Intake({ hostId: 1, consensus: { node, propose: append }, readable, journal, state } as never, 0);
   let [nowMs, sent] = [0, 0];
   const send = (text: string, bytes = 1_000) => intake.propose([Buffer.from(text.padEnd(bytes))]);
@@ -35,7 +42,7 @@ function leader() {
     return log.length - before;
   };
   run(5_000, () => 0);
-  return { log, lines, send, run };
+  return { intake, sample, log, lines, send, run };
 }
 
 t.test('a burst grows to the speed of its clients while the agents keep up', async (t) => {
@@ -94,10 +101,41 @@ t.test('a change that the relays cannot pass on in time is refused, and its neig
   for (const id of [164, 165, 1]) commands.add({ id, requestId: String(id) } as never);
   propose({
     ...{ commands, own: {}, nowMs: 0, unreadable: () => undefined },
-    topology: { relays: [1, 2, 3], relayed: new Set(Array(997).keys()) },
+    state: { hostIds: () => new Set([4]) },
+    topology: { relays: [1, 2, 3, 4], relayed: new Set(Array(997).keys()) },
     consensus: { propose: (all: Uint8Array[]) => sizes.push(...all.map(({ length }) => length / 1024)) },
     encode: (requestId: string) => new Uint8Array(1024 * Number(requestId)),
   } as never);
   t.same(sizes, [164, 1]);
   t.match(answers, [[165, { result: { error: { code: 'N3X_REFUSED', details: { limitKib: 164 } } } }]]);
+});
+
+t.test('locks do not wait behind a large change, within their own limit', async (t) => {
+  const { log, send } = leader();
+  send('ann/large', 100_000);
+  for (let at = 0; at < 20; at++) send(`ann/lock${at}`, 1_024);
+  t.equal(log.at(-1), 'ann/lock7');
+});
+
+t.test('a change that has just left the queue does not enter it again', async (t) => {
+  const { log, send, run } = leader();
+  for (const text of ['ann/1', 'ann/2']) send(text, 24_000);
+  run(1_200, () => 0);
+  send('ann/2', 24_000);
+  run(5_000, () => 0);
+  t.same(log, ['ann/1', 'ann/2']);
+});
+
+t.test('the waiting changes of a server are dropped when it is removed', async (t) => {
+  const { intake, sample, log, send, run } = leader();
+  send('ann/large', 24_000);
+  for (const senders of [
+    [2, 2],
+    [3, 2],
+    [3, 3],
+  ])
+    t.notOk(intake.passes(senders, Buffer.from(`bob/${senders}`)));
+  sample.state.delete(sample.state.host(2) as never);
+  run(2_000, () => 0);
+  t.same(log, ['ann/large', 'bob/3,3']);
 });

@@ -3,7 +3,9 @@
  * decisions never wait here. To the sender, this looks like a slow link: it proposes a change again until it is applied.
  */
 
+import type { Command } from '../../machine/command.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { mayComeFrom } from '../confinement.ts';
 import { DEFAULT_LOOP_OPTIONS } from '../options.ts';
 import type { RelayParts } from './parts.ts';
 import { Window } from './window.ts';
@@ -12,12 +14,23 @@ import { Window } from './window.ts';
 const WAITING_BYTES = { all: 32 * 1024 * 1024, perLane: 1024 * 1024 };
 /** A change that has not come again for so many ms has lost its client. */
 const ABANDONED_MS = 3 * DEFAULT_LOOP_OPTIONS.proposalRetryMs;
+/** Time in ms after a change has left the queue during which its sender may not have seen the result yet. */
+const REPEAT_MS = 2_000;
+/** A lock may expire within a second, so these have their own bytes per second. */
+const LOCKING: ReadonlySet<Command['type']> = new Set(['lockAcquire', 'lockRenew', 'lockRelease']);
+const LOCKING_BYTES = 8 * 1024;
 /** Least time in ms between two lines in the journal. */
 const QUIET_MS = 60_000;
 
+interface Change {
+  readonly data: Uint8Array;
+  readonly senders: readonly NodeId[];
+  readonly seenMs: number;
+}
+
 /** The waiting changes of one user and one type, by host and request id. The oldest comes first. */
 interface Lane {
-  readonly changes: Map<string, { readonly data: Uint8Array; readonly seenMs: number }>;
+  readonly changes: Map<string, Change>;
   bytes: number;
 }
 
@@ -25,8 +38,11 @@ interface Lane {
 export class Intake {
   readonly window: Window;
   readonly #parts: RelayParts;
-  /** They take turns, so that a burst delays neither other users nor the renewal of a lock. */
+  /** They take turns, so that other users do not wait for the end of a burst. */
   readonly #lanes = new Map<string, Lane>();
+  /** When changes have left the queue, the oldest first. */
+  readonly #leftMs = new Map<string, number>();
+  #lockingBytes = LOCKING_BYTES;
   #bytes = 0;
   #nowMs: number;
   #loggedMs = Number.NEGATIVE_INFINITY;
@@ -37,15 +53,25 @@ export class Intake {
     this.window = new Window(nowMs);
   }
 
-  /** Whether a proposal of this host may enter the log now. If not, a later tick proposes it. */
-  passes(from: NodeId, data: Uint8Array): boolean {
+  /**
+   * Whether a proposal may enter the log now. If not, a later tick proposes it. `senders` are its origin and the host that
+   * has passed it on. The leader's own proposals have none.
+   */
+  passes(senders: readonly NodeId[], data: Uint8Array): boolean {
     if (this.#lanes.size === 0 && this.window.admits(data.length)) return true;
     const proposal = this.#parts.readable(data);
-    if (proposal?.by === undefined) {
+    const isUrgent = proposal?.by !== undefined && LOCKING.has(proposal.command.type) && this.#lockingBytes > 0;
+    if (isUrgent) this.#lockingBytes -= data.length;
+    if (proposal?.by === undefined || isUrgent) {
       this.window.count(data.length);
       return true;
     }
-    this.#hold(`${proposal.command.type} ${proposal.by.principal}`, `${from} ${proposal.requestId}`, data);
+    this.#hold(
+      `${proposal.command.type} ${proposal.by.principal}`,
+      `${senders[0]} ${proposal.requestId}`,
+      data,
+      senders,
+    );
     return false;
   }
 
@@ -56,23 +82,29 @@ export class Intake {
 
   /** Like `Consensus.propose`. */
   propose(payloads: readonly Uint8Array[]): boolean {
-    const passed = payloads.filter((data) => this.passes(this.#parts.hostId, data));
+    const passed = payloads.filter((data) => this.passes([], data));
     // The caller tells clients that a dropped change had no effect, which is not true of one that waits here.
     return passed.length === 0 || this.#parts.consensus.propose(passed) || passed.length < payloads.length;
   }
 
   tick(nowMs: number): void {
     const { consensus } = this.#parts;
+    this.#lockingBytes = Math.min(LOCKING_BYTES, this.#lockingBytes + (LOCKING_BYTES * (nowMs - this.#nowMs)) / 1_000);
+    for (const [key, leftMs] of this.#leftMs) {
+      if (nowMs - leftMs < REPEAT_MS) break;
+      this.#leftMs.delete(key);
+    }
     this.#nowMs = nowMs;
     this.window.tick(nowMs, consensus.node.lastIndex);
     const payloads: Uint8Array[] = [];
     for (const [name, lane] of this.#lanes) {
       const [first] = lane.changes;
       if (first === undefined) break;
-      const [key, { data, seenMs }] = first;
+      const [key, { data, senders, seenMs }] = first;
       if (nowMs - seenMs <= ABANDONED_MS) {
         if (!this.window.admits(data.length)) break;
-        payloads.push(data);
+        if (this.#mayStillSend(senders, data)) payloads.push(data);
+        this.#leftMs.set(key, nowMs);
       }
       lane.changes.delete(key);
       this.#grow(lane, -data.length);
@@ -82,13 +114,22 @@ export class Intake {
     if (payloads.length > 0) consensus.propose(payloads);
   }
 
-  #hold(name: string, key: string, data: Uint8Array): void {
+  /** A server may have been removed, or made an agent, while its change was waiting. */
+  #mayStillSend(senders: readonly NodeId[], data: Uint8Array): boolean {
+    const [state, proposal] = [this.#parts.state(), this.#parts.readable(data)];
+    return (
+      proposal !== undefined && senders.every((id) => state.host(id) !== undefined && mayComeFrom(state, id, proposal))
+    );
+  }
+
+  #hold(name: string, key: string, data: Uint8Array, senders: readonly NodeId[]): void {
+    if (this.#leftMs.has(key)) return;
     const lane: Lane = this.#lanes.get(name) ?? { changes: new Map(), bytes: 0 };
     const before = lane.changes.get(key);
     const moreBytes = data.length - (before?.data.length ?? 0);
     if (moreBytes > 0 && (lane.bytes >= WAITING_BYTES.perLane || this.#bytes >= WAITING_BYTES.all)) return;
     // A copy, because a view would keep its whole frame in memory.
-    lane.changes.set(key, { data: new Uint8Array(data), seenMs: this.#nowMs });
+    lane.changes.set(key, { data: new Uint8Array(data), senders, seenMs: this.#nowMs });
     this.#grow(lane, moreBytes);
     this.#lanes.set(name, lane);
     if (before === undefined || this.#nowMs - this.#loggedMs < QUIET_MS) return;

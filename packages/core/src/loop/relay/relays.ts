@@ -97,7 +97,7 @@ export class Relays {
     const { intake } = this;
     if (intake === undefined) return { type: 'raft', message };
     const entries = message.entries.filter(
-      (entry) => entry.type === 'normal' && intake.passes(message.from, entry.data),
+      (entry) => entry.type === 'normal' && intake.passes([message.from, from], entry.data),
     );
     return entries.length === 0 ? undefined : { type: 'raft', message: { ...message, entries } };
   }

@@ -1,0 +1,55 @@
+import t from 'tap';
+import { SeededRandom } from '../../base/random.ts';
+import { NONE } from '../../raft/types.ts';
+import type { FollowMessage } from '../../wire/peer-message.ts';
+import { Following } from './following.ts';
+
+const LEADER = 1;
+
+/** An agent that has reached no server for 10 s, and then gets an answer from `first`. */
+function returning(hostCount: number, first: number) {
+  let [nowMs, beat] = [0, 0];
+  const connected = new Set<number>();
+  const nothing = () => undefined;
+  const parts = {
+    ...{ hostId: 9, random: new SeededRandom(1), consensus: { applied: { index: 1 } }, journal: { log: nothing } },
+    ...{ runsAlone: nothing, renewLease: nothing, leaderChanged: nothing, state: () => ({ hostCount, host: nothing }) },
+    transport: {
+      send: (_to: number, message: FollowMessage) => {
+        beat = Math.max(beat, message.beat);
+      },
+    },
+  };
+  const following = new Following(parts as never, connected, LEADER, 0);
+  const run = (ms: number, answers: boolean): void => {
+    for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 100) {
+      following.tick(nowMs);
+      following.run();
+      if (answers) following.confirmed(first, { type: 'confirm', beat, read: '', index: 1, leader: LEADER });
+    }
+  };
+  following.setRelays([1, 2, 3]);
+  run(10_000, false);
+  connected.add(first);
+  following.stream(first, true);
+  run(100, true);
+  return { following, run };
+}
+
+t.test('in a fleet, an agent that is back leaves the servers to the others before it dials a spare', async (t) => {
+  const { following, run } = returning(1_000, 2);
+  run(29_000, true);
+  t.same(following.choice.linked, [2]);
+  run(31_000, true);
+  t.equal(following.choice.linked.length, 2);
+  t.equal(returning(1_000, LEADER).following.choice.linked.length, 2, 'the leader alone is not enough');
+  t.equal(returning(30, 2).following.choice.linked.length, 3, 'a small cluster has no crowd');
+});
+
+t.test('an agent without a leader has one to ask for its lease until that has ended', async (t) => {
+  const { following, run } = returning(1_000, 2);
+  run(6_000, false);
+  t.same([following.leader, following.lastLeader], [NONE, LEADER]);
+  run(3_000, false);
+  t.equal(following.lastLeader, NONE);
+});
