@@ -59,6 +59,9 @@ export class TestHost {
   /** The peers whose streams were reported to it. */
   readonly streams = new Set<number>();
   resets = 0;
+  /** Index of the last change that watchers have got. */
+  publishedIndex = 0;
+  isDiskStuck = false;
 
   constructor(world: TestWorld, id: number, stored: StoredState, options: Partial<LoopOptions>) {
     this.id = id;
@@ -88,7 +91,9 @@ export class TestHost {
         client: {
           commandDone: (request, outcome) => void this.commands.set(request, outcome),
           readDone: (request, outcome) => void this.reads.set(request, outcome),
-          changed: () => undefined,
+          changed: (changes) => {
+            this.publishedIndex = changes.at(-1)?.index ?? 0;
+          },
           reset: () => {
             this.resets++;
           },
@@ -214,7 +219,7 @@ export class TestWorld {
         host.loop.handle({ type: 'wake' });
       }
       for (const host of this.hosts.values()) {
-        for (const write of host.writes.splice(0)) {
+        for (const write of host.isDiskStuck ? [] : host.writes.splice(0)) {
           busy = true;
           host.loop.handle({ type: 'stored', token: write.token, outcome: { ok: true } });
         }

@@ -142,7 +142,7 @@ export async function readFiles(context: Context, paths: readonly string[], flag
       bytes += Buffer.byteLength(JSON.stringify(object)) + 1;
       if (objects.push(object) > DECLARED_MAX || bytes > BYTES_MAX) {
         throw new UsageError(
-          `${found.place()}: a collection has at most ${DECLARED_MAX} objects and 1 MiB: split it in two`,
+          `${found.place()}: a collection has at most ${DECLARED_MAX} objects and 1 MiB, counted with all defaults. Up to here it has ${objects.length} objects and ${Math.ceil(bytes / 1024)} KiB: split it in two`,
         );
       }
       places.push(found.place(['name']));

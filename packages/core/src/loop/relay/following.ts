@@ -107,7 +107,8 @@ export class Following {
   run(): void {
     const { relay } = this.choice;
     if (relay !== this.#told.relay) {
-      this.#parts.journal.log(this.#failures > 1 ? 'debug' : 'info', 'relay.following', { relay });
+      const name = this.#parts.state().host(relay)?.name;
+      this.#parts.journal.log(this.#failures > 1 ? 'debug' : 'info', 'relay.following', { name, relay });
       if (this.#told.relay !== NONE) this.#follow(this.#told.relay, { wants: 'nothing' });
       this.#told.relay = relay;
       this.#beginAgain();

@@ -28,7 +28,7 @@ interface Change {
   readonly seenMs: number;
 }
 
-/** The waiting changes of one user and one type, by host and request id. The oldest comes first. */
+/** The waiting changes of one type that a user has sent to one host. The oldest comes first. */
 interface Lane {
   readonly changes: Map<string, Change>;
   bytes: number;
@@ -67,7 +67,7 @@ export class Intake {
       return true;
     }
     this.#hold(
-      `${proposal.command.type} ${proposal.by.principal}`,
+      `${senders[0]} ${proposal.command.type} ${proposal.by.principal}`,
       `${senders[0]} ${proposal.requestId}`,
       data,
       senders,
@@ -134,8 +134,8 @@ export class Intake {
     this.#lanes.set(name, lane);
     if (before === undefined || this.#nowMs - this.#loggedMs < QUIET_MS) return;
     this.#loggedMs = this.#nowMs;
-    const slowest = this.#parts.state().host(this.window.slowest)?.name ?? 'unknown';
-    this.#parts.journal.log('warn', 'relay.changesWait', { bytes: this.#bytes, slowest });
+    const slowest = this.#parts.state().host(this.window.slowest)?.name;
+    this.#parts.journal.log('warn', 'relay.changesWait', { bytes: this.#bytes, ...(slowest && { slowest }) });
   }
 
   #grow(lane: Lane, bytes: number): void {
