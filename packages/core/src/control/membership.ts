@@ -83,6 +83,7 @@ function readsCommands({ state, view }: Look, host: Host): boolean {
 /** Whether a learner could become a voter immediately. */
 function couldVote(look: Look, host: Host): boolean {
   const { id } = host;
+  if (look.view.peers.get(id)?.isRelayed) return false;
   return look.view.confState.learners.includes(id) && isWell(look, id) && readsCommands(look, host);
 }
 

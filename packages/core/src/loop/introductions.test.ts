@@ -17,4 +17,7 @@ t.test('an introduction with an index that is too high gives way to a later one 
   t.notOk(introductions.mayLead(state, 4));
   tell(2, state.index + 1, [2, 3, 4]);
   t.ok(introductions.mayLead(state, 4));
+  tell(2, 1_000_000, [3]);
+  tell(2, state.index + 2, [2, 3]);
+  t.ok(introductions.mayLead(state, 2), 'also if the wrong one has left out its sender');
 });

@@ -111,9 +111,10 @@ export class Introductions {
     if (index < state.index && leaders !== undefined && leaders.join() !== this.#leaders(state)?.join()) {
       this.introduce(state, from);
     }
-    if (!mayLead(state, this.#conf(), from) || !this.mayLead(state, from)) return;
-    // A host may correct its own introduction, whose index may have been wrong.
-    const known = this.#introduced?.from === from && this.#introduced.index > index ? null : this.#introduced;
+    // A host may correct its own introduction, whose index may have been wrong, even if that has it as an agent.
+    const corrects = this.#introduced?.from === from && this.#introduced.index > index;
+    if (!mayLead(state, this.#conf(), from) || !(corrects || this.mayLead(state, from))) return;
+    const known = corrects ? null : this.#introduced;
     if (index <= Math.max(state.index, known?.index ?? 0)) return;
     this.#introduced = { ...message, from };
     this.#introducedAtMs = nowMs;

@@ -154,7 +154,15 @@ export class LeaderControl {
       const isHeard = lastHeardMs !== null && nowMs - lastHeardMs <= CONTROL_OPTIONS.lostAfterMs;
       const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs);
       const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
-      peers.set(id, { match, lastHeardMs, heardSinceMs, behind, unreachableSinceMs: this.#reachability.of(id) });
+      const isRelayed = this.relayed.applied.has(id) && !progress.get(id)?.match;
+      peers.set(id, {
+        match,
+        isRelayed,
+        lastHeardMs,
+        heardSinceMs,
+        behind,
+        unreachableSinceMs: this.#reachability.of(id),
+      });
     }
     if (this.#conf?.state !== confState) this.#conf = { state: confState, sinceMs: nowMs };
     return {

@@ -19,6 +19,7 @@ export class RelayRules implements WorldObserver {
   readonly counts = { feeds: 0, relayedSnapshots: 0, relayedLeases: 0, relayChanges: 0, forgedFeeds: 0 };
   readonly #directHosts: number;
   readonly #relayOf = new Map<NodeId, NodeId>();
+  readonly #settled = new Set<NodeId>();
   readonly #takenServers = new Set<NodeId>();
   #returnedMs = Number.NEGATIVE_INFINITY;
 
@@ -58,17 +59,24 @@ export class RelayRules implements WorldObserver {
     }
   }
 
-  /** Without faults, each agent ends up with a relay and a spare. The leader is one of them only if it is needed. */
+  /**
+   * Without faults, each agent gets to a relay and a spare. The leader is one of them only if it is needed. Links that stall
+   * keep driving agents on, so they need not all be there at the same moment.
+   */
   whyNotSettled({ leader, network }: World, state: ClusterState): string | undefined {
     if (leader === undefined || state.hostCount <= this.#directHosts || !inForce(state, 6)) return undefined;
     const hosts = [...state.hosts()].filter(({ reachable }) => reachable);
     const servers = hosts.filter(({ settings }) => settings.role !== 'agent');
+    let why: string | undefined;
     for (const { id, name } of hosts.filter((host) => !servers.includes(host))) {
-      const links = hosts.filter((other) => network.isConnected(id, other.id) || network.isConnected(other.id, id));
-      if (links.length !== Math.min(2, servers.length)) return `agent ${name} has ${links.length} connections`;
-      if (servers.length > 2 && links.some((other) => other.id === leader.id)) return `agent ${name} uses the leader`;
       if (leader.loop?.raft.progress.has(id)) return `the leader replicates to agent ${name}`;
+      if (this.#settled.has(id)) continue;
+      const links = hosts.filter((other) => network.isConnected(id, other.id) || network.isConnected(other.id, id));
+      if (links.length !== Math.min(2, servers.length)) why = `agent ${name} has ${links.length} connections`;
+      else if (servers.length > 2 && links.some((other) => other.id === leader.id))
+        why = `agent ${name} uses the leader`;
+      else this.#settled.add(id);
     }
-    return undefined;
+    return why;
   }
 }

@@ -4,6 +4,11 @@ import type { Mutation } from './mutation.ts';
 /** The planted bugs of relays. */
 export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
+    ...{ name: 'vote-through-relay', summary: 'a former agent gets a vote before the leader has heard it' },
+    ...{ budget: 100, workload: 'relay-roles', profile: 'constrained', hosts: 5, durationMs: 30_000 },
+    rewrites: [{ find: 'if (look.view.peers.get(id)?.isRelayed) return false;', replace: '' }],
+  },
+  {
     ...{ name: 'bursts-pass', summary: 'the leader takes all changes, however far an agent is behind' },
     ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
     rewrites: [{ find: 'this.#tickBytes >= this.#roomBytes &&', replace: 'false &&' }],
@@ -16,7 +21,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'burst-blocks-others', summary: 'the changes of other users wait behind a burst' },
     ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
-    rewrites: [{ find: 'proposal.by.principal}`, `', replace: '0}`, `' }],
+    rewrites: [{ find: 'proposal.by.principal}`,', replace: '0}`,' }],
   },
   {
     ...{ name: 'servers-in-a-row', summary: 'a rollout takes the next server before the agents are back' },

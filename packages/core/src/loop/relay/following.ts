@@ -20,6 +20,8 @@ export const SPARE_MS = 10_000;
 const PATIENCE_MAX_MS = 10_000;
 /** Mean time between two reviews of the choice. It grows with the cluster, so that servers get new connections slowly. */
 const REVIEW_MS = { least: 2_000, perHost: 30 };
+/** Further time in ms after a review that dials. The next one takes a missing connection for a failure. */
+const DIAL_MS = 5_000;
 /** Most unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
@@ -180,7 +182,7 @@ export class Following {
       if (this.#nowMs < this.#reviewMs) return;
       this.choice.review(this.#view);
     }
-    this.#planReview(0);
+    this.#planReview(this.choice.linked.every((id) => this.#connected.has(id)) ? 0 : DIAL_MS);
   }
 
   /** After a restart of the servers, the first connections of other agents matter more than a spare. */
