@@ -59,6 +59,11 @@ export class RelayRules implements WorldObserver {
     }
   }
 
+  /** Call this when the faults end. All agents must then settle again. */
+  relent(): void {
+    this.#settled.clear();
+  }
+
   /**
    * Without faults, each agent gets to a relay and a spare. The leader is one of them only if it is needed. Links that stall
    * keep driving agents on, so they need not all be there at the same moment.

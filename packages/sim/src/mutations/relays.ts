@@ -5,7 +5,7 @@ import type { Mutation } from './mutation.ts';
 export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'vote-through-relay', summary: 'a former agent gets a vote before the leader has heard it' },
-    ...{ budget: 100, workload: 'relay-roles', profile: 'constrained', hosts: 5, durationMs: 30_000 },
+    ...{ budget: 200, workload: 'relay-roles', profile: 'constrained', hosts: 5, durationMs: 30_000 },
     rewrites: [{ find: 'if (look.view.peers.get(id)?.isRelayed) return false;', replace: '' }],
   },
   {

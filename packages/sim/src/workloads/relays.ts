@@ -53,7 +53,10 @@ export function relayParts(
       liar = new FalseRelay(world(), random, rules);
       liar.start();
     },
-    finish: () => liar?.finish(),
+    finish: () => {
+      liar?.finish();
+      rules.relent();
+    },
     whyNotSettled: (state) => rules.whyNotSettled(world(), state),
   };
 }
