@@ -5,6 +5,7 @@
 
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
+import { FAILED_MS } from '@n3x/core/loop/relay/choice';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/lease-timing';
 import { LeftAlone } from './checkers/adoption.ts';
@@ -270,7 +271,8 @@ class Run {
     }
     this.#until(
       () => this.#whyNotConverged() === undefined,
-      () => SETUP_MS_PER_HOST,
+      // After an election during the setup, agents avoid their best relays for a while.
+      () => SETUP_MS_PER_HOST + (this.#options.workload.directHosts ? FAILED_MS : 0),
       () => this.#whyNotConverged() ?? '',
     );
   }

@@ -7,7 +7,7 @@ import { recordHash } from '../../machine/state/record-hash.ts';
 import { NONE, type NodeId } from '../../raft/types.ts';
 
 /** Time in ms for which a failure counts against a relay. */
-const FAILED_MS = 30_000;
+export const FAILED_MS = 30_000;
 
 /** What an agent knows about the relays. Times are monotonic. */
 export interface RelayView {
