@@ -83,7 +83,7 @@ export class Intake {
   /** Like `Consensus.propose`. */
   propose(payloads: readonly Uint8Array[]): boolean {
     const passed = payloads.filter((data) => this.passes([], data));
-    // The caller tells clients that a dropped change had no effect, which is not true of one that waits here.
+    // The caller tells clients that a dropped change had no effect, but a waiting change may still take effect.
     return passed.length === 0 || this.#parts.consensus.propose(passed) || passed.length < payloads.length;
   }
 
