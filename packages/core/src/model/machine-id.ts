@@ -18,5 +18,7 @@ export function machineIdOf(uid: string): string {
     lane = hash(hash(lane ^ at, uid), '/machine-id');
     digits += hex(lane);
   }
-  return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
+  return [digits.slice(0, 8), digits.slice(8, 12), digits.slice(12, 16), digits.slice(16, 20), digits.slice(20)].join(
+    '-',
+  );
 }

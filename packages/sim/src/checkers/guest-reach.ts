@@ -36,7 +36,7 @@ interface Machine {
 }
 
 function means({ vm, project, labels = {} }: GuestSelector, { name, spec }: Vm): boolean {
-  for (const key in labels) if (spec.labels[key] !== labels[key]) return false;
+  for (const key of Object.keys(labels)) if (spec.labels[key] !== labels[key]) return false;
   return (vm ?? name) === name && (project ?? projectOf(name)) === projectOf(name);
 }
 

@@ -179,7 +179,7 @@ function withBootState({ state, hostId }: ReconcileInput, vm: Vm, action: Driver
 }
 
 /** Actions in progress from which on new VMs wait for their first build. Each waiting build has files, and is observed. */
-export const ACTIONS_MAX = 256;
+export const ACTIONS_MAX = 64;
 
 /** Whether a VM should run, and no host has done anything for it yet. */
 function isUntouched({ power, deleting, moving, status }: Vm): boolean {

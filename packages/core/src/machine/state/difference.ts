@@ -35,16 +35,16 @@ export function same(before: unknown, after: unknown): boolean {
   if (Object.is(before, after)) return true;
   if (!hasParts(before) || !hasParts(after) || Array.isArray(before) !== Array.isArray(after)) return false;
   let fields = 0;
-  // Plain values inherit no enumerable keys, and a for-in loop needs no list of keys.
-  for (const key in before) {
+  // With a for-in loop, the V8 of Node 24 compiles and discards this function over and over.
+  for (const key of Object.keys(before)) {
     const part = before[key];
     if (part === undefined) continue;
     const other = after[key];
     if (!Object.is(part, other) && !(Object.hasOwn(after, key) && same(part, other))) return false;
     fields++;
   }
-  for (const key in after) if (after[key] !== undefined) fields--;
-  return fields === 0;
+  const keys = Object.keys(after);
+  return keys.length === fields || keys.filter((key) => after[key] !== undefined).length === fields;
 }
 
 /** A value for a message: short and on one line. */

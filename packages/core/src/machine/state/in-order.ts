@@ -9,6 +9,14 @@ export function hasParts(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === 'object' && value !== null;
 }
 
+/**
+ * Use this in a for-in loop to read the loop's key from another object. With brackets, the V8 of Node 24 can compile and
+ * discard the function over and over.
+ */
+function partOf(value: Readonly<Record<string, unknown>> | undefined, key: string): unknown {
+  return value?.[key];
+}
+
 function orderedList(list: readonly unknown[], before: unknown): readonly unknown[] {
   const past: readonly unknown[] = Array.isArray(before) ? before : [];
   let copy: unknown[] | undefined;
@@ -36,8 +44,8 @@ function canonical(value: Readonly<Record<string, unknown>>, before: unknown): o
   let copy: Record<string, unknown> | undefined;
   for (const key in value) {
     const part = value[key];
-    if (!hasParts(part) || part === past?.[key]) continue;
-    const ordered = canonical(part, past?.[key]);
+    if (!hasParts(part)) continue;
+    const ordered = canonical(part, partOf(past, key));
     if (ordered === part) continue;
     copy ??= { ...value };
     copy[key] = ordered;
