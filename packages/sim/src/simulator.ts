@@ -80,7 +80,7 @@ export function simulate(options: RunOptions): RunResult {
 class Run {
   readonly #options: RunOptions;
   readonly #random: SeededRandom;
-  readonly #stateCodec = new SharedCodec();
+  readonly #stateCodec = new SharedCodec('hashing');
   readonly #rollouts = new RolloutRules({
     nowMs: () => this.#world.timeline.nowMs,
     state: () => this.#state,

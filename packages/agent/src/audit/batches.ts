@@ -15,7 +15,10 @@ const COMPLAINT_MS = 60_000;
 
 /** The text of a line. It is printable ASCII, whatever users have written. */
 export function lineText(line: AuditLine | AuditedChange): string {
-  return JSON.stringify(line).replace(/[^ -~]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  const text = JSON.stringify(line);
+  return !/[^ -~]/.test(text)
+    ? text
+    : text.replace(/[^ -~]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /** All proposals of one tick have the same time. */
@@ -62,7 +65,10 @@ export class Batches {
     if (this.#isClosed) return Promise.resolve();
     this.#next ??= new Promise((resolve) => {
       const patience = setTimeout(() => {
-        this.#failed(`the disk did not answer within ${PATIENCE_MS / 1000} s`);
+        this.#failed(
+          `the disk did not answer within ${PATIENCE_MS / 1000} s`,
+          'reduce the load on the disk, or repair it',
+        );
         resolve();
       }, PATIENCE_MS);
       this.#running = this.#running.then(async () => {
@@ -88,13 +94,13 @@ export class Batches {
       if (this.#failure !== undefined) this.#journal.log('info', 'audit.writable', {});
       this.#failure = undefined;
     } catch (error) {
-      this.#failed(describeError(error));
+      this.#failed(describeError(error), 'free some space or repair the disk');
       this.soon(RETRY_MS);
     }
   }
 
-  #failed(why: string): void {
-    this.#failure = `cannot write its audit log (${why.slice(0, 300)}): free some space or repair the disk`;
+  #failed(why: string, advice: string): void {
+    this.#failure = `cannot write its audit log (${why.slice(0, 300)}): ${advice}`;
     if (performance.now() - this.#complainedAtMs < COMPLAINT_MS) return;
     this.#complainedAtMs = performance.now();
     this.#journal.log('error', 'audit.unwritable', { message: `this host ${this.#failure}` });

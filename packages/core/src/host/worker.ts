@@ -40,6 +40,8 @@ export interface WholeTurn extends Turn {
   readonly lease: LeaseState;
 }
 
+const POLL_TICKS = 10;
+
 /** When a worker runs, apart from news of its driver. */
 export interface Schedule {
   /** Ticks between two runs without news: a report may be lost, and a delay may be over. Default: 10. */
@@ -108,14 +110,18 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
 
   /** Reconciles, if a run is due. Returns whether it was. */
   run(turn: Given): boolean {
-    const { pollTicks = 10, restTicks = 0, revision, runsAlone, runsAlways } = this.schedule;
+    const { pollTicks = POLL_TICKS, restTicks = 0, revision, runsAlone, runsAlways } = this.schedule;
     const { ticks } = this;
     const { sinceRun } = ticks;
     ticks.quiet = sinceRun < restTicks ? restTicks - sinceRun : sinceRun < pollTicks ? pollTicks - sinceRun : pollTicks;
     if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || sinceRun < restTicks) return false;
     const now = revision?.(turn.state);
     const isDue = this.#hasNews || now !== this.#revision || (sinceRun >= pollTicks && !this.isSettled(turn.state));
-    if (!isDue || !this.isReady(turn.state)) return false;
+    if (!isDue) return false;
+    if (!this.isReady(turn.state)) {
+      ticks.quiet = Math.max(pollTicks, POLL_TICKS);
+      return false;
+    }
     this.#hasNews = false;
     ticks.sinceRun = 0;
     ticks.quiet = 0;

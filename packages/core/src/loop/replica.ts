@@ -11,7 +11,7 @@ import { unreadable } from '../machine/command-format.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { writtenIn } from '../machine/fields-since.ts';
 import { reads } from '../machine/format-range.ts';
-import { encodeProposal } from '../machine/proposal-codec.ts';
+import { type DecodedProposal, encodeProposal } from '../machine/proposal-codec.ts';
 import { STATE_LIMITS } from '../machine/state/history.ts';
 import type { ObjectRecordChange } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
@@ -56,6 +56,8 @@ export class Replica {
   #state: ClusterState;
   /** Changes that watchers have not received yet. */
   #changes: ObjectChange[] = [];
+  /** The proposals of peers, from their check until they are applied. */
+  readonly #checked = new WeakMap<Uint8Array, DecodedProposal>();
 
   constructor(parts: ReplicaParts, index: number, records: Iterable<readonly [string, Uint8Array]>) {
     this.#parts = parts;
@@ -93,7 +95,8 @@ export class Replica {
     }
     this.#parts.trace?.applying();
     const { commandFormats } = this.#parts.options;
-    const decoded = this.#parts.codec.proposal(entry.data, commandFormats);
+    const decoded = this.#checked.get(entry.data) ?? this.#parts.codec.proposal(entry.data, commandFormats);
+    this.#checked.delete(entry.data);
     if (!decoded.ok) {
       if (decoded.reason === 'unsupportedFormat') stop(index, decoded.format);
       // Commands are checked before they are proposed, so this is a bug. All hosts skip the entry in the same way.
@@ -143,7 +146,8 @@ export class Replica {
 
   /** A peer's proposal, if this host and every voter can read it. A faulty build might send another format. */
   readable(data: Uint8Array): Proposal | undefined {
-    const decoded = this.#parts.codec.proposal(data, this.#parts.options.commandFormats);
+    const decoded = this.#checked.get(data) ?? this.#parts.codec.proposal(data, this.#parts.options.commandFormats);
+    this.#checked.set(data, decoded);
     return decoded.ok && decoded.proposal.format <= this.#formatInForce ? decoded.proposal : undefined;
   }
 

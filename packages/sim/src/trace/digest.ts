@@ -1,5 +1,8 @@
 /** A running digest of a trace. Two runs with equal digests are almost certainly equal. */
 
+/** V8 has so many kinds of strings that it would look this method up for each character. */
+const { charCodeAt } = String.prototype;
+
 /** Two 32-bit FNV-1a lanes over numbers and texts. */
 export class Digest {
   #high = 0x811c9dc5 | 0;
@@ -30,7 +33,8 @@ export class Digest {
   /** Adds a text and its end. */
   text(value: string): void {
     this.#count++;
-    for (let at = 0; at < value.length; at++) this.#word(value.charCodeAt(at));
+    const { length } = value;
+    for (let at = 0; at < length; at++) this.#word(charCodeAt.call(value, at));
     this.#word(0x1_0000);
   }
 

@@ -1,6 +1,7 @@
 import { encodeProposal } from '@n3x/core/machine/proposal-codec';
 import { requestKey } from '@n3x/core/machine/state/record';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
+import { recordHash } from '@n3x/core/machine/state/record-hash';
 import { STATE_CODEC } from '@n3x/core/machine/state-codec';
 import t from 'tap';
 import { SharedCodec } from './shared-codec.ts';
@@ -43,4 +44,11 @@ t.test('records that are the same have the same bytes, others have their own', a
   t.notSame(other, bytes);
   t.throws(() => codec.record(requestKey(2), other), { code: 'N3X_CORRUPT' }, 'it belongs under its own key');
   t.same(codec.record(requestKey(1), other), STATE_CODEC.record(requestKey(1), other));
+});
+
+t.test('a host whose record differs gets another hash', async (t) => {
+  const [codec, key] = [new SharedCodec('hashing'), requestKey(1)];
+  const read = codec.record(key, codec.encode(key, request(1)));
+  for (const object of [read, request(1), renamed(request(1)), { ...request(1), digest: 1 }, request(1), read])
+    t.equal(codec.hash?.(key, object), recordHash(key, object));
 });

@@ -1,26 +1,44 @@
 /**
  * Decodes entries and records once for all hosts of a world and for the checkers, since hosts pass on the same bytes by
- * reference. Decoded values are frozen, so that no host can change them for another. Records are encoded once for all
+ * reference. Decoded values are frozen, so that no host can change them for another. Records are encoded and hashed once for all
  * hosts whose objects have equal values.
  */
+
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { type FormatRange, reads } from '@n3x/core/machine/format-range';
 import type { DecodedProposal } from '@n3x/core/machine/proposal-codec';
 import { same } from '@n3x/core/machine/state/difference';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
+import { recordHash } from '@n3x/core/machine/state/record-hash';
 import { STATE_CODEC, type StateCodec } from '@n3x/core/machine/state-codec';
 
-/** Number of records whose bytes are remembered. Up-to-date hosts write a record within seconds of each other. */
-const WRITTEN_KEPT = 4_096;
+/** Number of records that are remembered. Up-to-date hosts write a record within seconds of each other. */
+const VALUES_KEPT = 4_096;
+
+/** A record with what was computed for it. */
+interface Value<Kind = object> {
+  readonly key: string;
+  readonly object: Kind;
+  bytes: Uint8Array | undefined;
+  hash: number | undefined;
+}
 
 /** The codec of one world. */
 export class SharedCodec implements StateCodec {
+  readonly hash?: typeof recordHash;
   readonly #proposals = new WeakMap<Uint8Array, DecodedProposal>();
-  readonly #written = new Map<string, { readonly object: RecordObject; readonly bytes: Uint8Array }>();
-  readonly #records = new WeakMap<Uint8Array, { readonly key: string; readonly object: RecordObject }>();
+  readonly #values = new Map<string, Value>();
+  readonly #records = new WeakMap<Uint8Array, Value<RecordObject>>();
+  /** A starting host hashes each record right after it has read it. */
+  #lastRead: Value<RecordObject> | undefined;
+
+  /** With `hashing`, each state keeps its hash from the start. */
+  constructor(mode?: 'hashing') {
+    if (mode === 'hashing') this.hash = (key, object) => this.#hash(key, object);
+  }
 
   proposal(bytes: Uint8Array, formats: FormatRange = COMMAND_FORMATS): DecodedProposal {
-    const [format = 0] = bytes;
+    const format = bytes[0] ?? 0;
     // Unreadable formats depend on the build.
     if (!reads(formats, format)) return STATE_CODEC.proposal(bytes, formats);
     let decoded = this.#proposals.get(bytes);
@@ -32,23 +50,33 @@ export class SharedCodec implements StateCodec {
   }
 
   record(key: string, bytes: Uint8Array): RecordObject {
-    const known = this.#records.get(bytes);
-    if (known?.key === key) return known.object;
-    const object = frozen(STATE_CODEC.record(key, bytes));
-    this.#records.set(bytes, { key, object });
-    return object;
+    this.#lastRead = this.#records.get(bytes);
+    if (this.#lastRead?.key !== key) {
+      this.#lastRead = { key, object: frozen(STATE_CODEC.record(key, bytes)), bytes: undefined, hash: undefined };
+      this.#records.set(bytes, this.#lastRead);
+    }
+    return this.#lastRead.object;
   }
 
   encode(key: string, object: RecordObject): Uint8Array {
-    const written = this.#written.get(key);
-    if (written !== undefined && same(written.object, object)) return written.bytes;
-    const bytes = STATE_CODEC.encode(key, object);
-    this.#written.set(key, { object, bytes });
-    if (this.#written.size > WRITTEN_KEPT) {
-      const [oldest = ''] = this.#written.keys();
-      this.#written.delete(oldest);
-    }
-    return bytes;
+    const value = this.#valueOf(key, object);
+    value.bytes ??= STATE_CODEC.encode(key, object);
+    return value.bytes;
+  }
+
+  #hash(key: string, object: object): number {
+    const value = this.#lastRead?.object === object ? this.#lastRead : this.#valueOf(key, object);
+    value.hash ??= recordHash(key, object);
+    return value.hash;
+  }
+
+  #valueOf(key: string, object: object): Value {
+    const known = this.#values.get(key);
+    if (known !== undefined && same(known.object, object)) return known;
+    if (this.#values.size >= VALUES_KEPT) this.#values.clear();
+    const value = { key, object, bytes: undefined, hash: undefined };
+    this.#values.set(key, value);
+    return value;
   }
 }
 

@@ -53,8 +53,12 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
     }
   }
 
+  protected override isReady(state: ClusterState): boolean {
+    return this.host.ports.shaping !== undefined && state.cluster !== undefined;
+  }
+
   protected reconcile({ state, nowMs }: Turn): void {
-    if (this.running.size > 0 || this.host.ports.shaping === undefined) return;
+    if (this.running.size > 0) return;
     const shape = state.host(this.host.id)?.shape;
     // The time counts from the last state without the order. A new daemon has seen none, so it has no time to give.
     const fromMs = this.#ranMs ?? Number.NEGATIVE_INFINITY;

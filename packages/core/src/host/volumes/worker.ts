@@ -132,7 +132,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       hostId: this.host.id,
       observed: this.#observed,
       copies: this.#copies,
-      ...{ failed, unreadable },
+      failed,
+      unreadable,
       isBusy: (uid, action) =>
         running.has(uid) ||
         [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs)),

@@ -18,6 +18,8 @@ const packr = new Packr({ useRecords: false });
 /** Reads records, like {@link readRecord}. */
 export interface RecordReader {
   record(key: string, bytes: Uint8Array): RecordObject;
+  /** A faster `recordHash`, for a program that asks for the hash of every state. */
+  readonly hash?: (key: string, object: object) => number;
 }
 
 /** The stored result of a request. */

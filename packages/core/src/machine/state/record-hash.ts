@@ -12,6 +12,9 @@ const TAG = { text: 1, whole: 2, fraction: 3, true: 4, false: 5, null: 6, list: 
 /** All tags are below this. Numbers from here on encode a length. */
 const TAGS = 16;
 
+/** V8 has so many kinds of strings that it would look this method up for each character. */
+const { charCodeAt } = String.prototype;
+
 /**
  * Two 32-bit FNV-1a lanes over plain values. They start differently and mix as they go, so that they do not collide
  * together.
@@ -50,8 +53,9 @@ class ValueHash {
   text(text: string): void {
     const { length } = text;
     this.#word(TAG.text + length * TAGS);
-    for (let at = 0; at + 1 < length; at += 2) this.#word(text.charCodeAt(at) | (text.charCodeAt(at + 1) << 16));
-    if (length % 2 === 1) this.#word(text.charCodeAt(length - 1));
+    for (let at = 0; at + 1 < length; at += 2)
+      this.#word(charCodeAt.call(text, at) | (charCodeAt.call(text, at + 1) << 16));
+    if (length % 2 === 1) this.#word(charCodeAt.call(text, length - 1));
   }
 
   #number(value: number): void {
@@ -101,26 +105,18 @@ export function recordHash(key: string, object: object): number {
   return hash.result;
 }
 
-/** The simulator freezes each stored record with all its parts, and loads the same object at every restart. */
-const OF_FROZEN = new WeakMap<object, number>();
-
-/** Like {@link recordHash}. An object always has the same key. */
-function hashOnce(key: string, object: object): number {
-  if (!Object.isFrozen(object)) return recordHash(key, object);
-  let hash = OF_FROZEN.get(object);
-  if (hash === undefined) {
-    hash = recordHash(key, object);
-    OF_FROZEN.set(object, hash);
-  }
-  return hash;
-}
-
 /** The sum of all record hashes, updated with every change. */
 export class RecordHash {
   #high = 0;
   #low = 0;
   #digest: string | undefined;
   readonly #byKey = new Map<string, number>();
+  readonly #hashOf: typeof recordHash;
+
+  /** `hashOf` must agree with {@link recordHash}. */
+  constructor(hashOf = recordHash) {
+    this.#hashOf = hashOf;
+  }
 
   #add(hash: number, sign: 1 | -1): void {
     this.#digest = undefined;
@@ -137,7 +133,7 @@ export class RecordHash {
       this.#byKey.delete(key);
       return;
     }
-    const hash = hashOnce(key, object);
+    const hash = this.#hashOf(key, object);
     this.#byKey.set(key, hash);
     this.#add(hash, 1);
   }

@@ -55,12 +55,14 @@ export class ClusterState {
     reader: RecordReader = { record: readRecord },
   ): ClusterState {
     const state = new ClusterState(limits);
+    if (reader.hash !== undefined) state.#hash = new RecordHash(reader.hash);
     let isEmpty = true;
     for (const [key, value] of records) {
       const object = reader.record(key, value);
       if (state.put(object) !== undefined) {
         throw new N3xError(ERROR_CODES.corrupt, `record ${key} exists twice, or under the wrong key`);
       }
+      state.#hash?.set(key, object);
       isEmpty = false;
     }
     if (!isEmpty && state.cluster === undefined) {
