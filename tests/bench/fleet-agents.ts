@@ -1,5 +1,5 @@
 /**
- * A process with many agents. Each has its own libp2p node, transport and loop. Their disks answer immediately, and their
+ * A process with many agents. Each has its own libp2p node, transport and loop. Their disks store nothing, and their
  * drivers do nothing. They share the decoded records of their first state, to fit on one machine.
  */
 
@@ -31,8 +31,12 @@ export interface AgentCounts {
 
 /** Longer than in n3xd, because this process has the ticks of hundreds of hosts. */
 const TICK_MS = 200;
+const buildMs = (hostId: number): number => 10_000 + (hostId % 41) * 1_000;
 
-const codec = new SharedCodec();
+const NOTHING = new Uint8Array();
+const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING });
+/** Until then, the agents do nothing for a rollout. */
+const systemsStart = Promise.withResolvers<void>();
 const log = (): void => undefined;
 const leases = new Map<number, number>();
 let lapses = 0;
@@ -74,7 +78,7 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     { ...DEFAULT_LOOP_OPTIONS, tickMs: TICK_MS, hostId, bootId: `boot${hostId}`, bootstrapPeers: [] },
     {
       ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
-      system: timedSystem(later),
+      system: timedSystem((input) => void systemsStart.promise.then(() => later(input)), setTimeout, buildMs(hostId)),
       storage: { write: ({ token }) => later({ type: 'stored', token, outcome: { ok: true } }) },
     },
     stored,
@@ -95,5 +99,8 @@ for (const { hostId, key } of order.agents) {
   await startAgent(order, hostId, key);
   await new Promise(setImmediate);
 }
-process.on('message', tell);
+process.on('message', ({ startsSystems }: { startsSystems?: true }) => {
+  if (startsSystems) systemsStart.resolve();
+  tell();
+});
 tell();

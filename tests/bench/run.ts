@@ -18,7 +18,7 @@ import { benchCreate } from './create.ts';
 import { benchFailover } from './failover.ts';
 import { benchFaults } from './faults.ts';
 import type { Figure } from './figure.ts';
-import { benchFleet, benchFleetRollout } from './fleet.ts';
+import { benchFleet, benchFleetBurst, benchFleetRollout } from './fleet.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchIdle } from './idle.ts';
 import { benchImages } from './images.ts';
@@ -66,6 +66,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   faults: benchFaults,
   fleet: benchFleet,
   rollout: benchFleetRollout,
+  burst: benchFleetBurst,
   forecasts: benchForecasts,
   images: benchImages,
   live: benchLiveMoves,

@@ -70,9 +70,13 @@ export const SECTIONS = {
       'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests.',
   },
   rollout: {
-    title: 'A rollout over 150 hosts',
+    title: 'A rollout over a thousand hosts',
     about:
-      'A smaller cluster of the same kind updates its agents, eight at a time. They run no Nix: each step of a change takes half a second. Then clients write to all servers for 20 s.',
+      'The same cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because two cores cannot create its 997 records on 1,000 hosts within a lease.',
+  },
+  burst: {
+    title: 'A burst on 150 hosts',
+    about: 'Clients write for 20 s to all servers of a smaller cluster of the same kind.',
   },
   placement: {
     title: 'Placement',

@@ -43,6 +43,7 @@ function after(system: ObservedSystem, action: SystemAction): ObservedSystem {
 export function timedSystem(
   tell: (input: DriverInput) => void,
   wait: (then: () => void, ms: number) => unknown = setTimeout,
+  buildMs = ACTION_MS,
 ): SystemPort {
   let system: ObservedSystem = { running: OLD, next: OLD };
   tell({ type: 'systemObserved', system });
@@ -52,7 +53,11 @@ export function timedSystem(
     tell({ type: 'systemDone', token, outcome: { ok: true } });
   };
   return {
-    perform: (token, action) => void wait(() => finish(token, action), action.type === 'watch' ? WATCH_MS : ACTION_MS),
+    perform: (token, action) =>
+      void wait(
+        () => finish(token, action),
+        action.type === 'watch' ? WATCH_MS : action.type === 'build' ? buildMs : ACTION_MS,
+      ),
     cancel: () => undefined,
   };
 }
