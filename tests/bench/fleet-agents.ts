@@ -11,6 +11,7 @@ import { SeededRandom } from '@n3x/core/base/random';
 import { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import { decodeProposal } from '@n3x/core/machine/proposal-codec';
 import type { StoredState } from '@n3x/core/ports/storage';
 import { SharedCodec } from '@n3x/sim/world/shared-codec';
 import { IDLE_PORTS } from './idle-ports.ts';
@@ -34,7 +35,7 @@ const TICK_MS = 200;
 const buildMs = (hostId: number): number => 10_000 + (hostId % 41) * 1_000;
 
 const NOTHING = new Uint8Array();
-const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING });
+const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING, proposal: decodeProposal });
 /** Until then, the agents do nothing for a rollout. */
 const systemsStart = Promise.withResolvers<void>();
 const log = (): void => undefined;

@@ -115,7 +115,11 @@ async function withFleet(
 ): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
   const children = Array.from({ length: PROCESSES }, () =>
-    fork(join(import.meta.dirname, 'fleet-agents.ts'), { serialization: 'advanced' }),
+    // A compaction of the heap would stop hundreds of hosts together.
+    fork(join(import.meta.dirname, 'fleet-agents.ts'), {
+      serialization: 'advanced',
+      execArgv: ['--no-memory-reducer', '--max-old-space-size=8192'],
+    }),
   );
   const figures: Figure[] = [];
   const add = (name: string, value: number, unit: string, aim?: string): void => {

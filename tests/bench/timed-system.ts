@@ -56,7 +56,7 @@ export function timedSystem(
     perform: (token, action) =>
       void wait(
         () => finish(token, action),
-        action.type === 'watch' ? WATCH_MS : action.type === 'build' ? buildMs : ACTION_MS,
+        action.type === 'watch' ? WATCH_MS : action.type === 'build' || action.type === 'lock' ? buildMs : ACTION_MS,
       ),
     cancel: () => undefined,
   };

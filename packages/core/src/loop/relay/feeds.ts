@@ -16,6 +16,8 @@ const FEED_BYTES = 256 * 1024;
 const BYTES_PER_TICK = 2 * 1024 * 1024;
 /** Most feeds in one tick for which nobody waits. */
 const FEEDS_PER_TICK = 12;
+/** With more agents there are no such feeds, because a round of them would take about as long as the next heartbeat. */
+const UNASKED_AGENTS_MAX = 300;
 /** Most agents that get a snapshot at the same time. */
 const SNAPSHOTS_MAX = 16;
 /** Least time in ms between two encodings of the whole state, however often agents ask. */
@@ -108,7 +110,7 @@ export class Feeds {
     this.#bytesLeft = BYTES_PER_TICK + (this.#putOff.size > 0 ? Math.min(this.#bytesLeft, BYTES_PER_TICK / 2) : 0);
     this.#putOff.clear();
     this.flush();
-    let left = FEEDS_PER_TICK;
+    let left = this.#feeds.size > UNASKED_AGENTS_MAX ? 0 : FEEDS_PER_TICK;
     for (const [id, feed] of this.#feeds) {
       if (nowMs - feed.heardMs > 2 * CONTROL_OPTIONS.lostAfterMs) this.end(id);
       else if (left > 0 && this.#send(id, feed)) left--;
