@@ -25,7 +25,7 @@ while :; do sleep 1; done
 /** Enough room for all VMs on any machine, because none of them ever starts. */
 const ROOM = '[capacity]\nvcpu = 10000\nmemory = "4096G"\n';
 
-async function roomyCluster(): Promise<Cluster> {
+async function roomyCluster(nodeFlags: string[] = []): Promise<Cluster> {
   const cluster = await Cluster.create(3);
   try {
     const nix = join(cluster.directory, 'endless-nix');
@@ -33,6 +33,7 @@ async function roomyCluster(): Promise<Cluster> {
     await chmod(nix, 0o755);
     for (const host of cluster.hosts) {
       host.nixBinary = nix;
+      host.nodeFlags = nodeFlags;
       await host.configure(ROOM);
     }
     await cluster.form();
@@ -87,8 +88,8 @@ async function cordon(cluster: Cluster, socket: string, cordoned: boolean): Prom
 }
 
 /** The rate at which a new cluster creates and places many VMs. */
-export async function placeMany(): Promise<Figure> {
-  const cluster = await roomyCluster();
+export async function placeMany(nodeFlags?: string[]): Promise<Figure> {
+  const cluster = await roomyCluster(nodeFlags);
   try {
     const assigned = await Assigned.open(cluster.host(1).socket);
     const beganMs = performance.now();

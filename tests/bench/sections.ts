@@ -70,9 +70,9 @@ export const SECTIONS = {
       'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests.',
   },
   rollout: {
-    title: 'A rollout over a thousand hosts',
+    title: 'A rollout over 500 hosts',
     about:
-      'The same cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because two cores cannot create its 997 records on 1,000 hosts within a lease.',
+      'A smaller cluster of the same kind updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores.',
   },
   burst: {
     title: 'A burst on 150 hosts',

@@ -45,6 +45,8 @@ export class LoopFleet {
   readonly lapses: number[] = [];
   /** Delete a host here to switch it off. */
   readonly loops = new Map<number, HostLoop>();
+  /** Hosts that neither send nor receive. */
+  readonly cutOff = new Set<number>();
   /** No disk keeps a record. */
   readonly #codec = Object.assign(new SharedCodec(), { encode: () => NOTHING });
   #commands = 0;
@@ -119,7 +121,10 @@ export class LoopFleet {
       {
         ...{ ...IDLE_PORTS, fence: { arm }, random: new SeededRandom(hostId) },
         transport: {
-          send: (to, message) => this.#tell(to, { type: 'received', from: hostId, message }),
+          send: (to, message) => {
+            if (!this.cutOff.has(to) && !this.cutOff.has(hostId))
+              this.#tell(to, { type: 'received', from: hostId, message });
+          },
           setPeers: (_peers, dialling) => dial(dialling?.only),
         },
         system: timedSystem(tell, (then, ms) => time.after(ms, then)),

@@ -1,4 +1,4 @@
-/** A rollout, a burst of changes, and the loss of a rack, with the loops of 1,000 hosts. */
+/** A rollout, a burst of changes, and the loss of a rack or of the servers' link, with the loops of 1,000 hosts. */
 
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
@@ -17,6 +17,16 @@ const TRIALS = {
       [...fleet.state.vms()].every(({ assignment }) => fleet.loops.has(assignment?.hostId ?? 0)),
     );
     return { seconds, unreachable: fleet.state.hostIds('unreachable').size };
+  },
+  uplink(fleet: LoopFleet) {
+    for (const id of fleet.leases.keys()) {
+      fleet.cutOff.add(id);
+      fleet.time.after(20_000 + ((id * 37) % HOSTS) * 30, () => fleet.cutOff.delete(id));
+    }
+    const isLeased = (endMs: number) => endMs > fleet.time.nowMs;
+    const seconds = fleet.until(90, () => fleet.cutOff.size === 0 && [...fleet.leases.values()].every(isLeased));
+    const moved = [...fleet.state.vms()].filter(({ name, assignment }) => name !== `vm${assignment?.hostId}`).length;
+    return { seconds, moved, frozen: fleet.lapses.splice(0).length };
   },
   burst(fleet: LoopFleet) {
     const names = Array.from({ length: BURST }, (_, at) => `vm${at + 4}`);
@@ -39,7 +49,12 @@ const TRIALS = {
 if (isMainThread) {
   const { default: t } = await import('tap');
   t.setTimeout(3_600_000);
-  const expected = { burst: {}, rack: { unreachable: RACK }, rollout: { message: `${HOSTS} updated` } };
+  const expected = {
+    uplink: { moved: 0, frozen: HOSTS - 3 },
+    burst: {},
+    rack: { unreachable: RACK },
+    rollout: { message: `${HOSTS} updated` },
+  };
   for (const [trial, facts] of Object.entries(expected)) {
     t.test(`${trial}: no other lease ends`, async (t) => {
       // Only a thread can get a larger heap without a flag.

@@ -20,3 +20,7 @@ t.test('hosts change their roles, the cluster crosses the limit, and an agent pr
 t.test('bursts of changes cost an agent on a thin link nothing, and take effect once under faults', async (t) => {
   holds(t, 'relay-bursts', ['calm', 'calm', 'default', 'lossy'], { burstChanges: 1_000 }, 20_000);
 });
+
+t.test('no VM fails over when the servers lose all agents for a while', async (t) => {
+  holds(t, 'relay-uplink', ['calm', 'calm', 'calm', 'lossy'], { frozenByUplink: 3 }, 30_000);
+});

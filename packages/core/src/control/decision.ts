@@ -2,6 +2,7 @@
 
 import type { Command } from '../machine/command.ts';
 import type { HostTrouble } from '../model/host-trouble.ts';
+import type { Vm } from '../model/vm.ts';
 import type { ConfChange, ConfState, LogIndex, NodeId } from '../raft/types.ts';
 
 /** The leader's knowledge of another node. */
@@ -48,6 +49,8 @@ export interface LeaderView {
   readonly connected: ReadonlySet<NodeId>;
   /** Other nodes of the configuration by id. */
   readonly peers: ReadonlyMap<NodeId, PeerView>;
+  /** Whether a pending VM should not be placed yet, because its former host may be about to return. */
+  readonly awaitsHost?: (vm: Vm) => boolean;
   /** Keys of decisions that were carried out but neither applied nor refused yet. */
   readonly inFlight: ReadonlySet<string>;
 }

@@ -16,7 +16,7 @@ const PREEMPTION_SEARCHES = 10;
  */
 export function planPlacement(
   state: ClusterState,
-  view: Pick<LeaderView, 'selfId' | 'inFlight' | 'wallMs'>,
+  view: Pick<LeaderView, 'selfId' | 'inFlight' | 'wallMs' | 'awaitsHost'>,
   limits: ScheduleLimits = SCHEDULE_LIMITS,
 ): Decision[] {
   for (const key of view.inFlight) if (key.startsWith(PREFIX)) return [];
@@ -26,7 +26,7 @@ export function planPlacement(
     return vm !== undefined && ownFailover(state, vm, view.wallMs) !== undefined;
   };
   const preemptions = Math.min(limits.preemptions, Math.ceil(searchesPerPass(state) / PREEMPTION_SEARCHES));
-  return schedule(state, view.selfId, { ...limits, preemptions }, view.wallMs)
+  return schedule(state, view.selfId, { ...limits, preemptions }, view.wallMs, view.awaitsHost)
     .filter((command) => !isNeedless(command))
     .map((command) => ({ type: 'command', key: PREFIX + command.name, command }));
 }

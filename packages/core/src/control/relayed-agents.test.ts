@@ -1,11 +1,12 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
+import { planPlacement } from './placement.ts';
 import { RelayedAgents } from './relayed-agents.ts';
 
 t.test('a leader waits for an agent only while others arrive, and for three minutes at most', async (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2', { settings: { role: 'agent' } });
-  const agents = new RelayedAgents();
+  const agents = new RelayedAgents(16);
   const waits = (nowMs: number, hostId = 2) =>
     agents.isTooEarly(cluster.state, { type: 'hostReachable', hostId, reachable: false }, nowMs);
   t.notOk(waits(0));
@@ -25,7 +26,7 @@ t.test('a slow return of many agents may have long gaps, and a quick one may not
     [1, 4_500],
     [100, 65_000],
   ] as const) {
-    const agents = new RelayedAgents();
+    const agents = new RelayedAgents(16);
     for (let at = 0; at <= 500; at++) agents.reported(3 + at, 1, at * everyMs);
     const waits = (nowMs: number) =>
       agents.isTooEarly(cluster.state, { type: 'hostReachable', hostId: 2, reachable: false }, nowMs);
@@ -33,4 +34,71 @@ t.test('a slow return of many agents may have long gaps, and a quick one may not
     agents.reported(1_000, 1, 100_000);
     t.notOk(waits(104_000), 'a straggler does not bring the long wait back');
   }
+});
+
+/** Twenty agents with the ids 2 to 21, which were all heard at 0. From then on, only the last `left` of them are. */
+function silenced(left: number, directHosts = 3) {
+  const cluster = new SampleCluster();
+  const ids = Array.from({ length: 20 }, (_, at) => at + 2);
+  for (const id of ids) cluster.join(`n${id}`, { settings: { role: 'agent' } });
+  cluster.members([1], ids);
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
+  cluster.create('web', { source: { kind: 'inline' } });
+  cluster.assign('web', 2);
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
+  const { state } = cluster;
+  const { uid = '', assignment } = state.vm('web') ?? {};
+  const failover = { type: 'vmFailover', name: 'web', uid, hostId: 2, epoch: assignment?.epoch ?? 0, term: 1 } as const;
+  const agents = new RelayedAgents(directHosts);
+  const hear = (count: number, nowMs: number): void => {
+    for (const id of ids.slice(ids.length - count)) agents.reported(id, 1, nowMs);
+    agents.look(state, nowMs);
+  };
+  hear(20, 0);
+  for (const nowMs of [3_000, 4_000]) hear(left, nowMs);
+  return {
+    cluster,
+    state,
+    agents,
+    failover,
+    hear,
+    waits: (nowMs: number) => agents.isTooEarly(state, failover, nowMs),
+  };
+}
+
+t.test('if nearly all agents of a fleet are silent, they keep their VMs and turns for three minutes', async (t) => {
+  const { cluster, state, agents, waits } = silenced(2);
+  t.same([waits(182_999), waits(183_000)], [true, false]);
+  const step = { type: 'skip', hostId: 2 } as const;
+  t.ok(agents.isTooEarly(state, { type: 'rolloutControl', name: 'r', createdIndex: 1, step }, 20_000));
+  t.notOk(agents.isTooEarly(state, { type: 'hostReachable', hostId: 3, reachable: false }, 20_000), 'users are told');
+  cluster.apply({ type: 'hostDrain', name: 'n2', mode: 'evacuate', parallel: 1, deadlineMs: 2e12 });
+  t.notOk(waits(20_000), 'a user need not wait');
+  t.notOk(silenced(3).waits(20_000), 'fewer are silent');
+  t.notOk(silenced(0, 5).waits(20_000), 'a smaller cluster');
+});
+
+t.test('the wait ends when more than a fifth are back, and no others arrive', async (t) => {
+  const { hear, waits } = silenced(0);
+  hear(4, 20_000);
+  t.ok(waits(30_000));
+  hear(5, 30_000);
+  t.same([waits(33_999), waits(34_000)], [true, false]);
+});
+
+t.test('after a longer outage, the first agents to return do not get the VMs of the others', async (t) => {
+  const { cluster, state, agents, failover, hear } = silenced(1);
+  cluster.apply(failover);
+  hear(2, 600_000);
+  const placed = (nowMs: number) =>
+    planPlacement(state, {
+      selfId: 1,
+      inFlight: new Set(),
+      wallMs: 0,
+      awaitsHost: (vm) => agents.awaitsHost(state, vm, nowMs),
+    }).length;
+  t.same([placed(603_999), placed(604_000)], [0, 1]);
+  t.ok(agents.isTooEarly(state, { type: 'vmUseReplica', name: 'web', snapshot: 's1' }, 601_000));
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
+  t.equal(placed(601_000), 1);
 });

@@ -45,7 +45,7 @@ export class LeaderControl {
   readonly #reachability = new UnreachableSince();
   /** Which hosts keep up with the log. */
   readonly keepingUp = new KeepingUp();
-  readonly relayed = new RelayedAgents();
+  readonly relayed: RelayedAgents;
   readonly #pace = new Pace();
   #dirty = true;
   #ticks = 0;
@@ -62,6 +62,7 @@ export class LeaderControl {
     this.#own = own;
     this.#heard = heard;
     this.#leases = leases;
+    this.relayed = new RelayedAgents(options.directHosts);
     this.#controllers = [
       { plan: (state, nowMs, view) => plan(state, view, nowMs) },
       new LockExpiry(),
@@ -136,14 +137,15 @@ export class LeaderControl {
     if (slept) this.keepingUp.clear();
     if (slept && this.#leaderSinceMs !== null) this.#wokeMs = nowMs;
     if (slept || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
-    const view = this.#view(consensus, this.#leaderSinceMs, nowMs, wallMs);
+    this.relayed.look(state, nowMs);
+    const view = this.#view(state, consensus, this.#leaderSinceMs, nowMs, wallMs);
     for (const decision of this.#leases.plan(state, consensus)) this.#carryOut(decision, state, consensus, nowMs);
     for (const controller of this.#controllers) {
       for (const decision of controller.plan(state, nowMs, view)) this.#carryOut(decision, state, consensus, nowMs);
     }
   }
 
-  #view(consensus: Consensus, leaderSinceMs: number, nowMs: number, wallMs: number): LeaderView {
+  #view(state: ClusterState, consensus: Consensus, leaderSinceMs: number, nowMs: number, wallMs: number): LeaderView {
     const { progress, committed, leadTransferee } = consensus.node.status();
     const peers = new Map<NodeId, PeerView>();
     const { confState } = consensus.applied;
@@ -178,6 +180,7 @@ export class LeaderControl {
       wokeMs: this.#wokeMs,
       connected: this.#arrivals.connected,
       peers,
+      awaitsHost: (vm) => this.relayed.awaitsHost(state, vm, nowMs),
       inFlight: this.#own.keys(),
     };
   }

@@ -250,9 +250,10 @@ export function schedule(
   by: number,
   limits: ScheduleLimits = SCHEDULE_LIMITS,
   seed?: number,
+  isLeftOut?: (vm: Vm) => boolean,
 ): PlacementCommand[] {
   if (state.waiting.size === 0) return [];
-  const waiting = queue(state);
+  const waiting = queue(state).filter((vm) => isLeftOut?.(vm) !== true);
   return scheduleThese(state, seed === undefined ? waiting : portionOf(state, waiting, seed), by, limits);
 }
 

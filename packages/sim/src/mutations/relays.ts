@@ -9,6 +9,16 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'if (look.view.peers.get(id)?.isRelayed) return false;', replace: '' }],
   },
   {
+    ...{ name: 'uplink-fails-all-over', summary: 'the leader takes the VMs of all agents when it hears none of them' },
+    ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3 },
+    rewrites: [{ find: 'return isOutage &&', replace: 'return false &&' }],
+  },
+  {
+    ...{ name: 'late-agents-lose-vms', summary: 'after an outage, the leader waits only for the first agents' },
+    ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3 },
+    rewrites: [{ find: 'if (nowMs < this.#waitsUntilMs) return true;', replace: '' }],
+  },
+  {
     ...{ name: 'bursts-pass', summary: 'the leader takes all changes, however far an agent is behind' },
     ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
     rewrites: [{ find: 'this.#tickBytes >= this.#roomBytes &&', replace: 'false &&' }],

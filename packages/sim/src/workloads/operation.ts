@@ -111,6 +111,8 @@ export interface Workload {
   readonly agents?: number;
   /** Users send bursts of changes, and the last host has a thin link. */
   readonly bursts?: true;
+  /** The servers lose all agents for a while. */
+  readonly uplink?: true;
   /** In a cluster with more hosts, agents follow relays. Default: as in n3xd. */
   readonly directHosts?: number;
   /** The hosts always work as they do under load. */

@@ -17,6 +17,7 @@ import { relayParts } from './relays.ts';
 import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
+import { uplinkParts } from './uplink.ts';
 import { vouchingParts } from './vouching.ts';
 
 /** Their parts. */
@@ -41,6 +42,8 @@ export function partsOf(
   if (workload.installs) parts.push(new InstallParts(world, state, random.fork('installs')));
   if (workload.shaping) parts.push(new ShapingParts(world, state, random.fork('shaping')));
   if (workload.directHosts) parts.push(relayParts(world, state, random.fork('relays'), workload.directHosts));
-  if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), profile.name === 'calm' && !faults?.length));
+  const isCalm = profile.name === 'calm' && !faults?.length;
+  if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), isCalm));
+  if (workload.uplink) parts.push(uplinkParts(world, random.fork('uplink'), isCalm));
   return parts;
 }

@@ -402,6 +402,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     bursts: true,
     summary: 'like relays, with bursts of changes and one agent on a thin link',
   }),
+  ...relayed('relay-uplink', 'failover', {
+    ...{ uplink: true, agents: 13 },
+    summary: 'like relays, with 13 agents that all lose the servers for a while',
+  }),
   ...relayed('relay-roles', 'agents'),
   ...relayed('relay-rollouts', 'rollouts'),
   // Joins and leaves take this cluster across the limit, in both directions.

@@ -42,3 +42,20 @@ t.test('after a burst, a relay feeds its agents over many ticks, and those that 
     ids,
   );
 });
+
+t.test('hundreds of agents get new entries only when they ask', async (t) => {
+  const fed = (agents: number): number[] => {
+    const sent: number[] = [];
+    const feeds = new Feeds({
+      transport: { send: (to: number) => sent.push(to) },
+      consensus: { node: { term: 1 }, applied: { index: 1 }, appliedAfter: () => [{ type: 'normal', data }] },
+    } as never);
+    for (let id = 1; id <= agents; id++)
+      feeds.follow(id, { type: 'follow', applied: 0, wants: 'next', beat: 0, read: '' });
+    feeds.hurry(99, 1);
+    feeds.tick(0);
+    return sent;
+  };
+  t.equal(fed(200).length, 13);
+  t.same(fed(201), [99]);
+});

@@ -16,8 +16,8 @@ const FEED_BYTES = 256 * 1024;
 const BYTES_PER_TICK = 2 * 1024 * 1024;
 /** Most feeds in one tick for which nobody waits. */
 const FEEDS_PER_TICK = 12;
-/** With more agents there are no such feeds, because a round of them would take about as long as the next heartbeat. */
-const UNASKED_AGENTS_MAX = 300;
+/** With more agents there are no such feeds, because a round of them would bring the entries little sooner than the heartbeats. */
+const UNASKED_AGENTS_MAX = 200;
 /** Most agents that get a snapshot at the same time. */
 const SNAPSHOTS_MAX = 16;
 /** Least time in ms between two encodings of the whole state, however often agents ask. */
