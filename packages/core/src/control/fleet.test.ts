@@ -1,4 +1,5 @@
 /** The leader's controllers in clusters with hundreds of hosts. */
+
 import t from 'tap';
 import { nextSystemStep } from '../host/system/system-change.ts';
 import type { RolloutReport } from '../machine/rollout/commands.ts';
@@ -10,8 +11,10 @@ import type { VmSpecInput } from '../model/vm.ts';
 import { searchesPerPass } from '../scheduler/effort.ts';
 import type { Decision } from './decision.ts';
 import { planMoves } from './moves.ts';
+import { commandsPerPass } from './pace.ts';
 import { planPlacement } from './placement.ts';
 import { Rollouts } from './rollouts.ts';
+import { SnapshotControl } from './snapshots.ts';
 import { conf, MembershipLab, NOW } from './test-lab.ts';
 
 const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
@@ -219,4 +222,13 @@ t.test('scarce room goes to the most important of many new VMs', async (t) => {
     range(1, 90).filter((number) => !fleet.state.waiting.has(`v${number}`)),
     range(51, 90),
   );
+});
+
+t.test('a pass over snapshots stops where the pace would drop its decisions, and goes on there', async (t) => {
+  const { state } = new Fleet(700);
+  for (const number of range(1, 190))
+    state.put({ kind: 'snapshot', id: `s${number}`, purpose: 'move', parts: [], holders: [], targets: [] } as never);
+  const control = new SnapshotControl();
+  const counts = [0, 1].map((nowMs) => control.plan(state, nowMs, { wallMs: 0 }).length);
+  t.same(counts, [commandsPerPass(700), 190 - commandsPerPass(700)]);
 });

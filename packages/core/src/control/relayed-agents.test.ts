@@ -6,7 +6,7 @@ import { RelayedAgents } from './relayed-agents.ts';
 t.test('a leader waits for an agent only while others arrive, and for three minutes at most', async (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2', { settings: { role: 'agent' } });
-  const agents = new RelayedAgents(16);
+  const agents = new RelayedAgents(16, { of: () => null });
   const waits = (nowMs: number, hostId = 2) =>
     agents.isTooEarly(cluster.state, { type: 'hostReachable', hostId, reachable: false }, nowMs);
   t.notOk(waits(0));
@@ -26,7 +26,7 @@ t.test('a slow return of many agents may have long gaps, and a quick one may not
     [1, 4_500],
     [100, 65_000],
   ] as const) {
-    const agents = new RelayedAgents(16);
+    const agents = new RelayedAgents(16, { of: () => null });
     for (let at = 0; at <= 500; at++) agents.reported(3 + at, 1, at * everyMs);
     const waits = (nowMs: number) =>
       agents.isTooEarly(cluster.state, { type: 'hostReachable', hostId: 2, reachable: false }, nowMs);
@@ -49,7 +49,8 @@ function silenced(left: number, directHosts = 3) {
   const { state } = cluster;
   const { uid = '', assignment } = state.vm('web') ?? {};
   const failover = { type: 'vmFailover', name: 'web', uid, hostId: 2, epoch: assignment?.epoch ?? 0, term: 1 } as const;
-  const agents = new RelayedAgents(directHosts);
+  const unreachable = new Map<number, number>();
+  const agents = new RelayedAgents(directHosts, { of: (id) => unreachable.get(id) ?? null });
   const hear = (count: number, nowMs: number): void => {
     for (const id of ids.slice(ids.length - count)) agents.reported(id, 1, nowMs);
     agents.look(state, nowMs);
@@ -62,13 +63,14 @@ function silenced(left: number, directHosts = 3) {
     agents,
     failover,
     hear,
-    waits: (nowMs: number) => agents.isTooEarly(state, failover, nowMs),
+    unreachable,
+    waits: (nowMs: number, id = 2) => agents.isAwaited(state, id, nowMs),
   };
 }
 
 t.test('if nearly all agents of a fleet are silent, they keep their VMs and turns for three minutes', async (t) => {
   const { cluster, state, agents, waits } = silenced(2);
-  t.same([waits(182_999), waits(183_000)], [true, false]);
+  t.same([waits(179_999), waits(180_000)], [true, false]);
   const step = { type: 'skip', hostId: 2 } as const;
   t.ok(agents.isTooEarly(state, { type: 'rolloutControl', name: 'r', createdIndex: 1, step }, 20_000));
   t.notOk(agents.isTooEarly(state, { type: 'hostReachable', hostId: 3, reachable: false }, 20_000), 'users are told');
@@ -78,12 +80,29 @@ t.test('if nearly all agents of a fleet are silent, they keep their VMs and turn
   t.notOk(silenced(0, 5).waits(20_000), 'a smaller cluster');
 });
 
-t.test('the wait ends when more than a fifth are back, and no others arrive', async (t) => {
+t.test('the wait ends when more than a tenth are back, and no others arrive', async (t) => {
   const { hear, waits } = silenced(0);
-  hear(4, 20_000);
-  t.ok(waits(30_000));
-  hear(5, 30_000);
-  t.same([waits(33_999), waits(34_000)], [true, false]);
+  hear(3, 20_000);
+  t.same([waits(23_999), waits(24_000)], [true, false]);
+  hear(0, 23_000);
+  t.ok(waits(30_000, 21), 'the link fails again');
+});
+
+t.test('neither a link that comes and goes nor elections keep the VMs of a dead agent for ever', async (t) => {
+  const { agents, unreachable, hear, waits } = silenced(0);
+  for (let nowMs = 6_000; nowMs <= 360_000; nowMs += 3_000) hear(nowMs % 6_000 === 0 ? 19 : 0, nowMs);
+  t.same([waits(359_999), waits(360_000)], [true, false]);
+  unreachable.set(2, 400_000);
+  agents.clear();
+  hear(0, 579_000);
+  t.same([waits(579_999), waits(580_000)], [true, false]);
+});
+
+t.test('agents that have been off for long do not delay the failovers of the rest', async (t) => {
+  const { hear, waits } = silenced(2);
+  hear(2, 500_000);
+  hear(1, 507_000);
+  t.notOk(waits(507_000, 20));
 });
 
 t.test('after a longer outage, the first agents to return do not get the VMs of the others', async (t) => {

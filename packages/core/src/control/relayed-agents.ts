@@ -9,6 +9,7 @@ import { leaseTimingOf } from '../model/lease-timing.ts';
 import type { Vm } from '../model/vm.ts';
 import { type LogIndex, NONE, type NodeId } from '../raft/types.ts';
 import { CONTROL_OPTIONS } from './decision.ts';
+import type { UnreachableSince } from './unreachable-since.ts';
 
 /** Longest time in ms for which a leader waits for further agents: after the first report, or in an outage. */
 const RETURN_MS = 180_000;
@@ -18,22 +19,17 @@ const GAP_MS = 30;
 const START_MS = 60;
 /** A fleet has more agents than this many times `directHosts`. The servers of a smaller cluster may have room for all VMs. */
 const FLEET_FACTOR = 4;
-/** Shares of the agents that are heard at both ends of an outage. The silence is noticed before any of them counts as lost. */
-const OUTAGE = { beginsAt: 0.1, endsAt: 0.2, silentMs: 2_500 };
+/** In an outage, at most this share of the agents is heard. The silence is noticed before a lease has ended. */
+const OUTAGE = { heard: 0.1, silentMs: 2_500 };
 
-const agentCount = memo((state) => [...state.hosts()].filter(({ settings }) => settings.role === 'agent').length);
+const agentsOf = memo((state) =>
+  [...state.hosts()].filter(({ settings }) => settings.role === 'agent').map(({ id }) => id),
+);
 
-/** The host that a command gives up, or none. */
-function givenUp(command: Command): NodeId {
-  if (command.type === 'rolloutControl') return command.step.type === 'skip' ? command.step.hostId : NONE;
-  return command.type === 'vmFailover' || (command.type === 'hostReachable' && !command.reachable)
-    ? command.hostId
-    : NONE;
-}
-
-/** Whether no user has shut the host down, evacuated it or removed it. */
-function isExpectedBack({ guestsOff, drain, membership }: Host): boolean {
-  return guestsOff !== true && drain?.mode !== 'evacuate' && membership !== 'leaving' && membership !== 'lost';
+/** Whether this is an agent that no user has shut down, evacuated or removed. */
+function isExpectedBack(host: Host | undefined): boolean {
+  if (host?.settings.role !== 'agent' || host.guestsOff === true || host.drain?.mode === 'evacuate') return false;
+  return host.membership !== 'leaving' && host.membership !== 'lost';
 }
 
 /** The knowledge of one leader. Times are monotonic, in ms. */
@@ -44,21 +40,25 @@ export class RelayedAgents {
   startedMs: number | undefined;
   readonly #reportedMs = new Map<NodeId, number>();
   readonly #fleetAgents: number;
-  #isFleet = false;
-  /** When the present outage began. */
-  #outageMs: number | undefined;
+  readonly #unreachable: Pick<UnreachableSince, 'of'>;
+  /** Empty in a small cluster. */
+  #agents: readonly NodeId[] = [];
+  #isOutage = false;
+  /** The first pass of this leader. */
+  #ledMs: number | undefined;
   #firstMs = 0;
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
 
   /** `directHosts` is the option of the loop. */
-  constructor(directHosts: number) {
+  constructor(directHosts: number, unreachable: Pick<UnreachableSince, 'of'>) {
+    this.#unreachable = unreachable;
     this.#fleetAgents = FLEET_FACTOR * directHosts;
   }
 
   reported(id: NodeId, applied: LogIndex, nowMs: number): void {
     this.#reportedMs.set(id, nowMs);
     if (!this.applied.has(id)) {
-      const mayBeginReturn = this.#outageMs !== undefined && nowMs >= this.#waitsUntilMs;
+      const mayBeginReturn = this.applied.size <= OUTAGE.heard * this.#agents.length && nowMs >= this.#waitsUntilMs;
       if (this.applied.size === 0 || mayBeginReturn) this.#firstMs = nowMs;
       // If agents keep arriving, the servers are busy with handshakes, and a short gap does not mean that all are back.
       const arrivingMs = nowMs < this.#waitsUntilMs ? nowMs - this.#firstMs : 0;
@@ -73,51 +73,73 @@ export class RelayedAgents {
    * failover would then restart every VM, on the first few hosts that return.
    */
   look(state: ClusterState, nowMs: number): void {
-    this.#isFleet = state.hostCount > this.#fleetAgents && inForce(state, 6) && agentCount(state) > this.#fleetAgents;
-    if (!this.#isFleet) this.#outageMs = undefined;
-    else if (this.#outageMs === undefined) this.#findOutage(state, nowMs);
-    else if (this.applied.size > OUTAGE.endsAt * agentCount(state)) this.#outageMs = undefined;
+    this.#ledMs ??= nowMs;
+    this.#agents = state.hostCount > this.#fleetAgents && inForce(state, 6) ? agentsOf(state) : [];
+    const sinceMs = nowMs - Math.min(OUTAGE.silentMs, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
+    let [expected, heard] = [0, 0];
+    for (const id of this.#agents) {
+      if (this.#lostMs(id, nowMs) < RETURN_MS) expected++;
+      if ((this.#reportedMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs) heard++;
+    }
+    const wasOutage = this.#isOutage;
+    this.#isOutage = expected > this.#fleetAgents && heard <= OUTAGE.heard * expected;
+    // All must arrive again. Those that were heard last may be cut off too.
+    if (this.#isOutage && !wasOutage) this.applied.clear();
   }
 
-  #findOutage(state: ClusterState, nowMs: number): void {
-    const sinceMs = nowMs - Math.min(OUTAGE.silentMs, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
-    let heard = 0;
-    for (const ms of this.#reportedMs.values()) if (ms >= sinceMs) heard++;
-    if (heard > OUTAGE.beginsAt * agentCount(state)) return;
-    this.#outageMs = nowMs;
-    // Those that were heard last may be cut off too.
-    this.applied.clear();
+  /** For how long an agent has been silent or unreachable. An election does not restart the latter. */
+  #lostMs(id: NodeId, nowMs: number): number {
+    return nowMs - Math.min(this.#reportedMs.get(id) ?? this.#ledMs ?? nowMs, this.#unreachable.of(id) ?? nowMs);
   }
 
   /**
-   * Whether a command would give up an agent that may still be on its way. After a restart of the servers, hundreds of
-   * agents need longer than a lease to connect. So the leader gives up none of them soon after its start, or while
-   * others are still arriving. In an outage they count as unreachable, but keep their VMs and their turns.
+   * After a restart of the servers, hundreds of agents need longer than a lease to connect. So an agent may be on its way
+   * soon after the leader's start, or while others are still arriving.
    */
-  isTooEarly(state: ClusterState, command: Command, nowMs: number): boolean {
-    if (command.type === 'vmUseReplica') return this.awaitsHost(state, state.vm(command.name), nowMs);
-    const host = state.host(givenUp(command));
-    if (host?.settings.role !== 'agent') return false;
+  #mayBeOnItsWay(state: ClusterState, id: NodeId, nowMs: number): boolean {
+    if (state.host(id)?.settings.role !== 'agent' || this.#lostMs(id, nowMs) >= 2 * RETURN_MS) return false;
+    const isNew = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < state.hostCount * START_MS;
     // The handshakes of others can delay an agent that has arrived.
-    if (nowMs < this.#waitsUntilMs) return true;
-    if (this.applied.has(host.id)) return false;
-    if (nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < state.hostCount * START_MS) return true;
-    const isOutage = this.#outageMs !== undefined && nowMs - this.#outageMs < RETURN_MS;
-    return isOutage && command.type !== 'hostReachable' && isExpectedBack(host);
+    return nowMs < this.#waitsUntilMs || (isNew && !this.applied.has(id));
+  }
+
+  /** Whether a host keeps its VMs for now, although it has no lease. */
+  isAwaited(state: ClusterState, id: NodeId, nowMs: number): boolean {
+    if (this.#isOutage && this.#lostMs(id, nowMs) < RETURN_MS && isExpectedBack(state.host(id))) return true;
+    return this.#mayBeOnItsWay(state, id, nowMs);
+  }
+
+  /** Whether a command would give up an agent too early. In an outage, agents do count as unreachable. */
+  isTooEarly(state: ClusterState, command: Command, nowMs: number): boolean {
+    switch (command.type) {
+      case 'hostReachable':
+        return !command.reachable && this.#mayBeOnItsWay(state, command.hostId, nowMs);
+      case 'rolloutControl':
+        return this.#isFleet && command.step.type === 'skip' && this.isAwaited(state, command.step.hostId, nowMs);
+      case 'vmUseReplica':
+        return this.awaitsHost(state, state.vm(command.name), nowMs);
+      default:
+        return false;
+    }
+  }
+
+  get #isFleet(): boolean {
+    return this.#agents.length > this.#fleetAgents;
   }
 
   /** Whether a VM that has lost its agent should get no other host yet, because the agents of a fleet are returning. */
   awaitsHost(state: ClusterState, vm: Vm | undefined, nowMs: number): boolean {
     if (!this.#isFleet || nowMs >= this.#waitsUntilMs) return false;
     const host = state.host(vm?.takenFrom?.hostId ?? NONE);
-    return host?.settings.role === 'agent' && !host.reachable && isExpectedBack(host);
+    return host?.reachable === false && isExpectedBack(host);
   }
 
   /** Call this when this host stops being leader. */
   clear(): void {
     this.applied.clear();
     this.#reportedMs.clear();
-    this.#outageMs = undefined;
+    this.#isOutage = false;
+    this.#ledMs = undefined;
     this.#waitsUntilMs = Number.NEGATIVE_INFINITY;
   }
 }

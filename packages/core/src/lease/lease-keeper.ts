@@ -155,8 +155,8 @@ export class LeaseKeeper {
     return Math.max(this.#renewedMs.get(hostId) ?? 0, this.#officeSinceMs) + limitMs;
   }
 
-  /** Returns overdue restarts, and VMs to start elsewhere because their host has lost its lease. */
-  plan(state: ClusterState, term: Term): LeaseDecision[] {
+  /** Returns overdue restarts, and VMs to start elsewhere because their host has lost its lease and is not awaited. */
+  plan(state: ClusterState, term: Term, isAwaited?: (id: NodeId) => boolean): LeaseDecision[] {
     const decisions: LeaseDecision[] = this.#planRestarts(state);
     for (const host of state.hosts()) {
       const { id, restarting, reachable } = host;
@@ -166,6 +166,7 @@ export class LeaseKeeper {
       const fresh = this.#freshEpochs(state, id);
       if (!reachable) this.#awayMs.set(id, this.#nowMs);
       else if (this.#hasJustReturned(state, id)) continue;
+      if (isAwaited?.(id)) continue;
       for (const vm of state.vmsOnHost(id)) {
         const { name, uid, assignment, spec } = vm;
         if (assignment === null || !isFenced(spec) || decisions.length >= FAILOVERS_PER_PASS) continue;

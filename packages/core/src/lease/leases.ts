@@ -185,9 +185,9 @@ export class Leases {
     this.#keeper.notProved();
   }
 
-  /** The leader's decisions about expired leases. */
-  plan(state: ClusterState, leadership: Leadership): LeaseDecision[] {
-    return this.#keeper.plan(state, leadership.node.term);
+  /** The leader's decisions about expired leases. An awaited host keeps its VMs. */
+  plan(state: ClusterState, leadership: Leadership, isAwaited?: (id: NodeId) => boolean): LeaseDecision[] {
+    return this.#keeper.plan(state, leadership.node.term, isAwaited);
   }
 
   /**

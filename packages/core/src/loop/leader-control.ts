@@ -62,7 +62,7 @@ export class LeaderControl {
     this.#own = own;
     this.#heard = heard;
     this.#leases = leases;
-    this.relayed = new RelayedAgents(options.directHosts);
+    this.relayed = new RelayedAgents(options.directHosts, this.#reachability);
     this.#controllers = [
       { plan: (state, nowMs, view) => plan(state, view, nowMs) },
       new LockExpiry(),
@@ -139,7 +139,9 @@ export class LeaderControl {
     if (slept || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
     this.relayed.look(state, nowMs);
     const view = this.#view(state, consensus, this.#leaderSinceMs, nowMs, wallMs);
-    for (const decision of this.#leases.plan(state, consensus)) this.#carryOut(decision, state, consensus, nowMs);
+    const isAwaited = (id: NodeId): boolean => this.relayed.isAwaited(state, id, nowMs);
+    for (const decision of this.#leases.plan(state, consensus, isAwaited))
+      this.#carryOut(decision, state, consensus, nowMs);
     for (const controller of this.#controllers) {
       for (const decision of controller.plan(state, nowMs, view)) this.#carryOut(decision, state, consensus, nowMs);
     }

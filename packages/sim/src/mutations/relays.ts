@@ -11,12 +11,12 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'uplink-fails-all-over', summary: 'the leader takes the VMs of all agents when it hears none of them' },
     ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3 },
-    rewrites: [{ find: 'return isOutage &&', replace: 'return false &&' }],
+    rewrites: [{ find: 'heard <= OUTAGE.heard * expected', replace: 'false' }],
   },
   {
     ...{ name: 'late-agents-lose-vms', summary: 'after an outage, the leader waits only for the first agents' },
     ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3 },
-    rewrites: [{ find: 'if (nowMs < this.#waitsUntilMs) return true;', replace: '' }],
+    rewrites: [{ find: 'return nowMs < this.#waitsUntilMs ||', replace: 'return' }],
   },
   {
     ...{ name: 'bursts-pass', summary: 'the leader takes all changes, however far an agent is behind' },

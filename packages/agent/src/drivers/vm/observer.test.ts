@@ -43,7 +43,7 @@ async function started(t: Test, scripts: Readonly<Record<string, (directory: str
     await observer.observe();
     return seen;
   };
-  return { directory, layout, supervisor, look };
+  return { directory, layout, supervisor, observer, look };
 }
 
 t.test('a VM counts as running until n3xd has recorded how it ended', async (t) => {
@@ -73,4 +73,18 @@ t.test('a guest that is paused on a full disk is unhealthy until there is room',
   await writeFile(layout.path('vm', 'room'), '');
   await eventually(async () => (await look())?.unhealthy !== true);
   t.match(await look(), { process: { pid } });
+});
+
+t.test('a list of VMs that comes during the first look at a process causes another look', async (t) => {
+  const { layout, observer, look } = await started(t, { 'microvm-run': () => 'exec sleep 1000' });
+  const refreshes = t.capture(observer, 'refresh');
+  const names = await layout.names();
+  layout.names = async () => {
+    observer.watch([{ name: 'vm', uid: 'other' } as never]);
+    return names;
+  };
+  const pid = (await look())?.process?.pid;
+  t.teardown(() => pid !== undefined && process.kill(pid, 'SIGKILL'));
+  await look();
+  t.equal(refreshes().length, 1);
 });

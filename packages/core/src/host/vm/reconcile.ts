@@ -179,7 +179,9 @@ function withBootState({ state, hostId }: ReconcileInput, vm: Vm, action: Driver
 }
 
 /** Actions in progress from which on new VMs wait for their first build. Each waiting build has files, and is observed. */
-export const ACTIONS_MAX = 64;
+export const ACTIONS_MAX = 256;
+/** The same for VMs from flakes, which would only queue for Nix. It is the highest `nix.max_builds`. */
+const FLAKE_ACTIONS_MAX = 64;
 
 /** Whether a VM should run, and no host has done anything for it yet. */
 function isUntouched({ power, deleting, moving, status }: Vm): boolean {
@@ -284,7 +286,8 @@ export function reconcile(input: ReconcileInput): Reconciliation {
         reports.push({ name: vm.name, uid: vm.uid, epoch, status });
       continue;
     }
-    if (inFlight.size + actions.length >= ACTIONS_MAX && (found ?? underWay) === undefined && isUntouched(vm)) continue;
+    const most = vm.spec.source.kind === 'flake' ? FLAKE_ACTIONS_MAX : ACTIONS_MAX;
+    if (inFlight.size + actions.length >= most && (found ?? underWay) === undefined && isUntouched(vm)) continue;
     if (found !== undefined && mayThaw(vm, found, input.lease)) thaw.push(vm.name);
     // Whatever else is due waits, because a frozen guest cannot shut down. Without a working switch it never could.
     const waitsFrozen = found?.frozen === true && !foreign && found.managed?.epoch === epoch;
