@@ -77,13 +77,20 @@ t.test('if nearly all agents of a fleet are silent, they keep their VMs and turn
   cluster.apply({ type: 'hostDrain', name: 'n2', mode: 'evacuate', parallel: 1, deadlineMs: 2e12 });
   t.notOk(waits(20_000), 'a user need not wait');
   t.notOk(silenced(3).waits(20_000), 'fewer are silent');
-  t.notOk(silenced(0, 5).waits(20_000), 'a smaller cluster');
+  t.notOk(silenced(0, 20).waits(20_000), 'a smaller cluster');
 });
 
-t.test('the wait ends when more than a tenth are back, and no others arrive', async (t) => {
+t.test('after an outage of some seconds, a late agent still has its three minutes', async (t) => {
   const { hear, waits } = silenced(0);
-  hear(3, 20_000);
-  t.same([waits(23_999), waits(24_000)], [true, false]);
+  hear(0, 7_000);
+  hear(19, 20_000);
+  t.same([waits(179_999), waits(180_000), waits(30_000, 21)], [true, false, false]);
+});
+
+t.test('after a moment of silence, the wait ends when no more agents arrive', async (t) => {
+  const { hear, waits } = silenced(0);
+  hear(3, 5_000);
+  t.same([waits(8_999), waits(9_000)], [true, false]);
   hear(0, 23_000);
   t.ok(waits(30_000, 21), 'the link fails again');
 });
@@ -107,6 +114,7 @@ t.test('agents that have been off for long do not delay the failovers of the res
 
 t.test('after a longer outage, the first agents to return do not get the VMs of the others', async (t) => {
   const { cluster, state, agents, failover, hear } = silenced(1);
+  hear(1, 179_000);
   cluster.apply(failover);
   hear(2, 600_000);
   const placed = (nowMs: number) =>
@@ -116,7 +124,7 @@ t.test('after a longer outage, the first agents to return do not get the VMs of 
       wallMs: 0,
       awaitsHost: (vm) => agents.awaitsHost(state, vm, nowMs),
     }).length;
-  t.same([placed(603_999), placed(604_000)], [0, 1]);
+  t.same([placed(633_999), placed(634_000)], [0, 1]);
   t.ok(agents.isTooEarly(state, { type: 'vmUseReplica', name: 'web', snapshot: 's1' }, 601_000));
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
   t.equal(placed(601_000), 1);

@@ -15,10 +15,10 @@ import type { UnreachableSince } from './unreachable-since.ts';
 const RETURN_MS = 180_000;
 /** Longest gap in ms between two arrivals, per agent that has arrived. An agent may pause as long between two dials. */
 const GAP_MS = 30;
+/** Further gap in ms after a long outage, when the agents may be booting. */
+const BOOT_GAP_MS = 30_000;
 /** Time in ms per host after the start of this daemon, during which agents may still be dialling it. */
 const START_MS = 60;
-/** A fleet has more agents than this many times `directHosts`. The servers of a smaller cluster may have room for all VMs. */
-const FLEET_FACTOR = 4;
 /** In an outage, at most this share of the agents is heard. The silence is noticed before a lease has ended. */
 const OUTAGE = { heard: 0.1, silentMs: 2_500 };
 
@@ -39,20 +39,23 @@ export class RelayedAgents {
   /** When this daemon started. */
   startedMs: number | undefined;
   readonly #reportedMs = new Map<NodeId, number>();
-  readonly #fleetAgents: number;
+  readonly #directHosts: number;
   readonly #unreachable: Pick<UnreachableSince, 'of'>;
   /** Empty in a small cluster. */
   #agents: readonly NodeId[] = [];
-  #isOutage = false;
+  /** When the present outage began. Each new leader has one, until its first reports come. */
+  #outageMs: number | undefined;
+  /** When it last saw an outage that was longer than that. */
+  #longOutageMs: number | undefined;
   /** The first pass of this leader. */
   #ledMs: number | undefined;
   #firstMs = 0;
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** `directHosts` is the option of the loop. */
+  /** `directHosts` is the option of the loop. A fleet has more agents than that. */
   constructor(directHosts: number, unreachable: Pick<UnreachableSince, 'of'>) {
     this.#unreachable = unreachable;
-    this.#fleetAgents = FLEET_FACTOR * directHosts;
+    this.#directHosts = directHosts;
   }
 
   reported(id: NodeId, applied: LogIndex, nowMs: number): void {
@@ -74,17 +77,20 @@ export class RelayedAgents {
    */
   look(state: ClusterState, nowMs: number): void {
     this.#ledMs ??= nowMs;
-    this.#agents = state.hostCount > this.#fleetAgents && inForce(state, 6) ? agentsOf(state) : [];
+    this.#agents = state.hostCount > this.#directHosts && inForce(state, 6) ? agentsOf(state) : [];
     const sinceMs = nowMs - Math.min(OUTAGE.silentMs, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
     let [expected, heard] = [0, 0];
     for (const id of this.#agents) {
       if (this.#lostMs(id, nowMs) < RETURN_MS) expected++;
       if ((this.#reportedMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs) heard++;
     }
-    const wasOutage = this.#isOutage;
-    this.#isOutage = expected > this.#fleetAgents && heard <= OUTAGE.heard * expected;
-    // All must arrive again. Those that were heard last may be cut off too.
-    if (this.#isOutage && !wasOutage) this.applied.clear();
+    const isOutage = expected > this.#directHosts && heard <= OUTAGE.heard * expected;
+    if (!isOutage) this.#outageMs = undefined;
+    else if (this.#outageMs === undefined) {
+      this.#outageMs = nowMs;
+      // All must arrive again. Those that were heard last may be cut off too.
+      this.applied.clear();
+    } else if (nowMs - this.#outageMs >= CONTROL_OPTIONS.lostAfterMs) this.#longOutageMs = nowMs;
   }
 
   /** For how long an agent has been silent or unreachable. An election does not restart the latter. */
@@ -105,7 +111,9 @@ export class RelayedAgents {
 
   /** Whether a host keeps its VMs for now, although it has no lease. */
   isAwaited(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    if (this.#isOutage && this.#lostMs(id, nowMs) < RETURN_MS && isExpectedBack(state.host(id))) return true;
+    const isLate = !this.applied.has(id) && nowMs - (this.#longOutageMs ?? Number.NEGATIVE_INFINITY) < RETURN_MS;
+    const isAffected = this.#outageMs !== undefined || isLate;
+    if (isAffected && this.#lostMs(id, nowMs) < RETURN_MS && isExpectedBack(state.host(id))) return true;
     return this.#mayBeOnItsWay(state, id, nowMs);
   }
 
@@ -124,12 +132,13 @@ export class RelayedAgents {
   }
 
   get #isFleet(): boolean {
-    return this.#agents.length > this.#fleetAgents;
+    return this.#agents.length > this.#directHosts;
   }
 
   /** Whether a VM that has lost its agent should get no other host yet, because the agents of a fleet are returning. */
   awaitsHost(state: ClusterState, vm: Vm | undefined, nowMs: number): boolean {
-    if (!this.#isFleet || nowMs >= this.#waitsUntilMs) return false;
+    const gapMs = this.#longOutageMs === undefined ? 0 : BOOT_GAP_MS;
+    if (!this.#isFleet || nowMs >= this.#waitsUntilMs + gapMs) return false;
     const host = state.host(vm?.takenFrom?.hostId ?? NONE);
     return host?.reachable === false && isExpectedBack(host);
   }
@@ -138,7 +147,8 @@ export class RelayedAgents {
   clear(): void {
     this.applied.clear();
     this.#reportedMs.clear();
-    this.#isOutage = false;
+    this.#outageMs = undefined;
+    this.#longOutageMs = undefined;
     this.#ledMs = undefined;
     this.#waitsUntilMs = Number.NEGATIVE_INFINITY;
   }

@@ -16,7 +16,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'late-agents-lose-vms', summary: 'after an outage, the leader waits only for the first agents' },
     ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3 },
-    rewrites: [{ find: 'return nowMs < this.#waitsUntilMs ||', replace: 'return' }],
+    rewrites: [{ find: '!== undefined || isLate;', replace: '!== undefined;' }],
   },
   {
     ...{ name: 'bursts-pass', summary: 'the leader takes all changes, however far an agent is behind' },

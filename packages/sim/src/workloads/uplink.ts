@@ -9,7 +9,7 @@ import type { Parts } from './parts.ts';
 /** Times in ms. Each gets a random part of up to the same length. */
 const BEGINS_MS = 5_000;
 const LASTS_MS = 7_000;
-const BETWEEN_AGENTS_MS = 400;
+const BETWEEN_AGENTS_MS = 3_000;
 
 /** Without other faults, that must take no VM from its host. */
 export function uplinkParts(world: () => World, random: Random, isCalm: boolean): Parts {

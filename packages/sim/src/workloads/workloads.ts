@@ -403,8 +403,8 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     summary: 'like relays, with bursts of changes and one agent on a thin link',
   }),
   ...relayed('relay-uplink', 'failover', {
-    ...{ uplink: true, agents: 13 },
-    summary: 'like relays, with 13 agents that all lose the servers for a while',
+    uplink: true,
+    summary: 'like relays, with agents that all lose the servers for a while',
   }),
   ...relayed('relay-roles', 'agents'),
   ...relayed('relay-rollouts', 'rollouts'),

@@ -387,3 +387,15 @@ t.test('behind very many builds, only new VMs wait', async (t) => {
   host.inFlight.delete('other0');
   t.same(host.settle(), ['build new', 'start new']);
 });
+
+t.test('a new VM from a flake waits behind 64 builds, and an inline VM does not', async (t) => {
+  const host = new Host();
+  host.run('inline', { source: { kind: 'inline' } });
+  host.run('flake', { source: { kind: 'flake', ref: 'path:/guests', attribute: 'guest' } });
+  const [build] = host.look().actions;
+  if (build === undefined) throw new Error('a build');
+  for (let at = 0; at < 64; at++) host.inFlight.set(`other${at}`, build);
+  t.same(host.settle(), ['build inline', 'start inline']);
+  host.inFlight.delete('other0');
+  t.same(host.settle(), ['build flake', 'start flake']);
+});
