@@ -22,5 +22,5 @@ t.test('bursts of changes cost an agent on a thin link nothing, and take effect 
 });
 
 t.test('no VM fails over when the servers lose all agents for a while', async (t) => {
-  holds(t, 'relay-uplink', ['calm', 'calm', 'calm', 'lossy'], { frozenByUplink: 3 }, 30_000);
+  holds(t, 'relay-uplink', ['calm', 'calm', 'calm', 'lossy'], { frozenByUplink: 3 }, 45_000);
 });

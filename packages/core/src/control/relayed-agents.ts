@@ -88,7 +88,7 @@ export class RelayedAgents {
     if (!isOutage) this.#outageMs = undefined;
     else if (this.#outageMs === undefined) {
       this.#outageMs = nowMs;
-      // All must arrive again. Those that were heard last may be cut off too.
+      // All must arrive again. Even the last agents to report may be cut off.
       this.applied.clear();
     } else if (nowMs - this.#outageMs >= CONTROL_OPTIONS.lostAfterMs) this.#longOutageMs = nowMs;
   }

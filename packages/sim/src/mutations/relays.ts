@@ -10,12 +10,12 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'uplink-fails-all-over', summary: 'the leader takes the VMs of all agents when it hears none of them' },
-    ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3 },
+    ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3, durationMs: 45_000 },
     rewrites: [{ find: 'heard <= OUTAGE.heard * expected', replace: 'false' }],
   },
   {
     ...{ name: 'late-agents-lose-vms', summary: 'after an outage, the leader waits only for the first agents' },
-    ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3 },
+    ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3, durationMs: 45_000 },
     rewrites: [{ find: '!== undefined || isLate;', replace: '!== undefined;' }],
   },
   {
