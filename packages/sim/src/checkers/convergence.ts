@@ -35,21 +35,18 @@ export function timeToSettle(state: () => ClusterState | undefined): () => numbe
 
 /** The first reason why the cluster has not settled yet. Undefined when it has. */
 export function whyNotConverged(world: World, state: ClusterState, restarts: RestartRules): string | undefined {
-  const statuses: { id: number; name: string; status: LoopStatus }[] = [];
+  const statuses: { name: string; status: LoopStatus }[] = [];
   // A permanently failed host that was not removed is still a member, but the others must work without it.
   const living = [...state.hosts()].filter(({ id }) => world.hostById(id)?.isRetired !== true);
   for (const { id, name } of living) {
     const status = world.hostById(id)?.loop?.status;
     if (status === undefined) return `the daemon of ${name} is not running`;
-    statuses.push({ id, name, status });
+    statuses.push({ name, status });
   }
   const leader = statuses.find(({ status }) => status.role === 'leader');
   if (leader === undefined) return 'no member leads';
-  for (const { id, name, status } of statuses) {
-    // A former voter keeps the term of its last campaign. Behind a relay, that needs no election.
-    const mayBeAhead =
-      status.term > leader.status.term && world.hostById(leader.id)?.loop?.raft.progress.has(id) === false;
-    if (status.leaderId !== leader.status.leaderId || (status.term !== leader.status.term && !mayBeAhead)) {
+  for (const { name, status } of statuses) {
+    if (status.leaderId !== leader.status.leaderId || status.term !== leader.status.term) {
       return `${name} follows ${status.leaderId} in term ${status.term}, but ${leader.name} leads in term ${leader.status.term}`;
     }
     if (!status.hasQuorum) return `${name} knows of no quorum`;
