@@ -121,6 +121,11 @@ export class HostLease {
     this.#lastSentMs = null;
   }
 
+  /** Whether the next renewal was due before this answer came. Ask before {@link granted}. */
+  isLate({ bootId, sequence, renewMs }: LeaseGrantMessage, nowMs: number): boolean {
+    return bootId === this.#bootId && nowMs - (this.#sentAt.get(sequence) ?? nowMs) > renewMs;
+  }
+
   /** Handles the leader's answer. */
   granted({ bootId, sequence, index, holdMs, renewMs }: LeaseGrantMessage): void {
     const sentAtMs = this.#sentAt.get(sequence);

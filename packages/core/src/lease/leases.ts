@@ -1,7 +1,7 @@
 /**
  * Leases: why a VM that may fail over never runs twice.
  *
- * 1. Each host asks the leader for a lease, every third of its life (`host-lease.ts`).
+ * 1. Each host asks the leader for a lease, every quarter of its life (`host-lease.ts`).
  * 2. The leader proves that it still leads, with a read that a majority confirms, and grants what was asked for before
  *    that (`lease-keeper.ts`).
  * 3. The host counts the lease from when it asked, and arms its dead-man's switch for the end (`ports/fence.ts`). Until
@@ -68,6 +68,7 @@ export class Leases {
   #leader: NodeId = NONE;
   #isStateNew = true;
   #isNeeded = false;
+  #lateGrants = 0;
   #work: RestartCause | undefined;
 
   /** `fencedUntilMs` is the option of the same name in `LoopOptions`. */
@@ -88,6 +89,11 @@ export class Leases {
   /** Whether this host had fenced VMs at the last run. */
   get isNeeded(): boolean {
     return this.#isNeeded;
+  }
+
+  /** Whether the last two grants of this leader were late. */
+  get areLate(): boolean {
+    return this.#lateGrants >= 2;
   }
 
   /** State of the lease for a planned restart. */
@@ -130,7 +136,10 @@ export class Leases {
   /** Handles a request or an answer from another host. */
   received(from: NodeId, message: LeaseMessage): void {
     if (message.type === 'leaseRenew') this.#keeper.renewal(from, message);
-    else this.#own.granted(message);
+    else {
+      this.#lateGrants = this.#own.isLate(message, this.#nowMs) ? this.#lateGrants + 1 : 0;
+      this.#own.granted(message);
+    }
   }
 
   /** Handles the answer of the dead-man's switch. True when it changes which VMs may run. */
@@ -145,6 +154,7 @@ export class Leases {
   run({ state, leadership, leader, proveLeadership, current, runsAlone, propose }: LeaseRun): void {
     if (leader !== this.#leader) {
       this.#leader = leader;
+      this.#lateGrants = 0;
       this.#own.hurry();
     }
     if (runsAlone) this.#grantSelf(state);

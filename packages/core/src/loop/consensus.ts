@@ -25,7 +25,7 @@ import {
   type ReadState,
   type SnapshotMeta,
 } from '../raft/types.ts';
-import type { LeaseMessage, MembersMessage, PeerMessage, RelayMessage } from '../wire/peer-message.ts';
+import type { RaftPeerMessage, SnapshotAck, SnapshotChunk } from '../wire/peer-message.ts';
 import { AppliedWrites } from './applied-writes.ts';
 import { CommitNotices } from './commit-notices.ts';
 import { Compaction } from './compaction.ts';
@@ -61,7 +61,7 @@ export interface ConsensusHost {
 }
 
 /** Peer messages for the consensus. */
-export type ConsensusMessage = Exclude<PeerMessage, MembersMessage | LeaseMessage | RelayMessage>;
+export type ConsensusMessage = RaftPeerMessage | SnapshotChunk | SnapshotAck;
 
 /** Number of client proposal batches that a leader keeps in progress. While one commits, the next is on its way. */
 const BATCHES_UNDER_WAY = 2;

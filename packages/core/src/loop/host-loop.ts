@@ -15,6 +15,7 @@ import { Leases } from '../lease/leases.ts';
 import type { RestartLeaseState } from '../lease/restart-lease.ts';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { STATE_CODEC, type StateCodec } from '../machine/state-codec.ts';
 import type { ReadOutcome } from '../ports/client.ts';
@@ -27,11 +28,9 @@ import { Alone } from './alone.ts';
 import { NOTICE_MS } from './commit-notices.ts';
 import { requestPrefix, screenOwn } from './confinement.ts';
 import { Consensus } from './consensus.ts';
-import { HandOver } from './hand-over.ts';
 import type { LoopInput } from './input.ts';
 import { Introductions } from './introductions.ts';
 import { LeaderControl } from './leader-control.ts';
-import { LeaderLoss } from './leader-loss.ts';
 import type { LoopOptions } from './options.ts';
 import { OwnProposals } from './own-proposals.ts';
 import { LastHeard } from './peers.ts';
@@ -43,6 +42,7 @@ import { Relays } from './relay/relays.ts';
 import { Replica } from './replica.ts';
 import { type Arrived, Screening } from './screening.ts';
 import type { LoopStatus } from './status.ts';
+import { Succession } from './succession.ts';
 import { Workers } from './workers.ts';
 
 /** Time in ms to wait for proof that this host is leader. After that, the hosts that need it ask again. */
@@ -68,8 +68,7 @@ export class HostLoop {
   readonly #quorum: QuorumView;
   readonly #workers: Workers;
   readonly #control: LeaderControl;
-  readonly #leaderLoss: LeaderLoss;
-  readonly #handOver: HandOver;
+  readonly #succession: Succession;
   readonly #leases: Leases;
   readonly #address = new LeaderAddress();
   readonly #introductions: Introductions;
@@ -106,8 +105,7 @@ export class HostLoop {
     this.#leases = new Leases(options.hostId, options.bootId, { ...ports, transport: { send } }, options.fencedUntilMs);
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
-    this.#leaderLoss = new LeaderLoss(ports.random.fork('leader loss'));
-    this.#handOver = new HandOver(options.hostId);
+    this.#succession = new Succession(options, ports);
     this.#consensus = new Consensus(options, ports, stored, {
       encode: (key, object) => codec.encode(key, object),
       applyEntry: (entry, confState) => this.#replica.apply(entry, confState),
@@ -246,10 +244,10 @@ export class HostLoop {
         this.#relays.stream(input.id, input.connected);
         if (input.connected) {
           this.#introductions.greet(this.state, input.id);
-          this.#leaderLoss.opened(input.id);
+          this.#succession.loss.opened(input.id);
         } else {
           this.#heard.lost(input.id);
-          this.#leaderLoss.broke(input.id, this.#consensus.leader, this.#nowMs);
+          this.#succession.loss.broke(input.id, this.#consensus.leader, this.#nowMs);
           this.#consensus.unreachable(input.id);
         }
         return;
@@ -270,7 +268,7 @@ export class HostLoop {
         if (this.#leases.armed(input.deadlineMs, input.outcome)) this.#workers.leaseChanged();
         return;
       case 'handOver':
-        this.#handOver.begin(this.#consensus, this.#nowMs);
+        this.#succession.handOver.begin(this.#consensus, this.#nowMs);
         return;
       case 'restarting':
         this.#leases.restarting(input.cause);
@@ -333,9 +331,7 @@ export class HostLoop {
   #tick(nowMs: number, wallMs: number): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
-    const step = this.#leaderLoss.due(this.#consensus.leader, nowMs);
-    if (step !== undefined) this.#consensus.leaderLost(step);
-    this.#handOver.tick(this.#consensus, nowMs);
+    this.#succession.tick(this.#consensus, this.#leases.areLate && inForce(this.state, 6), nowMs);
     this.#consensus.tick(nowMs);
     // A tick may apply entries, and a list of a past state needs all changes up to the present one.
     this.#publish();
@@ -382,6 +378,7 @@ export class HostLoop {
     }
     if (message.type === 'leaseRenew') this.#renewal(from, message);
     else if (message.type === 'leaseGrant') this.#leases.received(from, message);
+    else if (message.type === 'slowLeader') this.#succession.slow.received(from, message);
     else this.#consensus.receive(from, message);
   }
 

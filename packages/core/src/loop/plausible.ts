@@ -30,6 +30,7 @@ export function isPlausible(message: PeerMessage, term: Term, index: LogIndex): 
       return message.applied <= index + LEAP_MAX;
     case 'reports':
     case 'grants':
+    case 'slowLeader':
     case 'leaseRenew':
     case 'snapshotAck':
       // The receiver compares it with what it has sent.

@@ -107,6 +107,7 @@ const relay: fc.Arbitrary<PeerMessage> = fc.oneof(
   ),
   fc.record({ type: fc.constant('confirm'), beat: count, read: context, index: count, leader: id }, plain),
   fc.record({ type: fc.constant('feed'), term: count, after: count, entries: fc.array(entry) }, plain),
+  fc.record({ type: fc.constant('slowLeader'), term: count, round: count, isAnswer: fc.boolean() }, plain),
   fc.record({ type: fc.constant('reports'), reports: fc.array(report) }, plain),
   fc.record({ type: fc.constant('grants'), grants: fc.array(fc.record({ to: id, grant }, plain)) }, plain),
   fc.record(

@@ -59,6 +59,8 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
         MESSAGE_CODES.leaseGrant,
         ...[message.bootId, message.sequence, message.index, message.holdMs, message.renewMs],
       ];
+    case 'slowLeader':
+      return [MESSAGE_CODES.slowLeader, message.term, message.round, message.isAnswer];
     case 'follow':
       return [MESSAGE_CODES.follow, message.applied, WANTS.indexOf(message.wants), message.beat, message.read];
     case 'confirm':

@@ -139,5 +139,20 @@ export interface GrantsMessage {
 /** Messages between an agent, its relay and the leader. Sent only from command format 6 on. */
 export type RelayMessage = FollowMessage | ConfirmMessage | FeedMessage | ReportsMessage | GrantsMessage;
 
+/** A voter asks another whether it also gets its leases late. Only agreement is answered. Sent only from command format 6 on. */
+export interface SlowLeaderMessage {
+  readonly type: 'slowLeader';
+  readonly term: Term;
+  readonly round: number;
+  readonly isAnswer: boolean;
+}
+
 /** Every message on a peer stream. */
-export type PeerMessage = RaftPeerMessage | SnapshotChunk | SnapshotAck | MembersMessage | LeaseMessage | RelayMessage;
+export type PeerMessage =
+  | RaftPeerMessage
+  | SnapshotChunk
+  | SnapshotAck
+  | MembersMessage
+  | LeaseMessage
+  | RelayMessage
+  | SlowLeaderMessage;

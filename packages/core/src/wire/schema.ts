@@ -52,6 +52,7 @@ export const MESSAGE_CODES = {
   feed: 72,
   reports: 73,
   grants: 74,
+  slowLeader: 75,
 } as const;
 
 /** Ways to leave a joint configuration, in the order of their codes. Part of the wire format. */
@@ -144,6 +145,7 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
   }
   if (code === MESSAGE_CODES.leaseRenew) return readRenewal(r, fields);
   if (code === MESSAGE_CODES.leaseGrant) return readGrant(r, fields);
+  if (code === MESSAGE_CODES.slowLeader) return readSlowLeader(r, fields);
   if (code >= MESSAGE_CODES.follow) return readRelay(r, code, fields);
   const least = RAFT_FIELDS[code] ?? unknownCode(code);
   const optional = fields - least;
@@ -164,6 +166,11 @@ function readGrant(r: PayloadReader, fields: number): LeaseGrantMessage {
   expectFields(fields, 5);
   const bootId = r.string(WIRE_LIMITS.bootIdBytes);
   return { type: 'leaseGrant', bootId, sequence: r.uint(), index: r.uint(), holdMs: r.uint(), renewMs: r.uint() };
+}
+
+function readSlowLeader(r: PayloadReader, fields: number): PeerMessage {
+  expectFields(fields, 3);
+  return { type: 'slowLeader', term: r.uint(), round: r.uint(), isAnswer: r.bool() };
 }
 
 function readReport(r: PayloadReader): AgentReport {

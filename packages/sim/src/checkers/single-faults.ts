@@ -30,9 +30,11 @@ const RESTART_MS = 7_000;
 /** Whether nothing but the faults of the schedule troubles the cluster. */
 export function hasSingleFaults({ profile, workload }: RunOptions): boolean {
   const { membership, casualties, reinstalls, rollouts, brokenAgents, voters, live, shaping, uplink } = workload;
-  // `shaping` and `uplink` cut links, which is a second fault.
+  // `shaping`, `uplink` and `congestion` cut or slow links, which is a second fault.
   const isBusy =
-    membership || [casualties, reinstalls, rollouts, brokenAgents, voters, live, shaping, uplink].some(Boolean);
+    membership ||
+    workload.congestion ||
+    [casualties, reinstalls, rollouts, brokenAgents, voters, live, shaping, uplink].some(Boolean);
   return !isBusy && (profile.oneByOne === true || profile.name === 'calm');
 }
 

@@ -3,6 +3,7 @@ import { TIGHT_LEASES } from './circumstances.ts';
 import type { Mutation } from './mutation.ts';
 
 /** Settings in which a VM runs twice soonest. */
+const CONGESTED = { budget: 30, workload: 'congestion', profile: 'calm', hosts: 3, durationMs: 50_000 } as const;
 const COMMON = { budget: 40, workload: 'failover', profile: 'leases', durationMs: 45_000 } as const;
 
 /** The planted bugs of leases. */
@@ -92,5 +93,25 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
       { file: 'lease/lease-keeper', find: '|| !isFenced(spec) ||', replace: '||' },
       { find: 'if (!isFenced(vm.spec)) {', replace: 'if (term < 0) {' },
     ],
+  },
+  {
+    ...{ name: 'slow-leader-stays', summary: 'voters keep a leader whose grants come too late', ...CONGESTED },
+    rewrites: [{ find: 'return this.#lateGrants >= 2;', replace: 'return false;' }],
+  },
+  {
+    ...{
+      name: 'slow-voter-campaigns',
+      summary: 'a voter with late grants asks nobody before it campaigns',
+      ...CONGESTED,
+    },
+    rewrites: [{ find: 'this.#agreed.has(id)).length * 2', replace: 'true).length * 2' }],
+  },
+  {
+    ...{
+      name: 'slow-voters-agree',
+      summary: 'voters depose a leader although their own links are as slow',
+      ...CONGESTED,
+    },
+    rewrites: [{ find: 'Math.ceil(electionTicks / 2 + 1) * tickMs', replace: '3_000' }],
   },
 ];

@@ -64,6 +64,8 @@ export function describeMessage(peer: PeerMessage): string {
       return `lease renewal ${peer.sequence}`;
     case 'leaseGrant':
       return `lease ${peer.sequence} granted for ${peer.holdMs} ms as of ${peer.index}`;
+    case 'slowLeader':
+      return `${peer.isAnswer ? 'agrees that' : 'asks whether'} the leader of term ${peer.term} is slow`;
     case 'follow':
       return `has ${peer.applied}, wants ${peer.wants}${peer.beat > 0 ? `, heartbeat ${peer.beat}` : ''}${peer.read && `, read ${peer.read}`}`;
     case 'confirm':

@@ -245,6 +245,7 @@ function contentOf(peer: PeerMessage): Pick<Row<'messages'>, 'term' | 'index' | 
     case 'confirm':
     case 'reports':
     case 'grants':
+    case 'slowLeader':
       return { term: 0, index: 0, a: 0, b: 0 };
     case 'raft':
       break;

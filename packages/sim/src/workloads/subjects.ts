@@ -6,6 +6,7 @@ import type { RunOptions } from '../run-types.ts';
 import type { World } from '../world/world.ts';
 import { BackupParts } from './backups.ts';
 import { burstParts } from './bursts.ts';
+import { congestionParts } from './congestion.ts';
 import { deviceParts } from './devices.ts';
 import { ImageParts } from './images.ts';
 import { InstallParts } from './installs.ts';
@@ -45,5 +46,6 @@ export function partsOf(
   const isCalm = profile.name === 'calm' && !faults?.length;
   if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), isCalm));
   if (workload.uplink) parts.push(uplinkParts(world, random.fork('uplink'), isCalm));
+  if (workload.congestion) parts.push(congestionParts(world, random.fork('congestion'), isCalm));
   return parts;
 }

@@ -367,6 +367,16 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
     ...{ name: 'image-losses', summary: 'images without VMs, while machines fail permanently' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, images: true, voters: 3, casualties: true, next: vmRead },
   },
+  congestion: {
+    ...{ name: 'congestion', summary: 'the links of the leader, of another voter or of all hosts slow down gradually' },
+    ...{
+      clients: 2,
+      pauseMs: 1_000,
+      membership: false,
+      congestion: true,
+      next: (source) => vmWrite(source, 'running'),
+    },
+  },
   shaping: {
     ...{ name: 'shaping', summary: 'hosts with VMs get slow or dead links for a limited time' },
     ...{ clients: 1, pauseMs: 1_500, membership: false, shaping: true, next: (source) => vmWrite(source, 'running') },
@@ -406,6 +416,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     uplink: true,
     summary: 'like relays, with agents that all lose the servers for a while',
   }),
+  ...relayed('relay-congestion', 'congestion'),
   ...relayed('relay-roles', 'agents'),
   ...relayed('relay-rollouts', 'rollouts'),
   // Joins and leaves take this cluster across the limit, in both directions.

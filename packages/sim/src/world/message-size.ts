@@ -13,6 +13,7 @@ export function messageBytes(message: PeerMessage): number {
   switch (message.type) {
     case 'follow':
     case 'confirm':
+    case 'slowLeader':
     case 'snapshotAck':
     case 'leaseRenew':
     case 'leaseGrant':

@@ -84,6 +84,7 @@ export class Relays {
         this.#via.delete(from);
         return message;
       case 'members':
+      case 'slowLeader':
       case 'leaseGrant':
         return message;
       default:

@@ -1,0 +1,63 @@
+import t from 'tap';
+import { SeededRandom } from '../base/random.ts';
+import type { SlowLeaderMessage } from '../wire/peer-message.ts';
+import { DEFAULT_LOOP_OPTIONS } from './options.ts';
+import { SlowLeader, type SlowLeaderView } from './slow-leader.ts';
+
+const voters = [1, 2, 3, 4, 5];
+const VIEW = { leader: 1, term: 7, confState: { voters, votersOutgoing: [] }, isLate: true };
+
+function voter(reads: 'quorum' | 'lease' = 'quorum') {
+  const sent: number[] = [];
+  const slow = new SlowLeader({ ...DEFAULT_LOOP_OPTIONS, hostId: 2, reads }, new SeededRandom(1), (to) =>
+    sent.push(to),
+  );
+  return {
+    sent,
+    tick: (nowMs: number, view: Partial<SlowLeaderView> = {}) => slow.tick({ ...VIEW, nowMs, ...view }),
+    hear: (from: number, message: Partial<SlowLeaderMessage> = {}) =>
+      slow.received(from, { type: 'slowLeader', term: 7, round: 1, isAnswer: true, ...message }),
+  };
+}
+
+t.test('a voter campaigns once, when a majority has agreed in this round', async (t) => {
+  const { sent, tick, hear } = voter();
+  tick(0);
+  t.same(sent, [3, 4, 5]);
+  for (const from of [3, 3, 6]) hear(from);
+  for (const stale of [{ round: 0 }, { term: 6 }]) hear(4, stale);
+  t.notOk(tick(50));
+  hear(4);
+  t.same([tick(100), tick(150)], [true, false]);
+});
+
+t.test('a voter that has agreed with another one leaves the campaign to it', async (t) => {
+  const { tick, hear } = voter();
+  tick(0);
+  hear(3, { isAnswer: false });
+  for (const from of [3, 4, 5]) hear(from);
+  t.notOk(tick(50));
+});
+
+t.test('the next leader has a minute', async (t) => {
+  const { sent, tick } = voter();
+  tick(0);
+  for (const nowMs of [1_000, 60_999]) tick(nowMs, { term: 8, leader: 3 });
+  t.equal(sent.length, 3);
+  tick(61_000, { term: 8, leader: 3 });
+  t.same(sent.slice(3), [1, 4, 5]);
+});
+
+t.test('a host neither asks nor agrees with timely grants, reads by lease, no vote or changing voters', async (t) => {
+  for (const [reads, view] of [
+    ['quorum', { isLate: false }],
+    ['lease', {}],
+    ['quorum', { confState: { voters: [1, 3, 4], votersOutgoing: [] } }],
+    ['quorum', { confState: { voters, votersOutgoing: [1, 2, 3] } }],
+  ] as const) {
+    const { sent, tick, hear } = voter(reads);
+    tick(0, view);
+    hear(3, { isAnswer: false });
+    t.same(sent, []);
+  }
+});

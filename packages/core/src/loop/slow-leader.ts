@@ -1,0 +1,89 @@
+/**
+ * Replaces a leader that grants leases too slowly. When a link slows down gradually, heartbeats still arrive at their usual
+ * rate, so Raft notices nothing. But a renewal takes up to three round trips, and every lease in the cluster would end.
+ *
+ * A voter asks the others before it campaigns. If only its own link is slow, or all links are, an election would only do harm.
+ */
+import type { Random } from '../base/random.ts';
+import { type ConfState, NONE, type NodeId, type Term } from '../raft/types.ts';
+import type { SlowLeaderMessage } from '../wire/peer-message.ts';
+import type { LoopOptions } from './options.ts';
+
+/** Time in ms after a slow leader during which the next one may be slow too. The cause may be its load. */
+const REST_MS = 60_000;
+
+/** What a host knows at a tick. */
+export interface SlowLeaderView {
+  readonly leader: NodeId;
+  readonly term: Term;
+  readonly confState: Pick<ConfState, 'voters' | 'votersOutgoing'>;
+  /** Whether its grants are late, for no reason of its own. */
+  readonly isLate: boolean;
+  readonly nowMs: number;
+}
+
+type Options = Pick<LoopOptions, 'hostId' | 'electionTicks' | 'tickMs' | 'reads'>;
+type Send = (to: NodeId, message: SlowLeaderMessage) => void;
+
+/** One voter's opinion of its leader. */
+export class SlowLeader {
+  readonly #options: Options;
+  readonly #random: Random;
+  readonly #send: Send;
+  /** Set while this host wants another leader. */
+  #view: SlowLeaderView | undefined;
+  #round = 0;
+  /** The voters that have agreed in this round, with this host. Empty when the round is over. */
+  readonly #agreed = new Set<NodeId>();
+  #closesMs = 0;
+  #asksMs = 0;
+  #restsUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: Options, random: Random, send: Send) {
+    this.#options = options;
+    this.#random = random;
+    this.#send = send;
+  }
+
+  /** Asks the other voters if that is due. True if this host should campaign now. */
+  tick(view: SlowLeaderView): boolean {
+    const { hostId, electionTicks, tickMs } = this.#options;
+    const { leader, term, confState, nowMs } = view;
+    if (this.#view !== undefined && this.#view.term !== term) this.#restsUntilMs = nowMs + REST_MS;
+    const wasWanted = this.#view !== undefined;
+    this.#view = this.#wantsAnother(view) ? view : undefined;
+    if (this.#view === undefined) return false;
+    if (!wasWanted || nowMs > this.#closesMs) this.#agreed.clear();
+    if (confState.voters.filter((id) => this.#agreed.has(id)).length * 2 > confState.voters.length) {
+      this.#agreed.clear();
+      return true;
+    }
+    if (nowMs < this.#asksMs) return false;
+    // With slower answers, the election could time out.
+    this.#closesMs = nowMs + Math.ceil(electionTicks / 2 + 1) * tickMs;
+    this.#asksMs = this.#closesMs + (1 + this.#random.below(electionTicks)) * tickMs;
+    this.#agreed.add(hostId);
+    const question = { type: 'slowLeader', term, round: ++this.#round, isAnswer: false } as const;
+    for (const id of confState.voters) if (id !== hostId && id !== leader) this.#send(id, question);
+    return false;
+  }
+
+  /** Handles the question or the answer of another voter. */
+  received(from: NodeId, message: SlowLeaderMessage): void {
+    if (this.#view?.term !== message.term || !this.#view.confState.voters.includes(from)) return;
+    if (!message.isAnswer) {
+      // Two candidates would split the vote.
+      this.#agreed.clear();
+      this.#send(from, { ...message, isAnswer: true });
+    } else if (message.round === this.#round && this.#agreed.size > 0) this.#agreed.add(from);
+  }
+
+  #wantsAnother({ leader, confState, isLate, nowMs }: SlowLeaderView): boolean {
+    const { hostId, reads } = this.#options;
+    // Reads by lease rest on the promise to elect nobody else.
+    if (!isLate || reads === 'lease' || nowMs < this.#restsUntilMs) return false;
+    return (
+      leader !== NONE && leader !== hostId && confState.voters.includes(hostId) && confState.votersOutgoing.length === 0
+    );
+  }
+}

@@ -1,0 +1,37 @@
+/** The changes of leader that n3x starts itself, because Raft's election timeout would come late or never. */
+import type { Ports } from '../ports/ports.ts';
+import type { Consensus } from './consensus.ts';
+import { HandOver } from './hand-over.ts';
+import { LeaderLoss } from './leader-loss.ts';
+import type { LoopOptions } from './options.ts';
+import { SlowLeader } from './slow-leader.ts';
+
+/** One host's part in them. */
+export class Succession {
+  readonly loss: LeaderLoss;
+  readonly handOver: HandOver;
+  readonly slow: SlowLeader;
+  readonly #hostId: number;
+  readonly #journal: Ports['journal'];
+
+  constructor(options: LoopOptions, { random, transport, journal }: Ports) {
+    this.loss = new LeaderLoss(random.fork('leader loss'));
+    this.handOver = new HandOver(options.hostId);
+    this.slow = new SlowLeader(options, random.fork('slow leader'), (to, message) => transport.send(to, message));
+    this.#hostId = options.hostId;
+    this.#journal = journal;
+  }
+
+  /** Call this before Raft's own tick. `hasLateGrants` is about this host's lease. */
+  tick(consensus: Consensus, hasLateGrants: boolean, nowMs: number): void {
+    const { leader, node, applied } = consensus;
+    const step = this.loss.due(leader, nowMs);
+    if (step !== undefined) consensus.leaderLost(step);
+    this.handOver.tick(consensus, nowMs);
+    const [term, isLate] = [node.term, hasLateGrants && !consensus.isDiskSlow];
+    if (!this.slow.tick({ leader, term, confState: applied.confState, isLate, nowMs })) return;
+    this.#journal.log('warn', 'raft.leaderSlow', { leader, term });
+    // As in a transfer, the others must vote although they hear the leader.
+    node.step({ type: 'MsgTimeoutNow', from: leader, to: this.#hostId, term });
+  }
+}
