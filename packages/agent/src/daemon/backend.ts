@@ -87,6 +87,7 @@ export class DaemonBackend implements ApiBackend {
   local(): LocalStatus {
     const { member, config, peerId, addresses, driver, uptimeSeconds } = this.#daemon;
     const status = member?.shell.status;
+    const relay = member?.shell.state.host(status?.relayId ?? 0)?.name;
     return {
       version: N3X_VERSION,
       initialised: member !== null,
@@ -106,6 +107,7 @@ export class DaemonBackend implements ApiBackend {
       ...(member?.superseded === true ? { superseded: true } : {}),
       ...(member?.takenOut === true ? { takenOut: true } : {}),
       ...(member?.shell.runsAlone === true ? { runsAlone: true } : {}),
+      ...(relay === undefined ? {} : { relay }),
     };
   }
 

@@ -14,6 +14,7 @@ export const KEYS = [
   'overcommit.vcpu',
   'lease-ttl',
   'restart-lease',
+  'outage-wait',
   'clock-error',
   'fence-margin',
   'address',
@@ -29,6 +30,7 @@ export interface ClusterSettingsChange {
   vcpuOvercommit?: number;
   leaseTtlSeconds?: number;
   restartLeaseSeconds?: number;
+  outageWaitSeconds?: number;
   clockErrorPercent?: number;
   fenceMarginMs?: number;
   address?: string;
@@ -62,10 +64,10 @@ function parseLeaseTtl(text: string): number {
 }
 
 /** 0 for none. */
-function parseRestartLease(text: string): number {
+function parseWait(key: string, text: string): number {
   if (text === '0' || text === '0s') return 0;
-  const seconds = parseSeconds('restart-lease', text);
-  if (seconds > 3_600) throw new UsageError(`restart-lease: "${text}" is out of range: up to 1h, or 0 for none`);
+  const seconds = parseSeconds(key, text);
+  if (seconds > 3_600) throw new UsageError(`${key}: "${text}" is out of range: up to 1h, or 0 for none`);
   return seconds;
 }
 
@@ -109,7 +111,8 @@ export function parseClusterSettings(texts: readonly string[]): ClusterSettingsC
     else if (key === 'strategy') change.strategy = parseChoice('strategy', value, STRATEGIES);
     else if (key === 'overcommit.vcpu') change.vcpuOvercommit = parseOvercommit(value);
     else if (key === 'lease-ttl') change.leaseTtlSeconds = parseLeaseTtl(value);
-    else if (key === 'restart-lease') change.restartLeaseSeconds = parseRestartLease(value);
+    else if (key === 'restart-lease') change.restartLeaseSeconds = parseWait(key, value);
+    else if (key === 'outage-wait') change.outageWaitSeconds = parseWait(key, value);
     else if (key === 'clock-error') change.clockErrorPercent = parseClockError(value);
     else if (key === 'address') change.address = parseClusterAddress(value);
     else if (key === 'fence-margin') change.fenceMarginMs = parseFenceMargin(value);

@@ -3,6 +3,7 @@
 import type { ClusterStatus } from '@n3x/core/api/schemas';
 import type { SourceRole } from '@n3x/core/model/built';
 import { leaseTimingOf } from '@n3x/core/model/lease-timing';
+import { DIRECT_HOSTS, outageWaitSeconds } from '@n3x/core/model/outage';
 import { restartLeaseSeconds } from '@n3x/core/model/restart-lease';
 import { otherSourcesText, pinText } from '@n3x/core/model/source-text';
 import { formatAge, formatSpan } from './age.ts';
@@ -63,6 +64,15 @@ function restartsText(settings: ClusterStatus['cluster']['settings']): string {
   return `n3xd may be away for ${formatSpan(seconds * 1000)} while VMs keep running`;
 }
 
+/** Shown for a fleet, or if a user has set it. */
+function outagesText({ cluster: { settings }, hosts }: ClusterStatus): string | undefined {
+  const isFleet = hosts.filter((host) => host.settings.role === 'agent').length > DIRECT_HOSTS;
+  if (!isFleet && settings.outageWaitSeconds === undefined) return undefined;
+  const seconds = outageWaitSeconds(settings);
+  const wait = seconds === 0 ? 'do not wait' : `wait for ${formatSpan(seconds * 1000)}`;
+  return `if most of over ${DIRECT_HOSTS} agents are lost, failovers ${wait}`;
+}
+
 /** How the host that answers makes sure that a read is not behind. */
 function readsText({ name, reads }: ClusterStatus['local']): string {
   return reads === 'lease'
@@ -97,6 +107,7 @@ export function clusterText(
   const fields = renderFields([
     ['Cluster', `${cluster.name} (${cluster.id}), ${formatAge(cluster.createdAtMs, nowMs)} old`],
     ['Leader', status.leader === null ? paint('bad', 'none') : status.leader.name],
+    ['Relay', local.relay && `${local.name} follows ${local.relay}`],
     ['Quorum', quorumText(status.quorum, status.leader !== null, paint)],
     ['Meanwhile', status.leader === null ? withoutQuorumText(local) : undefined],
     ...unwarned.map((host) => ['Host', absenceText(host)] as const),
@@ -110,6 +121,7 @@ export function clusterText(
     ['Overcommit', vcpuOvercommit === undefined ? undefined : `${vcpuOvercommit} vcpu per thread by default`],
     ['Leases', leasesText(cluster.settings)],
     ['Restarts', restartsText(cluster.settings)],
+    ['Outages', outagesText(status)],
     ['Address', cluster.settings.address || undefined],
     ['nixpkgs', sourceText(status, 'nixpkgs')],
     ['microvm.nix', sourceText(status, 'microvm')],

@@ -211,6 +211,8 @@ export const localStatusSchema = z.object({
   takenOut: z.literal(true).optional(),
   /** Set while it runs its VMs without a quorum, because an operator has said that all other hosts are off. */
   runsAlone: z.literal(true).optional(),
+  /** On an agent of a large cluster: the server that it follows. */
+  relay: z.string().optional(),
 });
 /** The host that answers. */
 export type LocalStatus = z.infer<typeof localStatusSchema>;

@@ -68,7 +68,7 @@ function silenced(left: number, directHosts = 3) {
   };
 }
 
-t.test('if nearly all agents of a fleet are silent, they keep their VMs and turns for three minutes', async (t) => {
+t.test('if most agents of a fleet are silent, they keep their VMs and turns for three minutes', async (t) => {
   const { cluster, state, agents, waits } = silenced(2);
   t.same([waits(179_999), waits(180_000)], [true, false]);
   const step = { type: 'skip', hostId: 2 } as const;
@@ -76,7 +76,7 @@ t.test('if nearly all agents of a fleet are silent, they keep their VMs and turn
   t.notOk(agents.isTooEarly(state, { type: 'hostReachable', hostId: 3, reachable: false }, 20_000), 'users are told');
   cluster.apply({ type: 'hostDrain', name: 'n2', mode: 'evacuate', parallel: 1, deadlineMs: 2e12 });
   t.notOk(waits(20_000), 'a user need not wait');
-  t.notOk(silenced(3).waits(20_000), 'fewer are silent');
+  t.same([silenced(5).waits(20_000), silenced(6).waits(20_000)], [true, false], 'three in four');
   t.notOk(silenced(0, 20).waits(20_000), 'a smaller cluster');
 });
 
@@ -89,7 +89,7 @@ t.test('after an outage of some seconds, a late agent still has its three minute
 
 t.test('after a moment of silence, the wait ends when no more agents arrive', async (t) => {
   const { hear, waits } = silenced(0);
-  hear(3, 5_000);
+  hear(6, 5_000);
   t.same([waits(8_999), waits(9_000)], [true, false]);
   hear(0, 23_000);
   t.ok(waits(30_000, 21), 'the link fails again');
@@ -128,4 +128,24 @@ t.test('after a longer outage, the first agents to return do not get the VMs of 
   t.ok(agents.isTooEarly(state, { type: 'vmUseReplica', name: 'web', snapshot: 's1' }, 601_000));
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
   t.equal(placed(601_000), 1);
+});
+
+t.test('a new value of outage-wait counts for the present outage', async (t) => {
+  const { cluster, waits } = silenced(2);
+  cluster.apply({ type: 'clusterSet', settings: { outageWaitSeconds: 600 } });
+  t.same([waits(599_999), waits(600_000)], [true, false]);
+  cluster.apply({ type: 'clusterSet', settings: { outageWaitSeconds: 0 } });
+  t.notOk(waits(20_000));
+});
+
+t.test('a leader that is elected while the agents return waits for the rest of their time', async (t) => {
+  const { cluster, state, agents, unreachable, hear, waits } = silenced(0);
+  for (let hostId = 2; hostId <= 21; hostId++) {
+    cluster.apply({ type: 'hostReachable', hostId, reachable: false });
+    unreachable.set(hostId, 4_000);
+  }
+  agents.watch(state, 4_000);
+  agents.clear();
+  hear(15, 60_000);
+  t.same([waits(183_999), waits(184_000), waits(70_000, 21)], [true, false, false]);
 });

@@ -1,17 +1,17 @@
 /** What a leader knows of agents from their relays. */
 
 import type { Command } from '../machine/command.ts';
+import { agentsOf, isExpectedBack } from '../machine/host/agents.ts';
 import { inForce } from '../machine/in-force.ts';
-import { memo } from '../machine/state/memo.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Host } from '../model/host.ts';
 import { leaseTimingOf } from '../model/lease-timing.ts';
+import { isOutage, outageWaitSeconds } from '../model/outage.ts';
 import type { Vm } from '../model/vm.ts';
 import { type LogIndex, NONE, type NodeId } from '../raft/types.ts';
 import { CONTROL_OPTIONS } from './decision.ts';
 import type { UnreachableSince } from './unreachable-since.ts';
 
-/** Longest time in ms for which a leader waits for further agents: after the first report, or in an outage. */
+/** Longest time in ms for which a leader waits for further agents after the first report. */
 const RETURN_MS = 180_000;
 /** Longest gap in ms between two arrivals, per agent that has arrived. An agent may pause as long between two dials. */
 const GAP_MS = 30;
@@ -19,17 +19,11 @@ const GAP_MS = 30;
 const BOOT_GAP_MS = 30_000;
 /** Time in ms per host after the start of this daemon, during which agents may still be dialling it. */
 const START_MS = 60;
-/** In an outage, at most this share of the agents is heard. The silence is noticed before a lease has ended. */
-const OUTAGE = { heard: 0.1, silentMs: 2_500 };
+/** Time in ms after which an agent counts as silent. That is before its lease ends. */
+const SILENT_MS = 2_500;
 
-const agentsOf = memo((state) =>
-  [...state.hosts()].filter(({ settings }) => settings.role === 'agent').map(({ id }) => id),
-);
-
-/** Whether this is an agent that no user has shut down, evacuated or removed. */
-function isExpectedBack(host: Host | undefined): boolean {
-  if (host?.settings.role !== 'agent' || host.guestsOff === true || host.drain?.mode === 'evacuate') return false;
-  return host.membership !== 'leaving' && host.membership !== 'lost';
+function waitMsOf(state: ClusterState): number {
+  return outageWaitSeconds(state.cluster?.settings) * 1000;
 }
 
 /** The knowledge of one leader. Times are monotonic, in ms. */
@@ -47,6 +41,9 @@ export class RelayedAgents {
   #outageMs: number | undefined;
   /** When it last saw an outage that was longer than that. */
   #longOutageMs: number | undefined;
+  /** When the log last showed an outage. An election does not end that knowledge. */
+  #loggedOutageMs = Number.NEGATIVE_INFINITY;
+  #watchedVersion = -1;
   /** The first pass of this leader. */
   #ledMs: number | undefined;
   #firstMs = 0;
@@ -61,7 +58,7 @@ export class RelayedAgents {
   reported(id: NodeId, applied: LogIndex, nowMs: number): void {
     this.#reportedMs.set(id, nowMs);
     if (!this.applied.has(id)) {
-      const mayBeginReturn = this.applied.size <= OUTAGE.heard * this.#agents.length && nowMs >= this.#waitsUntilMs;
+      const mayBeginReturn = isOutage(this.applied.size, this.#agents.length, 0) && nowMs >= this.#waitsUntilMs;
       if (this.applied.size === 0 || mayBeginReturn) this.#firstMs = nowMs;
       // If agents keep arriving, the servers are busy with handshakes, and a short gap does not mean that all are back.
       const arrivingMs = nowMs < this.#waitsUntilMs ? nowMs - this.#firstMs : 0;
@@ -71,21 +68,32 @@ export class RelayedAgents {
     this.applied.set(id, applied);
   }
 
+  /** Call this on each tick of a server, whoever leads. */
+  watch(state: ClusterState, nowMs: number): void {
+    if (state.hostsVersion === this.#watchedVersion) return;
+    this.#watchedVersion = state.hostsVersion;
+    if (state.hostIds('unreachable').size * 2 <= this.#directHosts || !inForce(state, 6)) return;
+    const waitMs = waitMsOf(state);
+    const expected = agentsOf(state).filter((id) => nowMs - (this.#unreachable.of(id) ?? nowMs) < waitMs);
+    const left = expected.filter((id) => this.#unreachable.of(id) === null);
+    if (isOutage(left.length, expected.length, this.#directHosts)) this.#loggedOutageMs = nowMs;
+  }
+
   /**
-   * Call this before each pass. If nearly all agents of a fleet are silent, the servers' own link is the likely cause. A
+   * Call this before each pass. If most agents of a fleet are silent, the servers' own link is the likely cause. A
    * failover would then restart every VM, on the first few hosts that return.
    */
   look(state: ClusterState, nowMs: number): void {
     this.#ledMs ??= nowMs;
     this.#agents = state.hostCount > this.#directHosts && inForce(state, 6) ? agentsOf(state) : [];
-    const sinceMs = nowMs - Math.min(OUTAGE.silentMs, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
+    const sinceMs = nowMs - Math.min(SILENT_MS, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
+    const waitMs = waitMsOf(state);
     let [expected, heard] = [0, 0];
     for (const id of this.#agents) {
-      if (this.#lostMs(id, nowMs) < RETURN_MS) expected++;
+      if (this.#lostMs(id, nowMs) < waitMs) expected++;
       if ((this.#reportedMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs) heard++;
     }
-    const isOutage = expected > this.#directHosts && heard <= OUTAGE.heard * expected;
-    if (!isOutage) this.#outageMs = undefined;
+    if (!isOutage(heard, expected, this.#directHosts)) this.#outageMs = undefined;
     else if (this.#outageMs === undefined) {
       this.#outageMs = nowMs;
       // All must arrive again. Even the last agents to report may be cut off.
@@ -111,9 +119,10 @@ export class RelayedAgents {
 
   /** Whether a host keeps its VMs for now, although it has no lease. */
   isAwaited(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    const isLate = !this.applied.has(id) && nowMs - (this.#longOutageMs ?? Number.NEGATIVE_INFINITY) < RETURN_MS;
+    const lastOutageMs = Math.max(this.#loggedOutageMs, this.#longOutageMs ?? Number.NEGATIVE_INFINITY);
+    const isLate = !this.applied.has(id) && nowMs - lastOutageMs < waitMsOf(state);
     const isAffected = this.#outageMs !== undefined || isLate;
-    if (isAffected && this.#lostMs(id, nowMs) < RETURN_MS && isExpectedBack(state.host(id))) return true;
+    if (isAffected && this.#lostMs(id, nowMs) < waitMsOf(state) && isExpectedBack(state.host(id))) return true;
     return this.#mayBeOnItsWay(state, id, nowMs);
   }
 
@@ -137,7 +146,7 @@ export class RelayedAgents {
 
   /** Whether a VM that has lost its agent should get no other host yet, because the agents of a fleet are returning. */
   awaitsHost(state: ClusterState, vm: Vm | undefined, nowMs: number): boolean {
-    const gapMs = this.#longOutageMs === undefined ? 0 : BOOT_GAP_MS;
+    const gapMs = this.#longOutageMs === undefined ? 0 : Math.min(BOOT_GAP_MS, waitMsOf(state));
     if (!this.#isFleet || nowMs >= this.#waitsUntilMs + gapMs) return false;
     const host = state.host(vm?.takenFrom?.hostId ?? NONE);
     return host?.reachable === false && isExpectedBack(host);

@@ -170,6 +170,7 @@ export class HostLoop {
     return {
       role: node.role,
       leaderId: this.#leader,
+      relayId: this.#relays.following?.choice.relay,
       term: node.term,
       commitIndex: node.committed,
       appliedIndex: applied.index,

@@ -86,6 +86,7 @@ export class LeaderControl {
   look(state: ClusterState, nowMs: number): void {
     this.#reachability.look(state, nowMs);
     this.relayed.startedMs ??= nowMs;
+    if (state.host(this.#options.hostId)?.settings.role !== 'agent') this.relayed.watch(state, nowMs);
   }
 
   /** The stream to another host has opened or broken. */

@@ -1,8 +1,10 @@
 /**
  * Options of a loop, with their units. The daemon takes them from its configuration, the simulator from its scenario.
  */
+
 import { COMMAND_FORMATS } from '../machine/command.ts';
 import type { FormatRange } from '../machine/format-range.ts';
+import { DIRECT_HOSTS } from '../model/outage.ts';
 import type { PeerAddress } from '../ports/transport.ts';
 import type { CompactionOptions } from './compaction.ts';
 
@@ -64,6 +66,6 @@ export const DEFAULT_LOOP_OPTIONS = {
   reads: 'quorum',
   controlTicks: 4,
   loadPerTick: 8,
-  directHosts: 16,
+  directHosts: DIRECT_HOSTS,
   commandFormats: COMMAND_FORMATS,
 } as const satisfies Partial<LoopOptions>;

@@ -169,6 +169,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   ...ofFormat3('hostReport', 'facts', FACTS, 'omit'),
   ...ofFormat3('hostJoin', 'facts', FACTS, 'omit'),
   { command: 'clusterSet', path: ['settings', 'vcpuOvercommit'], since: 6, before: 'refuse' },
+  { command: 'clusterSet', path: ['settings', 'outageWaitSeconds'], since: 6, before: 'refuse' },
   { command: 'clusterSet', path: ['settings', 'address'], since: 3, before: 'refuse' },
   ...ofFormat3('networkCreate', 'spec', ['link', 'rules', 'open', 'shape'], 'refuse'),
   ...ofFormat3('networkSet', 'changes', ['rules', 'addRule', 'force', 'removeRule', 'default', 'shape'], 'refuse'),

@@ -30,6 +30,8 @@ export const clusterSettingsSchema = z.strictObject({
   fenceMarginMs: z.int().min(100).max(10_000).optional(),
   /** Lifetime in seconds of the lease for a planned restart of n3xd, 0 for none; see `restart-lease.ts`. */
   restartLeaseSeconds: restartLeaseSchema.optional(),
+  /** Seconds for which agents keep their VMs if most of them are lost, 0 for none; see `outage.ts`. */
+  outageWaitSeconds: z.int().min(0).max(3_600).optional(),
   /** Virtual CPUs per thread, on hosts that configure neither `overcommit.vcpu` nor `capacity.vcpu`. 1 when absent. */
   vcpuOvercommit: overcommitSchema.optional(),
   /** The address that follows the leader. Absent or empty for none. */

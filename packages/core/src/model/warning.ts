@@ -3,6 +3,7 @@ import { z } from 'zod';
 
 /** The severity of each code. Codes are part of the interface. */
 export const WARNING_CODES = {
+  AgentsLost: 'error',
   HostUnreachable: 'error',
   HostBehind: 'error',
   HostLost: 'error',

@@ -11,12 +11,17 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'uplink-fails-all-over', summary: 'the leader takes the VMs of all agents when it hears none of them' },
     ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3, durationMs: 45_000 },
-    rewrites: [{ find: 'heard <= OUTAGE.heard * expected', replace: 'false' }],
+    rewrites: [{ find: 'left * 4 <= agents', replace: 'false' }],
   },
   {
     ...{ name: 'late-agents-lose-vms', summary: 'after an outage, the leader waits only for the first agents' },
     ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3, durationMs: 45_000 },
     rewrites: [{ find: '!== undefined || isLate;', replace: '!== undefined;' }],
+  },
+  {
+    ...{ name: 'election-ends-outage', summary: 'a new leader does not know that the agents are returning' },
+    ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3, durationMs: 45_000 },
+    rewrites: [{ find: 'this.#loggedOutageMs = nowMs;', replace: 'return;' }],
   },
   {
     ...{ name: 'bursts-pass', summary: 'the leader takes all changes, however far an agent is behind' },

@@ -1,4 +1,4 @@
-/** The servers of a fleet lose their link to all agents, which then return one after the other. */
+/** The servers of a fleet lose their link to all agents, which then return one after the other. The leader may change meanwhile. */
 
 import type { Random } from '@n3x/core/base/random';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
@@ -27,6 +27,7 @@ export function uplinkParts(world: () => World, random: Random, isCalm: boolean)
       timeline.after(backMs, () => {
         cut.delete(id);
         mend();
+        if (cut.size === 2 && random.below(2) === 0) world().leader?.input({ type: 'handOver' });
       });
     }
   };

@@ -1,22 +1,25 @@
 import t from 'tap';
 import { SeededRandom } from '../../base/random.ts';
 import { NONE } from '../../raft/types.ts';
-import type { FollowMessage } from '../../wire/peer-message.ts';
+import type { FollowMessage, RaftPeerMessage } from '../../wire/peer-message.ts';
 import { Following } from './following.ts';
 
 const LEADER = 1;
 
 /** An agent that has reached no server for 10 s, and then gets an answer from `first`. */
-function returning(hostCount: number, first: number) {
+function returning(hostCount: number, first: number, term = 1) {
+  const told: [to: number, term: number][] = [];
   let [nowMs, beat] = [0, 0];
   const connected = new Set<number>();
   const nothing = () => undefined;
   const parts = {
-    ...{ hostId: 9, random: new SeededRandom(1), consensus: { applied: { index: 1 } }, journal: { log: nothing } },
+    ...{ hostId: 9, random: new SeededRandom(1), journal: { log: nothing } },
+    consensus: { applied: { index: 1, term: 1 }, node: { term } },
     ...{ runsAlone: nothing, renewLease: nothing, leaderChanged: nothing, state: () => ({ hostCount, host: nothing }) },
     transport: {
-      send: (_to: number, message: FollowMessage) => {
-        beat = Math.max(beat, message.beat);
+      send: (to: number, message: FollowMessage | RaftPeerMessage) => {
+        if (message.type === 'raft') told.push([to, message.message.term]);
+        else beat = Math.max(beat, message.beat);
       },
     },
   };
@@ -33,7 +36,7 @@ function returning(hostCount: number, first: number) {
   connected.add(first);
   following.stream(first, true);
   run(100, true);
-  return { following, run };
+  return { following, run, told };
 }
 
 t.test('in a fleet, an agent that is back leaves the servers to the others before it dials a spare', async (t) => {
@@ -62,4 +65,13 @@ t.test('a dial gets five seconds before a review takes it for a failure', async 
   t.equal(following.choice.linked, linked);
   run(4_000, true);
   t.not(following.choice.linked, linked);
+});
+
+t.test('only an agent that stays ahead in terms dials the leader and tells it so', async (t) => {
+  for (const term of [1, 2]) {
+    const { following, run, told } = returning(1_000, 2, term);
+    t.same(told, []);
+    run(1_500, true);
+    t.same([told, following.choice.linked.includes(LEADER)], term === 1 ? [[], false] : [[[LEADER, 2]], true]);
+  }
 });

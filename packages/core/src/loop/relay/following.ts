@@ -7,7 +7,7 @@ import { backoffDelay } from '../../base/backoff.ts';
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
 import { hostZone } from '../../model/host.ts';
 import { leaseTimingOf, renewEveryMs } from '../../model/lease-timing.ts';
-import { NONE, type NodeId } from '../../raft/types.ts';
+import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 import type { ConfirmMessage, FeedMessage, FollowMessage, SnapshotChunk } from '../../wire/peer-message.ts';
 import { RelayChoice, type RelayView } from './choice.ts';
 import type { RelayParts } from './parts.ts';
@@ -40,6 +40,7 @@ export class Following {
   #beatMs = Number.NEGATIVE_INFINITY;
   #waitingSinceMs: number | null = null;
   #failures = 0;
+  #beatsAhead = 0;
   /** The last piece of a snapshot, and when it first came. */
   #piece = -1;
   #pieceMs = Number.NEGATIVE_INFINITY;
@@ -155,6 +156,22 @@ export class Following {
     this.choice.answered(from);
     if (from === this.choice.relay) this.#waitingSinceMs = null;
     if (isNews) this.#parts.leaderChanged(leader);
+    this.#compareTerms(index, leader);
+  }
+
+  /**
+   * A former voter may be ahead in terms, and only an election ends that. It should not come when the cluster next needs this
+   * host's vote. So the agent tells the leader its term, as a direct follower does. The entry at `index` has the leader's term.
+   */
+  #compareTerms(index: LogIndex, to: NodeId): void {
+    const { hostId: from, consensus, transport } = this.#parts;
+    const { term } = consensus.node;
+    if (consensus.applied.term >= term) this.#beatsAhead = 0;
+    else if (consensus.applied.index >= index) this.#beatsAhead++;
+    if (this.#beatsAhead < 2) return;
+    this.choice.linkAll(this.#view);
+    const message = { type: 'MsgAppResp', from, to, term, index: 0, reject: false, rejectHint: 0, logTerm: 0 } as const;
+    transport.send(to, { type: 'raft', message });
   }
 
   fed(from: NodeId, { term, after, entries }: FeedMessage): void {

@@ -1,6 +1,8 @@
 /** Settings of the whole cluster. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type LeaseTiming, leaderLimitMs, leaseTimingOf, leaseTimingProblem } from '../../model/lease-timing.ts';
+import { outageWaitSeconds } from '../../model/outage.ts';
 import { DEFAULT_STRATEGY } from '../../model/placement.ts';
 import { restartLeaseProblem, restartLeaseSeconds } from '../../model/restart-lease.ts';
 import type { Entry } from '../kind.ts';
@@ -54,6 +56,9 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
   if (waited !== waits) {
     tx.event(about, 'RestartLeaseChanged', `n3xd may take ${waits} s to restart, ${waited} s before`);
   }
+  const [kept, keeps] = [outageWaitSeconds(before), outageWaitSeconds(after)];
+  if (kept !== keeps)
+    tx.event(about, 'OutageWaitChanged', `if most agents are lost, failovers wait ${keeps} s, ${kept} s before`);
   return done();
 }
 

@@ -1,0 +1,14 @@
+/** The hosts with the role `agent`. */
+import type { Host } from '../../model/host.ts';
+import { memo } from '../state/memo.ts';
+
+/** Their ids. */
+export const agentsOf = memo((state) =>
+  [...state.hosts()].filter(({ settings }) => settings.role === 'agent').map(({ id }) => id),
+);
+
+/** Whether this is an agent that no user has shut down, evacuated or removed. */
+export function isExpectedBack(host: Host | undefined): boolean {
+  if (host?.settings.role !== 'agent' || host.guestsOff === true || host.drain?.mode === 'evacuate') return false;
+  return host.membership !== 'leaving' && host.membership !== 'lost';
+}
