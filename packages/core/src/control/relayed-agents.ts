@@ -43,6 +43,8 @@ export class RelayedAgents {
   #longOutageMs: number | undefined;
   /** When the log last showed an outage. An election does not end that knowledge. */
   #loggedOutageMs = Number.NEGATIVE_INFINITY;
+  /** When this host last had been without a quorum for long. An outage at that time is not in the log. */
+  #leaderlessMs = Number.NEGATIVE_INFINITY;
   #watchedVersion = -1;
   /** The first pass of this leader. */
   #ledMs: number | undefined;
@@ -69,7 +71,9 @@ export class RelayedAgents {
   }
 
   /** Call this on each tick of a server, whoever leads. */
-  watch(state: ClusterState, nowMs: number): void {
+  watch(state: ClusterState, nowMs: number, noQuorumSinceMs: number | null): void {
+    const sinceMs = Math.max(noQuorumSinceMs ?? nowMs, this.startedMs ?? nowMs);
+    if (nowMs - sinceMs >= CONTROL_OPTIONS.lostAfterMs) this.#leaderlessMs = nowMs;
     if (state.hostsVersion === this.#watchedVersion) return;
     this.#watchedVersion = state.hostsVersion;
     if (state.hostIds('unreachable').size * 2 <= this.#directHosts || !inForce(state, 6)) return;
@@ -99,6 +103,7 @@ export class RelayedAgents {
       // All must arrive again. Even the last agents to report may be cut off.
       this.applied.clear();
     } else if (nowMs - this.#outageMs >= CONTROL_OPTIONS.lostAfterMs) this.#longOutageMs = nowMs;
+    if (expected > this.#directHosts && nowMs - this.#leaderlessMs < SILENT_MS) this.#longOutageMs = nowMs;
   }
 
   /** For how long an agent has been silent or unreachable. An election does not restart the latter. */
@@ -119,8 +124,9 @@ export class RelayedAgents {
 
   /** Whether a host keeps its VMs for now, although it has no lease. */
   isAwaited(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    const lastOutageMs = Math.max(this.#loggedOutageMs, this.#longOutageMs ?? Number.NEGATIVE_INFINITY);
-    const isLate = !this.applied.has(id) && nowMs - lastOutageMs < waitMsOf(state);
+    const isStillAway = (this.#unreachable.of(id) ?? Number.POSITIVE_INFINITY) <= this.#loggedOutageMs;
+    const isRecent = nowMs - (this.#longOutageMs ?? Number.NEGATIVE_INFINITY) < waitMsOf(state);
+    const isLate = !this.applied.has(id) && (isStillAway || isRecent);
     const isAffected = this.#outageMs !== undefined || isLate;
     if (isAffected && this.#lostMs(id, nowMs) < waitMsOf(state) && isExpectedBack(state.host(id))) return true;
     return this.#mayBeOnItsWay(state, id, nowMs);

@@ -121,9 +121,10 @@ export class HostLease {
     this.#lastSentMs = null;
   }
 
-  /** Whether the next renewal was due before this answer came. Ask before {@link granted}. */
-  isLate({ bootId, sequence, renewMs }: LeaseGrantMessage, nowMs: number): boolean {
-    return bootId === this.#bootId && nowMs - (this.#sentAt.get(sequence) ?? nowMs) > renewMs;
+  /** How long this answer took; undefined for a stale one. Ask before {@link granted}. */
+  delayOf({ bootId, sequence }: LeaseGrantMessage, nowMs: number): number | undefined {
+    const sentAtMs = this.#sentAt.get(sequence);
+    return bootId !== this.#bootId || sentAtMs === undefined ? undefined : nowMs - sentAtMs;
   }
 
   /** Handles the leader's answer. */

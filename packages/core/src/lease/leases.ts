@@ -91,7 +91,7 @@ export class Leases {
     return this.#isNeeded;
   }
 
-  /** Whether the last two grants of this leader were late. */
+  /** Whether two grants of this leader came after the next renewal was due, and none came quickly since the first. */
   get areLate(): boolean {
     return this.#lateGrants >= 2;
   }
@@ -137,7 +137,10 @@ export class Leases {
   received(from: NodeId, message: LeaseMessage): void {
     if (message.type === 'leaseRenew') this.#keeper.renewal(from, message);
     else {
-      this.#lateGrants = this.#own.isLate(message, this.#nowMs) ? this.#lateGrants + 1 : 0;
+      // On the same link, a grant takes two round trips or four, depending on the leader's other reads.
+      const delayMs = this.#own.delayOf(message, this.#nowMs) ?? message.renewMs;
+      if (delayMs > message.renewMs) this.#lateGrants++;
+      else if (delayMs < message.renewMs / 2) this.#lateGrants = 0;
       this.#own.granted(message);
     }
   }

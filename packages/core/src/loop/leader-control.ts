@@ -83,10 +83,10 @@ export class LeaderControl {
   }
 
   /** Updates who is reachable. Call this on each tick, even while another host is leader. */
-  look(state: ClusterState, nowMs: number): void {
+  look(state: ClusterState, nowMs: number, noQuorumSinceMs: number | null): void {
     this.#reachability.look(state, nowMs);
     this.relayed.startedMs ??= nowMs;
-    if (state.host(this.#options.hostId)?.settings.role !== 'agent') this.relayed.watch(state, nowMs);
+    if (state.host(this.#options.hostId)?.settings.role !== 'agent') this.relayed.watch(state, nowMs, noQuorumSinceMs);
   }
 
   /** The stream to another host has opened or broken. */

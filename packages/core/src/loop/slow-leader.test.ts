@@ -31,21 +31,27 @@ t.test('a voter campaigns once, when a majority has agreed in this round', async
   t.same([tick(100), tick(150)], [true, false]);
 });
 
-t.test('a voter that has agreed with another one leaves the campaign to it', async (t) => {
-  const { tick, hear } = voter();
-  tick(0);
-  hear(3, { isAnswer: false });
-  for (const from of [3, 4, 5]) hear(from);
-  t.notOk(tick(50));
+t.test('of two voters that ask together, the one with the lower id campaigns', async (t) => {
+  for (const other of [1, 3]) {
+    const { tick, hear } = voter();
+    tick(0, { leader: 5 });
+    hear(other, { isAnswer: false });
+    for (const from of [1, 3, 4]) hear(from);
+    t.equal(tick(50, { leader: 5 }), other === 3);
+  }
 });
 
-t.test('the next leader has a minute', async (t) => {
+t.test('the next leader has a minute, and the one after it two', async (t) => {
   const { sent, tick } = voter();
   tick(0);
   for (const nowMs of [1_000, 60_999]) tick(nowMs, { term: 8, leader: 3 });
   t.equal(sent.length, 3);
   tick(61_000, { term: 8, leader: 3 });
   t.same(sent.slice(3), [1, 4, 5]);
+  for (const nowMs of [62_000, 181_999]) tick(nowMs, { term: 9 });
+  t.equal(sent.length, 6);
+  tick(182_000, { term: 9 });
+  t.equal(sent.length, 9);
 });
 
 t.test('a host neither asks nor agrees with timely grants, reads by lease, no vote or changing voters', async (t) => {

@@ -1,16 +1,17 @@
 /**
  * Replaces a leader that grants leases too slowly. When a link slows down gradually, heartbeats still arrive at their usual
- * rate, so Raft notices nothing. But a renewal takes up to three round trips, and every lease in the cluster would end.
+ * rate, so Raft notices nothing. But a renewal takes several round trips, and every lease in the cluster would end.
  *
  * A voter asks the others before it campaigns. If only its own link is slow, or all links are, an election would only do harm.
  */
+import { backoffDelay } from '../base/backoff.ts';
 import type { Random } from '../base/random.ts';
 import { type ConfState, NONE, type NodeId, type Term } from '../raft/types.ts';
 import type { SlowLeaderMessage } from '../wire/peer-message.ts';
 import type { LoopOptions } from './options.ts';
 
-/** Time in ms after a slow leader during which the next one may be slow too. The cause may be its load. */
-const REST_MS = 60_000;
+/** Time in ms after a slow leader during which the next one may be slow too. The cause may be its load, so it doubles. */
+const REST_MS = [60_000, 3_600_000] as const;
 
 /** What a host knows at a tick. */
 export interface SlowLeaderView {
@@ -37,6 +38,7 @@ export class SlowLeader {
   readonly #agreed = new Set<NodeId>();
   #closesMs = 0;
   #asksMs = 0;
+  #rests = 0;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: Options, random: Random, send: Send) {
@@ -45,11 +47,16 @@ export class SlowLeader {
     this.#send = send;
   }
 
+  /** The term whose leader this host wanted to replace at the last tick. */
+  get term(): Term | undefined {
+    return this.#view?.term;
+  }
+
   /** Asks the other voters if that is due. True if this host should campaign now. */
   tick(view: SlowLeaderView): boolean {
     const { hostId, electionTicks, tickMs } = this.#options;
     const { leader, term, confState, nowMs } = view;
-    if (this.#view !== undefined && this.#view.term !== term) this.#restsUntilMs = nowMs + REST_MS;
+    if (this.#view !== undefined && this.#view.term !== term) this.#rest(nowMs);
     const wasWanted = this.#view !== undefined;
     this.#view = this.#wantsAnother(view) ? view : undefined;
     if (this.#view === undefined) return false;
@@ -59,8 +66,8 @@ export class SlowLeader {
       return true;
     }
     if (nowMs < this.#asksMs) return false;
-    // With slower answers, the election could time out.
-    this.#closesMs = nowMs + Math.ceil(electionTicks / 2 + 1) * tickMs;
+    // With slower answers, the change would take longer than the rest of the leases.
+    this.#closesMs = nowMs + Math.ceil(electionTicks * 0.4) * tickMs;
     this.#asksMs = this.#closesMs + (1 + this.#random.below(electionTicks)) * tickMs;
     this.#agreed.add(hostId);
     const question = { type: 'slowLeader', term, round: ++this.#round, isAnswer: false } as const;
@@ -72,10 +79,15 @@ export class SlowLeader {
   received(from: NodeId, message: SlowLeaderMessage): void {
     if (this.#view?.term !== message.term || !this.#view.confState.voters.includes(from)) return;
     if (!message.isAnswer) {
-      // Two candidates would split the vote.
-      this.#agreed.clear();
+      // Two candidates would split the vote, so the lower id goes first.
+      if (from < this.#options.hostId) this.#agreed.clear();
       this.#send(from, { ...message, isAnswer: true });
     } else if (message.round === this.#round && this.#agreed.size > 0) this.#agreed.add(from);
+  }
+
+  #rest(nowMs: number): void {
+    this.#rests = nowMs - this.#restsUntilMs > REST_MS[1] ? 1 : this.#rests + 1;
+    this.#restsUntilMs = nowMs + backoffDelay(this.#rests, REST_MS);
   }
 
   #wantsAnother({ leader, confState, isLate, nowMs }: SlowLeaderView): boolean {

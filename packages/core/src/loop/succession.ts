@@ -1,5 +1,7 @@
 /** The changes of leader that n3x starts itself, because Raft's election timeout would come late or never. */
+
 import type { Ports } from '../ports/ports.ts';
+import { NONE } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
 import { HandOver } from './hand-over.ts';
 import { LeaderLoss } from './leader-loss.ts';
@@ -29,6 +31,8 @@ export class Succession {
     if (step !== undefined) consensus.leaderLost(step);
     this.handOver.tick(consensus, nowMs);
     const [term, isLate] = [node.term, hasLateGrants && !consensus.isDiskSlow];
+    // This host has refused its vote, because it got further entries meanwhile. Leases cannot wait for a timeout.
+    if (this.slow.term === term - 1 && leader === NONE && node.status().vote === NONE) node.campaign();
     if (!this.slow.tick({ leader, term, confState: applied.confState, isLate, nowMs })) return;
     this.#journal.log('warn', 'raft.leaderSlow', { leader, term });
     // As in a transfer, the others must vote although they hear the leader.

@@ -112,6 +112,6 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
       summary: 'voters depose a leader although their own links are as slow',
       ...CONGESTED,
     },
-    rewrites: [{ find: 'Math.ceil(electionTicks / 2 + 1) * tickMs', replace: '3_000' }],
+    rewrites: [{ find: 'Math.ceil(electionTicks * 0.4) * tickMs', replace: '3_000' }],
   },
 ];

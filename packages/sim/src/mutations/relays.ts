@@ -24,6 +24,13 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'this.#loggedOutageMs = nowMs;', replace: 'return;' }],
   },
   {
+    ...{ name: 'agent-keeps-slow-relay', summary: 'an agent gets used to a relay that becomes slower and slower' },
+    ...{ budget: 200, workload: 'relay-congestion', profile: 'calm', hosts: 3, durationMs: 50_000 },
+    rewrites: [
+      { find: 'else this.choice.answeredLate(from, this.#view);', replace: 'else this.choice.answered(from);' },
+    ],
+  },
+  {
     ...{ name: 'bursts-pass', summary: 'the leader takes all changes, however far an agent is behind' },
     ...{ budget: 30, workload: 'relay-bursts', profile: 'calm', hosts: 3 },
     rewrites: [{ find: 'this.#tickBytes >= this.#roomBytes &&', replace: 'false &&' }],

@@ -19,7 +19,8 @@ export function uplinkParts(world: () => World, random: Random, isCalm: boolean)
   const lose = (): void => {
     const { hosts, network, timeline, leader } = world();
     let backMs = drawn(LASTS_MS);
-    for (const { id } of hosts) {
+    // The first hosts have most VMs, so they return last.
+    for (const { id } of hosts.toReversed()) {
       if (leader?.loop?.state.host(id)?.settings.role !== 'agent') continue;
       const mend = network.block((from, to) => from === id || to === id);
       cut.add(id);

@@ -46,6 +46,14 @@ export class RelayChoice {
     this.#failedMs.delete(id);
   }
 
+  /** A relay has confirmed a heartbeat after the next was due. Only a trial of the spare shows whose link is slow. */
+  answeredLate(id: NodeId, view: RelayView): void {
+    const spare = this.linked.find((one) => one !== id && view.connected.has(one) && !this.#hasFailed(one, view));
+    if (id !== this.relay || spare === undefined) return;
+    this.#failedMs.set(id, view.nowMs);
+    this.relay = spare;
+  }
+
   /** The relay in use does not answer. Takes the spare, or connects to one more relay if that has failed too. */
   failed(view: RelayView): void {
     this.#failedMs.set(this.relay, view.nowMs);

@@ -41,6 +41,7 @@ export class Following {
   #waitingSinceMs: number | null = null;
   #failures = 0;
   #beatsAhead = 0;
+  #confirmedIndex = 0;
   /** The last piece of a snapshot, and when it first came. */
   #piece = -1;
   #pieceMs = Number.NEGATIVE_INFINITY;
@@ -153,8 +154,9 @@ export class Following {
     this.#confirmedMs = this.#nowMs;
     this.#roundTripMs = isNews && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
     this.#failures = 0;
-    this.choice.answered(from);
     if (from === this.choice.relay) this.#waitingSinceMs = null;
+    if (isNews || this.#roundTripMs <= this.#everyMs) this.choice.answered(from);
+    else this.choice.answeredLate(from, this.#view);
     if (isNews) this.#parts.leaderChanged(leader);
     this.#compareTerms(index, leader);
   }
@@ -167,7 +169,9 @@ export class Following {
     const { hostId: from, consensus, transport } = this.#parts;
     const { term } = consensus.node;
     if (consensus.applied.term >= term) this.#beatsAhead = 0;
-    else if (consensus.applied.index >= index) this.#beatsAhead++;
+    // A confirmation comes before its entries.
+    else if (consensus.applied.index >= this.#confirmedIndex) this.#beatsAhead++;
+    this.#confirmedIndex = index;
     if (this.#beatsAhead < 2) return;
     this.choice.linkAll(this.#view);
     const message = { type: 'MsgAppResp', from, to, term, index: 0, reject: false, rejectHint: 0, logTerm: 0 } as const;

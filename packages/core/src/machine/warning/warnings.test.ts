@@ -12,7 +12,7 @@ t.test('a mirror is degraded while its peer is behind', async (t) => {
   t.match(degraded(), [{ name: 'db', message: 'the second image of volume data on n2 is out of date' }]);
 });
 
-t.test('the loss of most agents says why their VMs wait, and how to end that', async (t) => {
+t.test('the loss of most agents says why their VMs wait, and names the setting', async (t) => {
   const cluster = new SampleCluster();
   const ids = Array.from({ length: 20 }, (_, at) => at + 2);
   for (const id of ids) cluster.join(`n${id}`, { settings: { role: 'agent' } });
@@ -22,7 +22,7 @@ t.test('the loss of most agents says why their VMs wait, and how to end that', a
     return warningsOf(cluster.state, 0).find(({ code }) => code === 'AgentsLost')?.message;
   };
   t.equal(without(14), undefined);
-  t.match(without(15), /^15 of 20 agents .* after 180 s; .*outage-wait=0/);
+  t.match(without(15), /^15 of 20 agents .* first 180 s, .*outage-wait/);
   cluster.apply({ type: 'clusterSet', settings: { outageWaitSeconds: 0 } });
   t.equal(without(20), '20 of 20 agents are unreachable: check the link of the servers');
 });

@@ -134,7 +134,7 @@ function* fleetWarnings(state: ClusterState): Generator<Warning> {
   if (!isOutage(left, left + lost)) return;
   const found = `${lost} of ${agents.length} agents are unreachable: check the link of the servers`;
   const seconds = outageWaitSeconds(cluster.settings);
-  const wait = `. Their VMs fail over only after ${seconds} s; \`n3xctl cluster set outage-wait=0\` ends that wait`;
+  const wait = `. Agents that are lost together keep their VMs for the first ${seconds} s, which is the cluster's outage-wait`;
   yield warning(cluster, 'agents', 'AgentsLost', seconds === 0 ? found : found + wait);
 }
 
