@@ -70,7 +70,7 @@ function outagesText({ cluster: { settings }, hosts }: ClusterStatus): string | 
   if (!isFleet && settings.outageWaitSeconds === undefined) return undefined;
   const seconds = outageWaitSeconds(settings);
   const wait = seconds === 0 ? 'do not wait' : `wait for ${formatSpan(seconds * 1000)}`;
-  return `if most of over ${DIRECT_HOSTS} agents are lost, failovers ${wait}`;
+  return `failovers ${wait} if three in four agents are lost${isFleet ? '' : `, from ${DIRECT_HOSTS + 1} agents on`}`;
 }
 
 /** How the host that answers makes sure that a read is not behind. */

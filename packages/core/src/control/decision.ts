@@ -51,6 +51,8 @@ export interface LeaderView {
   readonly peers: ReadonlyMap<NodeId, PeerView>;
   /** Whether a pending VM should not be placed yet, because its former host may be about to return. */
   readonly awaitsHost?: (vm: Vm) => boolean;
+  /** Whether a lost agent keeps its VMs for now, because most others were lost with it. */
+  readonly isInOutage?: (id: NodeId) => boolean;
   /** Keys of decisions that were carried out but neither applied nor refused yet. */
   readonly inFlight: ReadonlySet<string>;
 }

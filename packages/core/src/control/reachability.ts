@@ -40,11 +40,19 @@ export function planReachability(
     const verdict = judge(host, view, nowMs, options);
     const reachable = verdict === true;
     const trouble = typeof verdict === 'string' && inForce(state, 6) ? verdict : undefined;
-    if (verdict === undefined || (reachable === host.reachable && trouble === host.trouble)) continue;
+    const inOutage = (verdict === false && view.isInOutage?.(host.id)) || undefined;
+    const isKnown = reachable === host.reachable && trouble === host.trouble && inOutage === host.inOutage;
+    if (verdict === undefined || isKnown) continue;
     decisions.push({
       type: 'command',
       key: `reachable/${host.id}`,
-      command: { type: 'hostReachable', hostId: host.id, reachable, ...(trouble === undefined ? {} : { trouble }) },
+      command: {
+        type: 'hostReachable',
+        hostId: host.id,
+        reachable,
+        ...(trouble && { trouble }),
+        ...(inOutage && { inOutage }),
+      },
     });
   }
   return decisions;

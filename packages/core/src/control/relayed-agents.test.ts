@@ -139,25 +139,24 @@ t.test('a new value of outage-wait counts for the present outage', async (t) => 
 });
 
 t.test('a leader that is elected while the agents return waits for the rest of their time', async (t) => {
-  const { cluster, state, agents, unreachable, hear, waits } = silenced(0);
+  const { cluster, agents, unreachable, hear, waits } = silenced(0);
   for (let hostId = 2; hostId <= 21; hostId++) {
-    cluster.apply({ type: 'hostReachable', hostId, reachable: false });
+    cluster.apply({ type: 'hostReachable', hostId, reachable: false, inOutage: true });
     unreachable.set(hostId, 4_000);
   }
-  agents.watch(state, 4_000, null);
   agents.clear();
   hear(15, 60_000);
   t.same([waits(183_999), waits(184_000), waits(70_000, 21)], [true, false, false]);
-  unreachable.set(2, 64_000);
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
   t.notOk(waits(70_000), 'it was back, and is lost again');
 });
 
 t.test('after a lost quorum, late agents get their time too, but not after an ordinary election', async (t) => {
   for (const noQuorumMs of [1_000, 30_000]) {
-    const { state, agents, hear, waits } = silenced(20);
+    const { agents, hear, waits } = silenced(20);
     agents.startedMs = 0;
     agents.clear();
-    agents.watch(state, 60_000, 60_000 - noQuorumMs);
+    agents.watch(60_000, 60_000 - noQuorumMs);
     hear(10, 60_100);
     t.equal(waits(70_000), noQuorumMs === 30_000);
   }

@@ -41,11 +41,8 @@ export class RelayedAgents {
   #outageMs: number | undefined;
   /** When it last saw an outage that was longer than that. */
   #longOutageMs: number | undefined;
-  /** When the log last showed an outage. An election does not end that knowledge. */
-  #loggedOutageMs = Number.NEGATIVE_INFINITY;
-  /** When this host last had been without a quorum for long. An outage at that time is not in the log. */
+  /** When this host last had been without a quorum for long. No leader saw an outage at that time. */
   #leaderlessMs = Number.NEGATIVE_INFINITY;
-  #watchedVersion = -1;
   /** The first pass of this leader. */
   #ledMs: number | undefined;
   #firstMs = 0;
@@ -70,17 +67,11 @@ export class RelayedAgents {
     this.applied.set(id, applied);
   }
 
-  /** Call this on each tick of a server, whoever leads. */
-  watch(state: ClusterState, nowMs: number, noQuorumSinceMs: number | null): void {
-    const sinceMs = Math.max(noQuorumSinceMs ?? nowMs, this.startedMs ?? nowMs);
+  /** Call this on each tick, whoever leads. */
+  watch(nowMs: number, noQuorumSinceMs: number | null): void {
+    this.startedMs ??= nowMs;
+    const sinceMs = Math.max(noQuorumSinceMs ?? nowMs, this.startedMs);
     if (nowMs - sinceMs >= CONTROL_OPTIONS.lostAfterMs) this.#leaderlessMs = nowMs;
-    if (state.hostsVersion === this.#watchedVersion) return;
-    this.#watchedVersion = state.hostsVersion;
-    if (state.hostIds('unreachable').size * 2 <= this.#directHosts || !inForce(state, 6)) return;
-    const waitMs = waitMsOf(state);
-    const expected = agentsOf(state).filter((id) => nowMs - (this.#unreachable.of(id) ?? nowMs) < waitMs);
-    const left = expected.filter((id) => this.#unreachable.of(id) === null);
-    if (isOutage(left.length, expected.length, this.#directHosts)) this.#loggedOutageMs = nowMs;
   }
 
   /**
@@ -122,21 +113,38 @@ export class RelayedAgents {
     return nowMs < this.#waitsUntilMs || (isNew && !this.applied.has(id));
   }
 
+  #hasTimeLeft(state: ClusterState, id: NodeId, nowMs: number): boolean {
+    return this.#lostMs(id, nowMs) < waitMsOf(state) && isExpectedBack(state.host(id));
+  }
+
+  /** Whether an agent is still missing after a long outage, and has time left. The log records that for users and later leaders. */
+  isInOutage(state: ClusterState, id: NodeId, nowMs: number): boolean {
+    const isRecent = nowMs - (this.#longOutageMs ?? Number.NEGATIVE_INFINITY) < waitMsOf(state);
+    const isAffected = isRecent || state.host(id)?.inOutage === true;
+    return isAffected && !this.applied.has(id) && this.#hasTimeLeft(state, id, nowMs);
+  }
+
   /** Whether a host keeps its VMs for now, although it has no lease. */
   isAwaited(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    const isStillAway = (this.#unreachable.of(id) ?? Number.POSITIVE_INFINITY) <= this.#loggedOutageMs;
-    const isRecent = nowMs - (this.#longOutageMs ?? Number.NEGATIVE_INFINITY) < waitMsOf(state);
-    const isLate = !this.applied.has(id) && (isStillAway || isRecent);
-    const isAffected = this.#outageMs !== undefined || isLate;
-    if (isAffected && this.#lostMs(id, nowMs) < waitMsOf(state) && isExpectedBack(state.host(id))) return true;
-    return this.#mayBeOnItsWay(state, id, nowMs);
+    if (this.#outageMs !== undefined && this.#hasTimeLeft(state, id, nowMs)) return true;
+    return this.isInOutage(state, id, nowMs) || this.#mayBeOnItsWay(state, id, nowMs);
+  }
+
+  /** Whether an outage may still turn out short. Otherwise each agent would need two entries. */
+  #isOutageNew(id: NodeId, nowMs: number): boolean {
+    return (
+      this.#reportedMs.has(id) && nowMs - (this.#outageMs ?? Number.NEGATIVE_INFINITY) < CONTROL_OPTIONS.lostAfterMs
+    );
   }
 
   /** Whether a command would give up an agent too early. In an outage, agents do count as unreachable. */
   isTooEarly(state: ClusterState, command: Command, nowMs: number): boolean {
     switch (command.type) {
       case 'hostReachable':
-        return !command.reachable && this.#mayBeOnItsWay(state, command.hostId, nowMs);
+        return (
+          !command.reachable &&
+          (this.#isOutageNew(command.hostId, nowMs) || this.#mayBeOnItsWay(state, command.hostId, nowMs))
+        );
       case 'rolloutControl':
         return this.#isFleet && command.step.type === 'skip' && this.isAwaited(state, command.step.hostId, nowMs);
       case 'vmUseReplica':

@@ -15,7 +15,6 @@ import { Leases } from '../lease/leases.ts';
 import type { RestartLeaseState } from '../lease/restart-lease.ts';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { STATE_CODEC, type StateCodec } from '../machine/state-codec.ts';
 import type { ReadOutcome } from '../ports/client.ts';
@@ -332,7 +331,7 @@ export class HostLoop {
   #tick(nowMs: number, wallMs: number): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
-    this.#succession.tick(this.#consensus, this.#leases.areLate && inForce(this.state, 6), nowMs);
+    this.#succession.tick(this.#consensus, this.state, this.#leases.areLate, nowMs);
     this.#consensus.tick(nowMs);
     // A tick may apply entries, and a list of a past state needs all changes up to the present one.
     this.#publish();

@@ -85,8 +85,7 @@ export class LeaderControl {
   /** Updates who is reachable. Call this on each tick, even while another host is leader. */
   look(state: ClusterState, nowMs: number, noQuorumSinceMs: number | null): void {
     this.#reachability.look(state, nowMs);
-    this.relayed.startedMs ??= nowMs;
-    if (state.host(this.#options.hostId)?.settings.role !== 'agent') this.relayed.watch(state, nowMs, noQuorumSinceMs);
+    this.relayed.watch(nowMs, noQuorumSinceMs);
   }
 
   /** The stream to another host has opened or broken. */
@@ -184,6 +183,7 @@ export class LeaderControl {
       connected: this.#arrivals.connected,
       peers,
       awaitsHost: (vm) => this.relayed.awaitsHost(state, vm, nowMs),
+      isInOutage: (id) => this.relayed.isInOutage(state, id, nowMs),
       inFlight: this.#own.keys(),
     };
   }

@@ -1,5 +1,7 @@
 /** The changes of leader that n3x starts itself, because Raft's election timeout would come late or never. */
 
+import { inForce } from '../machine/in-force.ts';
+import type { ClusterState } from '../machine/state/state.ts';
 import type { Ports } from '../ports/ports.ts';
 import { NONE } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
@@ -25,16 +27,16 @@ export class Succession {
   }
 
   /** Call this before Raft's own tick. `hasLateGrants` is about this host's lease. */
-  tick(consensus: Consensus, hasLateGrants: boolean, nowMs: number): void {
+  tick(consensus: Consensus, state: ClusterState, hasLateGrants: boolean, nowMs: number): void {
     const { leader, node, applied } = consensus;
     const step = this.loss.due(leader, nowMs);
     if (step !== undefined) consensus.leaderLost(step);
     this.handOver.tick(consensus, nowMs);
-    const [term, isLate] = [node.term, hasLateGrants && !consensus.isDiskSlow];
+    const [term, isLate] = [node.term, hasLateGrants && !consensus.isDiskSlow && inForce(state, 6)];
     // This host has refused its vote, because it got further entries meanwhile. Leases cannot wait for a timeout.
     if (this.slow.term === term - 1 && leader === NONE && node.status().vote === NONE) node.campaign();
     if (!this.slow.tick({ leader, term, confState: applied.confState, isLate, nowMs })) return;
-    this.#journal.log('warn', 'raft.leaderSlow', { leader, term });
+    this.#journal.log('warn', 'raft.leaderSlow', { name: state.host(leader)?.name, leader, term });
     // As in a transfer, the others must vote although they hear the leader.
     node.step({ type: 'MsgTimeoutNow', from: leader, to: this.#hostId, term });
   }

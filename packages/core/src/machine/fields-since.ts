@@ -87,6 +87,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmFailover', path: ['graceSeconds'], since: 6, before: 'omit' },
   { command: 'hostDrain', path: ['isOff'], since: 6, before: 'omit' },
   { command: 'hostReachable', path: ['trouble'], since: 6, before: 'omit' },
+  { command: 'hostReachable', path: ['inOutage'], since: 6, before: 'omit' },
   { command: 'hostRestarting', path: ['cause'], since: 6, before: 'omit' },
   {
     command: 'hostRestartOver',

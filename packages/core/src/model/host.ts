@@ -142,6 +142,8 @@ export const hostSchema = z.strictObject({
   reachable: z.boolean(),
   /** Set while it counts as unreachable although the leader hears it. */
   trouble: hostTroubleSchema.optional(),
+  /** Set while an unreachable agent keeps its VMs for the cluster's `outageWaitSeconds`. */
+  inOutage: z.literal(true).optional(),
   /** Wall clock when `reachable` last changed. Equals the time of the join while the host was never lost. */
   reachableSinceMs: z.number(),
   /** Wall clock since when an operator has cordoned it. Absent when it takes VMs. */

@@ -96,6 +96,7 @@ export function explainPlacement(state: ClusterState, vm: Vm): PlacementExplanat
       if (room !== undefined) return `is on ${current.name}, but is being preempted for ${room}`;
       const target = state.host(moveTargetId(vm) ?? 0);
       if (target !== undefined) return `is on ${current.name} and is moving to ${target.name}`;
+      if (current.inOutage) return `is on ${current.name}, which is lost and has the cluster's outage-wait to return`;
       if (choice === undefined) return `is on ${current.name}; no host would fit it now`;
       return choice === current
         ? `is on ${current.name}, which would be chosen again`

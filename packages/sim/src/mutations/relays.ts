@@ -16,12 +16,12 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'late-agents-lose-vms', summary: 'after an outage, the leader waits only for the first agents' },
     ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3, durationMs: 45_000 },
-    rewrites: [{ find: '!== undefined || isLate;', replace: '!== undefined;' }],
+    rewrites: [{ find: 'return this.isInOutage(state, id, nowMs) ||', replace: 'return' }],
   },
   {
     ...{ name: 'election-ends-outage', summary: 'a new leader does not know that the agents are returning' },
     ...{ budget: 30, workload: 'relay-uplink', profile: 'calm', hosts: 3, durationMs: 45_000 },
-    rewrites: [{ find: 'this.#loggedOutageMs = nowMs;', replace: 'return;' }],
+    rewrites: [{ find: ' || state.host(id)?.inOutage === true', replace: '' }],
   },
   {
     ...{ name: 'agent-keeps-slow-relay', summary: 'an agent gets used to a relay that becomes slower and slower' },

@@ -60,8 +60,8 @@ export function followVms(): void {
     if (apply(batch)) vms.set({ data: [...known.values()] });
     for (const change of batch.filter(({ kind }) => kind === 'host')) {
       const host = change.type === 'changed' ? (change.object as HostView) : undefined;
-      const { reachable, membership, trouble, restarting, shutdownIndex } = host ?? {};
-      const state = [reachable, membership, trouble, restarting?.index, shutdownIndex].join();
+      const { reachable, membership, trouble, inOutage, restarting, shutdownIndex } = host ?? {};
+      const state = [reachable, membership, trouble, inOutage, restarting?.index, shutdownIndex].join();
       if (hostStates.get(change.name) !== state) refresh();
       hostStates.set(change.name, state);
     }

@@ -57,6 +57,7 @@ export const HOST_COMMANDS = [
     hostId,
     reachable: z.boolean(),
     trouble: hostTroubleSchema.optional(),
+    inOutage: z.literal(true).optional(),
   }),
   /** The host asks for a restart lease: its n3xd is about to stop for a planned restart, unless there is another `cause`. */
   z.strictObject({

@@ -221,14 +221,20 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   if (host === undefined) return unknownId(command.hostId);
   const { reachable } = command;
   const trouble = reachable ? undefined : command.trouble;
-  const { trouble: before, ...rest } = host;
-  if (host.reachable === reachable && before === trouble) return unchanged();
+  const inOutage = reachable ? undefined : command.inOutage;
+  const { trouble: before, inOutage: wasInOutage, ...rest } = host;
+  const absence = { ...(trouble && { trouble }), ...(inOutage && { inOutage }) };
+  if (host.reachable === reachable && before === trouble) {
+    if (inOutage === wasInOutage) return unchanged();
+    tx.put({ ...rest, ...absence });
+    return done();
+  }
   if (rest.drain?.isOff === true) {
     const { isOff: _, ...drain } = rest.drain;
     rest.drain = drain;
   }
   const reachableSinceMs = host.reachable === reachable ? host.reachableSinceMs : tx.atMs;
-  tx.put({ ...rest, reachable, reachableSinceMs, ...(trouble === undefined ? {} : { trouble }) });
+  tx.put({ ...rest, reachable, reachableSinceMs, ...absence });
   if (reachable) tx.event(aboutHost(host), 'HostBack', before === undefined ? 'heard from again' : 'keeps up again');
   else if (trouble !== undefined) tx.event(aboutHost(host), 'HostBehind', TROUBLE_TEXT[trouble], 'warning');
   else if (host.guestsOff === true) tx.event(aboutHost(host), 'HostOff', 'has shut down');

@@ -33,7 +33,9 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
         ? TROUBLE_TEXT[host.trouble]
         : host?.shutdownIndex !== undefined
           ? 'was shut down'
-          : 'is unreachable';
+          : host?.inOutage && isFenced(vm.spec)
+            ? `was lost with most other agents: the VM fails over after the cluster's outage-wait, or \`n3xctl host evacuate ${host.name}\``
+            : 'is unreachable';
   return {
     ...vm.status,
     phase: 'lost',

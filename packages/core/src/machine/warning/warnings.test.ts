@@ -12,17 +12,26 @@ t.test('a mirror is degraded while its peer is behind', async (t) => {
   t.match(degraded(), [{ name: 'db', message: 'the second image of volume data on n2 is out of date' }]);
 });
 
-t.test('the loss of most agents says why their VMs wait, and names the setting', async (t) => {
+t.test('the cluster and each VM say that they wait for an agent, for just as long as they do', async (t) => {
   const cluster = new SampleCluster();
-  const ids = Array.from({ length: 20 }, (_, at) => at + 2);
-  for (const id of ids) cluster.join(`n${id}`, { settings: { role: 'agent' } });
-  cluster.members([1], ids);
-  const without = (count: number) => {
-    for (const [at, hostId] of ids.entries()) cluster.apply({ type: 'hostReachable', hostId, reachable: at >= count });
-    return warningsOf(cluster.state, 0).find(({ code }) => code === 'AgentsLost')?.message;
-  };
-  t.equal(without(14), undefined);
-  t.match(without(15), /^15 of 20 agents .* first 180 s, .*outage-wait/);
-  cluster.apply({ type: 'clusterSet', settings: { outageWaitSeconds: 0 } });
-  t.equal(without(20), '20 of 20 agents are unreachable: check the link of the servers');
+  cluster.join('n2', { settings: { role: 'agent' } });
+  cluster.members([1], [2]);
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
+  cluster.create('web', { source: { kind: 'inline' } });
+  cluster.assign('web', 2);
+  const lost = { type: 'hostReachable', hostId: 2, reachable: false } as const;
+  const told = () => warningsOf(cluster.state, 0).filter(({ message }) => /outage-wait.*host evacuate/.test(message));
+  for (const reachable of [true, false]) {
+    cluster.apply({ ...lost, inOutage: true });
+    t.same(
+      told().map(({ code }) => code),
+      ['AgentsLost', 'VmLost'],
+    );
+    cluster.apply({ ...lost, reachable });
+    t.same(told(), []);
+  }
+  cluster.apply({ ...lost, inOutage: true });
+  cluster.apply({ type: 'hostDrain', name: 'n2', mode: 'evacuate', parallel: 1, deadlineMs: 2e12, isOff: true });
+  cluster.apply(lost);
+  t.ok(cluster.state.host(2)?.drain?.isOff, 'the end of the wait is no sign of life');
 });

@@ -8,16 +8,15 @@ import { DEVICE_MISSING } from '../../model/device-uses.ts';
 import type { Host } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import type { Image } from '../../model/image.ts';
-import { isOutage, outageWaitSeconds } from '../../model/outage.ts';
+import { outageWaitSeconds } from '../../model/outage.ts';
 import { hostShapeText } from '../../model/shaping-text.ts';
 import { type Vm, type VmPhase, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning.ts';
 import { hasLabels } from '../backup/due.ts';
-import { agentsOf, isExpectedBack } from '../host/agents.ts';
+import { isExpectedBack } from '../host/agents.ts';
 import { troubleOf } from '../image/uses.ts';
-import { inForce } from '../in-force.ts';
 import { whyUnbootable } from '../netboot/trials.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -125,17 +124,12 @@ export function channelProblem({ last }: Channel): string | undefined {
 
 function* fleetWarnings(state: ClusterState): Generator<Warning> {
   const { cluster } = state;
-  if (cluster === undefined || state.hostIds('unreachable').size === 0 || !inForce(state, 6)) return;
-  const agents = agentsOf(state).map((id) => state.host(id));
-  const left = agents.filter((host) => host?.reachable).length;
-  const lost = agents.filter(
-    (host) => !host?.reachable && host?.membership !== 'joining' && isExpectedBack(host),
-  ).length;
-  if (!isOutage(left, left + lost)) return;
-  const found = `${lost} of ${agents.length} agents are unreachable: check the link of the servers`;
-  const seconds = outageWaitSeconds(cluster.settings);
-  const wait = `. Agents that are lost together keep their VMs for the first ${seconds} s, which is the cluster's outage-wait`;
-  yield warning(cluster, 'agents', 'AgentsLost', seconds === 0 ? found : found + wait);
+  const missing = [...state.hostIds('unreachable')].map((id) => state.host(id));
+  const count = missing.filter((host) => host?.inOutage && isExpectedBack(host)).length;
+  if (cluster === undefined || count === 0) return;
+  const found = `most agents were lost together, and ${count} ${count === 1 ? 'is' : 'are'} still away: check the link of the servers`;
+  const wait = `Each agent keeps its VMs for ${outageWaitSeconds(cluster.settings)} s (outage-wait), or until \`n3xctl host evacuate\``;
+  yield warning(cluster, 'agents', 'AgentsLost', `${found}. ${wait}`);
 }
 
 /** The warnings about everything except VMs. */
