@@ -35,6 +35,11 @@ const MAGLEV = {
  */
 const SAVING = { looks: 10, heapBytes: 128 * 1024 * 1024 };
 
+/** Percent by which the old generation grows between two full collections. V8's default is up to 300. */
+const GROWTH = { saving: 10, usual: 60, flatOut: 150 };
+/** Share of a core from which on these collections hold up the work. */
+const FLAT_OUT = 0.5;
+
 /** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
 const YOUNG_BYTES = 24 * 1024 * 1024;
 
@@ -55,8 +60,12 @@ function flag(on, off) {
 /** To be called before anything large is loaded: starting makes the most garbage. */
 export function keepHeapSmallWhileIdle() {
   setFlagsFromString('--force-emit-interrupt-budget-checks');
-  // By default, V8 waits until the old generation has up to four times its live size.
-  setFlagsFromString('--heap-growing-percent=60');
+  let percent;
+  const collectAfter = (wanted) => {
+    if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${wanted}`);
+    percent = wanted;
+  };
+  collectAfter(GROWTH.usual);
   const growth = flag('--semi-space-growth-factor=2', '--semi-space-growth-factor=1');
   // n3xd is measured on Node 24, so Maglev stays off on older versions.
   const isCurrent = Number.parseInt(process.versions.node, 10) >= 24;
@@ -77,7 +86,12 @@ export function keepHeapSmallWhileIdle() {
     busyLooks = isBusy ? busyLooks + 1 : 0;
     mostLooks = Math.max(mostLooks, busyLooks);
     quietLooks = works ? 0 : quietLooks + 1;
-    saving?.(mostLooks > 0 && quietLooks >= SAVING.looks && getHeapStatistics().used_heap_size < SAVING.heapBytes);
+    const isSmall = mostLooks > 0 && getHeapStatistics().used_heap_size < SAVING.heapBytes;
+    const saves = isSmall && quietLooks >= SAVING.looks;
+    saving?.(saves);
+    collectAfter(
+      saves ? GROWTH.saving : isSmall && user + system > FLAT_OUT * LOOK_MS * 1_000 ? GROWTH.flatOut : GROWTH.usual,
+    );
     growth(isBusy && youngBytes() < YOUNG_BYTES);
     maglev(mostLooks >= LOOKS.maglev);
     turbofan(mostLooks >= LOOKS.turbofan);

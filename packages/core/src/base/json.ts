@@ -3,7 +3,8 @@
 /** The value of a JSON text; undefined for other text. The parser's message is dropped, because it quotes the text. */
 export function parseJson(text: string): unknown {
   try {
-    return JSON.parse(text);
+    // Callers pass this for a missing file, and an exception is slow.
+    return text === '' ? undefined : JSON.parse(text);
   } catch {
     return undefined;
   }

@@ -192,8 +192,8 @@ export class Observer {
     const condition = process === undefined || isAwaited ? UNASKED : this.#condition(name, claim.marker, process.pid);
     const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
     const { evaluated, lastExit } = marker;
-    const noted = await readBuilt(layout, name);
-    const taps = await readTaps(layout, name);
+    const noted = linked === undefined ? undefined : await readBuilt(layout, name);
+    const taps = evaluated === undefined ? undefined : await readTaps(layout, name);
     const killed = await readKilled(layout, name);
     return {
       name,

@@ -17,7 +17,7 @@ type Asked = Pick<FollowMessage, 'beat' | 'read'>;
 export class Gathering {
   readonly #parts: RelayParts;
   readonly #feeds: Feeds;
-  readonly #reports = new Map<NodeId, AgentReport>();
+  #reports = new Map<NodeId, AgentReport>();
   #asked = new Map<NodeId, Asked>();
   #isDue = false;
   #isReading = false;
@@ -49,7 +49,7 @@ export class Gathering {
     this.#reportedMs = nowMs;
     this.#isDue = true;
     const reports = [...this.#reports.values()];
-    this.#reports.clear();
+    this.#reports = new Map();
     return reports;
   }
 

@@ -39,7 +39,7 @@ export class Relays {
   readonly #followedMs = new Map<NodeId, number>();
   /** On the leader: the relay that has brought each agent's last renewal, and the grants for each relay. */
   readonly #via = new Map<NodeId, NodeId>();
-  readonly #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
+  #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
   #topology: Topology = DIRECT;
   #nowMs = 0;
   #inviteMs = 0;
@@ -160,7 +160,8 @@ export class Relays {
   flush(): void {
     if (this.#grants.size > 0) {
       for (const [relay, grants] of this.#grants) this.#deliver(relay, { type: 'grants', grants });
-      this.#grants.clear();
+      // After `clear`, V8 would keep all these grants until a full collection.
+      this.#grants = new Map();
     }
     this.#feeds.flush();
     if (this.#topology !== DIRECT && this.#parts.consensus.isLeader)

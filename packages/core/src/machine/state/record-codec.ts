@@ -40,8 +40,9 @@ export function encodeValue(value: unknown): Uint8Array {
 }
 
 function bytesOf(value: unknown): Uint8Array {
-  // Copied, because the packer returns a view of a buffer that it reuses.
-  return new Uint8Array(packr.pack(value));
+  // The packer writes each value behind the last one. A copy would cost an allocation outside of the heap.
+  const { buffer, byteOffset, length } = packr.pack(value);
+  return new Uint8Array(buffer, byteOffset, length);
 }
 
 /** Decodes a value without validation. Throws if `bytes` are not MessagePack. */
