@@ -104,6 +104,8 @@ interface Fleet {
   readonly smallKib: number;
   /** Time from the start of the servers until all agents had a lease. */
   readonly startSeconds: number;
+  /** The number of new leases that ended again before the agents had their final relays. */
+  readonly startLapses: number;
   add(name: string, value: number, unit: string, aim?: string): void;
   /** The number of leases that end during this work, or soon after it. */
   lapsesDuring(work: () => Promise<unknown>): Promise<number>;
@@ -141,7 +143,7 @@ async function withFleet(
     await allLeased(children, hosts - 3);
     const startSeconds = (performance.now() - beganMs) / 1000;
     await pause(settleMs(hosts));
-    await ask(children, () => ({ startsSystems: true }));
+    const { lapses: startLapses } = await ask(children, () => ({ startsSystems: true }));
     const lapsesDuring = async (work: () => Promise<unknown>): Promise<number> => {
       const { lapses } = await ask(children);
       await work();
@@ -149,7 +151,7 @@ async function withFleet(
       await allLeased(children, hosts - 3);
       return (await ask(children)).lapses - lapses;
     };
-    await measure({ cluster, smallKib, startSeconds, add, lapsesDuring });
+    await measure({ cluster, smallKib, startSeconds, startLapses, add, lapsesDuring });
     return figures;
   } finally {
     for (const child of children) child.kill('SIGKILL');
@@ -159,8 +161,9 @@ async function withFleet(
 
 /** The return of all agents, the cost at rest, and the loss of the leader and of a relay. */
 export function benchFleet(): Promise<Figure[]> {
-  return withFleet(HOSTS, async ({ cluster, smallKib, startSeconds, add, lapsesDuring }) => {
+  return withFleet(HOSTS, async ({ cluster, smallKib, startSeconds, startLapses, add, lapsesDuring }) => {
     add(`start of the servers until all ${HOSTS - 3} agents have a lease`, startSeconds, 's', 'at most 60');
+    add('new leases that ended again during that return', startLapses, '', '0');
     const leader = await cluster.leader();
     const pids = [leader, ...cluster.hosts.filter((host) => host !== leader)].map(({ pid }) => pid);
     const before = pids.map(processCpuMs);

@@ -113,3 +113,8 @@ t.test('of an object that takes the place of another only what is new is looked 
   t.equal(next.spec, before.spec);
   t.equal(inOrder(next, before), next);
 });
+
+t.test('encoded bytes stay as they are while further values are encoded', async (t) => {
+  const values = Array.from({ length: 500 }, (_, at) => String(at).repeat(at % 100 === 99 ? 20_000 : at));
+  t.same(values.map(encodeValue).map(decodeValue), values);
+});
