@@ -67,7 +67,7 @@ export class RelayedAgents {
     this.applied.set(id, applied);
   }
 
-  /** Call this on each tick, whoever leads. */
+  /** Call this on each tick, also on a follower. */
   watch(nowMs: number, noQuorumSinceMs: number | null): void {
     this.startedMs ??= nowMs;
     const sinceMs = Math.max(noQuorumSinceMs ?? nowMs, this.startedMs);

@@ -205,3 +205,15 @@ t.test('a host that is back from its restart fails over as quickly as ever', (t)
   t.match(keeper.plan(cluster.state, 1), [{ key: 'failover/2/web' }]);
   t.end();
 });
+
+t.test('the VMs of an awaited host do not crowd out the failovers of another', async (t) => {
+  const { cluster, keeper } = lab();
+  const web = cluster.state.vm('web');
+  if (web?.assignment == null) throw new Error('web has no host');
+  const assignment = { ...web.assignment, hostId: 1 };
+  for (let at = 0; at < 300; at++) cluster.state.put({ ...web, name: `v${at}`, uid: `v${at}`, assignment });
+  keeper.clock(7_000);
+  const keys = (awaited: number) => keeper.plan(cluster.state, 1, (id) => id === awaited).map(({ key }) => key);
+  t.notOk(keys(0).includes('failover/2/web'), 'they fill a pass');
+  t.same(keys(1), ['failover/2/web']);
+});

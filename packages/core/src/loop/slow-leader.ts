@@ -18,7 +18,7 @@ export interface SlowLeaderView {
   readonly leader: NodeId;
   readonly term: Term;
   readonly confState: Pick<ConfState, 'voters' | 'votersOutgoing'>;
-  /** Whether its grants are late, for no reason of its own. */
+  /** Whether its grants are late, although its disk is quick. */
   readonly isLate: boolean;
   readonly nowMs: number;
 }

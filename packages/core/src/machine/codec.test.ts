@@ -3,7 +3,7 @@ import t from 'tap';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { sampleRecords } from './sample.ts';
 import { inOrder } from './state/in-order.ts';
-import { decodeRecord, decodeValue, encodeRecord, encodeValue } from './state/record-codec.ts';
+import { decodeRecord, decodeValue, encodeRecord, encodeShared, encodeValue } from './state/record-codec.ts';
 import { ClusterState } from './state/state.ts';
 
 t.test('equal values have equal bytes, whatever the order of their keys', (t) => {
@@ -114,7 +114,7 @@ t.test('of an object that takes the place of another only what is new is looked 
   t.equal(inOrder(next, before), next);
 });
 
-t.test('encoded bytes stay as they are while further values are encoded', async (t) => {
+t.test('shared bytes stay as they are while further values are encoded', async (t) => {
   const values = Array.from({ length: 500 }, (_, at) => String(at).repeat(at % 100 === 99 ? 20_000 : at));
-  t.same(values.map(encodeValue).map(decodeValue), values);
+  t.same(values.map(encodeShared).map(decodeValue), values);
 });

@@ -17,8 +17,8 @@ import {
 import { isIn } from './command-since.ts';
 import { newerFields } from './fields-since.ts';
 import { type FormatRange, reads } from './format-range.ts';
-import { hasParts } from './state/in-order.ts';
-import { decodeValue, encodeValue } from './state/record-codec.ts';
+import { hasParts, inOrder } from './state/in-order.ts';
+import { decodeValue, encodeShared } from './state/record-codec.ts';
 
 /** Result of decoding a log entry. */
 export type DecodedProposal =
@@ -43,7 +43,7 @@ function schemaFor(command: unknown): z.ZodType<Proposal> {
 /** Encodes a proposal. `format` is 1 to 255. */
 export function encodeProposal(proposal: Proposal): Uint8Array {
   const { format, atMs, by, command, requestId } = proposal;
-  const body = encodeValue({ atMs, by, command, requestId });
+  const body = encodeShared(inOrder({ atMs, by, command, requestId }));
   const bytes = new Uint8Array(body.length + 1);
   bytes[0] = format;
   bytes.set(body, 1);

@@ -4,7 +4,7 @@
  */
 import type { FormatRange } from './format-range.ts';
 import { type DecodedProposal, decodeProposal } from './proposal-codec.ts';
-import { encodeRecord, type RecordObject, type RecordReader, readRecord } from './state/record-codec.ts';
+import { encodeShared, type RecordObject, type RecordReader, readRecord } from './state/record-codec.ts';
 
 /** Decodes and encodes log entries and records. */
 export interface StateCodec extends RecordReader {
@@ -18,5 +18,5 @@ export interface StateCodec extends RecordReader {
 export const STATE_CODEC: StateCodec = {
   proposal: decodeProposal,
   record: readRecord,
-  encode: (_key, object) => encodeRecord(object),
+  encode: (_key, object) => encodeShared(object),
 };

@@ -9,7 +9,7 @@ export function outageWaitSeconds(settings: ClusterSettings | undefined): number
   return settings?.outageWaitSeconds ?? 180;
 }
 
-/** Whether it is an outage if only so many of the agents are `left`. `directHosts` is the option of a loop. */
+/** Whether too few agents are `left`. `directHosts` is the option of a loop. */
 export function isOutage(left: number, agents: number, directHosts: number): boolean {
   return agents > directHosts && left * 4 <= agents;
 }

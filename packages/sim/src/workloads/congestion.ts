@@ -1,4 +1,4 @@
-/** Links slow down so gradually that no heartbeat is missed: those of the leader, of one other voter, or of all hosts. */
+/** Links slow down so gradually that no heartbeat is missed. That hits the leader, one other voter, or all hosts. */
 
 import type { Random } from '@n3x/core/base/random';
 import { UNDISTURBED } from '../checkers/single-faults.ts';

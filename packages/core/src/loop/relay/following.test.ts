@@ -1,25 +1,25 @@
 import t from 'tap';
 import { SeededRandom } from '../../base/random.ts';
-import { NONE } from '../../raft/types.ts';
-import type { FollowMessage, RaftPeerMessage } from '../../wire/peer-message.ts';
+import { type Message, NONE } from '../../raft/types.ts';
+import type { FollowMessage } from '../../wire/peer-message.ts';
 import { Following } from './following.ts';
 
 const LEADER = 1;
 
 /** An agent that has reached no server for 10 s, and then gets an answer from `first`. */
 function returning(hostCount: number, first: number, term = 1) {
-  const told: [to: number, term: number][] = [];
+  const told: [leader: number, term: number][] = [];
+  const step = (heartbeat: Message) => told.push([heartbeat.from, heartbeat.term]);
   let [nowMs, beat] = [0, 0];
   const connected = new Set<number>();
   const nothing = () => undefined;
   const parts = {
     ...{ hostId: 9, random: new SeededRandom(1), journal: { log: nothing } },
-    consensus: { applied: { index: 1, term: 1 }, node: { term } },
+    consensus: { applied: { index: 1, term: 1 }, node: { term, step } },
     ...{ runsAlone: nothing, renewLease: nothing, leaderChanged: nothing, state: () => ({ hostCount, host: nothing }) },
     transport: {
-      send: (to: number, message: FollowMessage | RaftPeerMessage) => {
-        if (message.type === 'raft') told.push([to, message.message.term]);
-        else beat = Math.max(beat, message.beat);
+      send: (_to: number, message: FollowMessage) => {
+        beat = Math.max(beat, message.beat);
       },
     },
   };
@@ -67,11 +67,11 @@ t.test('a dial gets five seconds before a review takes it for a failure', async 
   t.not(following.choice.linked, linked);
 });
 
-t.test('only an agent that stays ahead in terms dials the leader and tells it so', async (t) => {
+t.test('only an agent that stays ahead in terms dials the leader and lets Raft answer its term', async (t) => {
   for (const term of [1, 2]) {
     const { following, run, told } = returning(1_000, 2, term);
     t.same(told, []);
-    run(1_500, true);
-    t.same([told, following.choice.linked.includes(LEADER)], term === 1 ? [[], false] : [[[LEADER, 2]], true]);
+    run(2_900, true);
+    t.same([told, following.choice.linked.includes(LEADER)], term === 1 ? [[], false] : [[[LEADER, 1]], true]);
   }
 });

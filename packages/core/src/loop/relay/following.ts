@@ -165,17 +165,24 @@ export class Following {
    * A former voter may be ahead in terms, and only an election ends that. It should not come when the cluster next needs this
    * host's vote. So the agent tells the leader its term, as a direct follower does. The entry at `index` has the leader's term.
    */
-  #compareTerms(index: LogIndex, to: NodeId): void {
-    const { hostId: from, consensus, transport } = this.#parts;
-    const { term } = consensus.node;
-    if (consensus.applied.term >= term) this.#beatsAhead = 0;
+  #compareTerms(index: LogIndex, leader: NodeId): void {
+    const { hostId, consensus } = this.#parts;
+    if (consensus.applied.term >= consensus.node.term) this.#beatsAhead = 0;
     // A confirmation comes before its entries.
     else if (consensus.applied.index >= this.#confirmedIndex) this.#beatsAhead++;
     this.#confirmedIndex = index;
-    if (this.#beatsAhead < 2) return;
+    // Just after an election, two confirmations may still be from the term before. Raft takes term 0 for a local message.
+    if (this.#beatsAhead < 3 || consensus.applied.term === 0) return;
     this.choice.linkAll(this.#view);
-    const message = { type: 'MsgAppResp', from, to, term, index: 0, reject: false, rejectHint: 0, logTerm: 0 } as const;
-    transport.send(to, { type: 'raft', message });
+    // Raft answers a stale heartbeat with its term, once that is durable.
+    consensus.node.step({
+      type: 'MsgHeartbeat',
+      from: leader,
+      to: hostId,
+      term: consensus.applied.term,
+      commit: 0,
+      context: '',
+    });
   }
 
   fed(from: NodeId, { term, after, entries }: FeedMessage): void {

@@ -39,10 +39,16 @@ export function encodeValue(value: unknown): Uint8Array {
   return bytesOf(hasParts(value) ? inOrder(value) : value);
 }
 
+/**
+ * Encodes a value in canonical form without a copy. The bytes never change, but they share a buffer with other values, and
+ * keep all of it in memory.
+ */
+export function encodeShared(value: unknown): Uint8Array {
+  return packr.pack(value);
+}
+
 function bytesOf(value: unknown): Uint8Array {
-  // The packer writes each value behind the last one. A copy would cost an allocation outside of the heap.
-  const { buffer, byteOffset, length } = packr.pack(value);
-  return new Uint8Array(buffer, byteOffset, length);
+  return new Uint8Array(encodeShared(value));
 }
 
 /** Decodes a value without validation. Throws if `bytes` are not MessagePack. */
