@@ -1,4 +1,7 @@
 /** Agents that follow relays, in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+import { describeResult } from '@n3x/sim/commands/report';
+import { resolveRequest } from '@n3x/sim/commands/run-options';
+import { simulate } from '@n3x/sim/simulator';
 import t from 'tap';
 import { holds } from './holds.ts';
 
@@ -24,3 +27,16 @@ t.test('bursts of changes cost an agent on a thin link nothing, and take effect 
 t.test('no VM fails over when the servers lose all agents for a while', async (t) => {
   holds(t, 'relay-uplink', ['calm', 'calm', 'calm', 'lossy'], { frozenByUplink: 3 }, 45_000);
 });
+
+for (const [seed, hosts, what] of [
+  [136, 3, 'new voters count the votes of former ones until they know that the change is committed'],
+  [360, 3, 'an agent answers a candidate that is no relay'],
+  [37, 5, 'a leader gives no vote for what a relay reported in an earlier term'],
+  [309, 5, 'a former voter does not stay ahead in terms'],
+] as const) {
+  t.test(what, async (t) => {
+    const options = resolveRequest({ seed, hosts, durationMs: 30_000, profile: 'slow-disks', workload: 'relay-roles' });
+    const result = simulate(options);
+    t.equal(result.verdict, 'passed', describeResult(options, result, 0));
+  });
+}

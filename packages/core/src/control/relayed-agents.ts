@@ -67,6 +67,11 @@ export class RelayedAgents {
     this.applied.set(id, applied);
   }
 
+  /** When a relay last reported an agent. */
+  reportedAt(id: NodeId): number | undefined {
+    return this.#reportedMs.get(id);
+  }
+
   /** Call this on each tick, also on a follower. */
   watch(nowMs: number, noQuorumSinceMs: number | null): void {
     this.startedMs ??= nowMs;

@@ -7,7 +7,7 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isGuarded } from '../machine/user/guarded.ts';
 import type { TransportPort } from '../ports/transport.ts';
-import type { ConfState, NodeId } from '../raft/types.ts';
+import type { ConfState, LogIndex, NodeId } from '../raft/types.ts';
 import type { MembersMessage, PeerAddress } from '../wire/peer-message.ts';
 import type { LoopOptions } from './options.ts';
 import { type Introduced, mayLead, membersOf, peersOf } from './peers.ts';
@@ -87,6 +87,14 @@ export class Introductions {
   mayLead(state: ClusterState, id: NodeId): boolean {
     const introduced = this.#ahead(state);
     return introduced === null ? mayLead(state, this.#conf(), id) : (introduced.leaders?.includes(id) ?? true);
+  }
+
+  /**
+   * Whether this host still needs the vote of a peer that an introduction has as an agent. Its log may have the change of voters,
+   * without the knowledge that it is committed. Only an election under the former voters tells it so. A host with a shorter log cannot win.
+   */
+  needsVoteOf(state: ClusterState, id: NodeId, lastIndex: LogIndex): boolean {
+    return lastIndex >= (this.#ahead(state)?.index ?? 0) && mayLead(state, this.#conf(), id);
   }
 
   /** Tells the hosts that may lead what this host knows. They answer if they know better. */

@@ -218,3 +218,25 @@ t.test('a removed host is cut off while its record still waits for its lease', a
     [],
   );
 });
+
+t.test('a candidate counts a voter that was introduced as an agent, unless its own log is too short', async (t) => {
+  for (const [ahead, role] of [
+    [1, 'candidate'],
+    [2, 'preCandidate'],
+  ] as const) {
+    const world = cluster();
+    const { loop } = world.host(2);
+    const { term, appliedIndex: index } = loop.status;
+    const hear = (from: number, message: PeerMessage) => loop.handle({ type: 'received', from, message });
+    world.host(2).connected = false;
+    const entries = [{ type: 'normal', term, index: index + 1, data: new Uint8Array() } as const];
+    hear(1, {
+      type: 'raft',
+      message: { type: 'MsgApp', from: 1, to: 2, term, index, logTerm: term, entries, commit: index },
+    });
+    hear(1, { type: 'members', index: index + ahead, members: [], leaders: [2] });
+    world.run(1_100);
+    hear(3, { type: 'raft', message: { type: 'MsgPreVoteResp', from: 3, to: 2, term: term + 1, reject: false } });
+    t.equal(loop.status.role, role);
+  }
+});

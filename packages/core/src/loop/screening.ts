@@ -18,7 +18,7 @@ const TERMS_MAX = 1024;
 export interface ScreeningParts {
   readonly replica: Pick<Replica, 'state' | 'readable'>;
   readonly consensus: Pick<Consensus, 'node'>;
-  readonly introductions: Pick<Introductions, 'mayLead' | 'askAround' | 'topology'>;
+  readonly introductions: Pick<Introductions, 'mayLead' | 'needsVoteOf' | 'askAround' | 'topology'>;
   readonly journal: Pick<JournalPort, 'log'>;
 }
 
@@ -65,8 +65,11 @@ export class Screening {
         ? message
         : undefined;
     }
+    const { consensus, introductions, replica } = this.#parts;
+    if (message.type === 'MsgPreVoteResp' || message.type === 'MsgVoteResp')
+      return introductions.needsVoteOf(replica.state, from, consensus.node.lastIndex) ? message : undefined;
     if (message.type !== 'MsgAppResp' && message.type !== 'MsgHeartbeatResp') return undefined;
-    const { term, role } = this.#parts.consensus.node;
+    const { term, role } = consensus.node;
     if (message.term <= term) return message;
     // A former voter may be ahead in terms. It follows again only after an election in a later term.
     if (role !== 'leader' || nowMs - this.#deposedAtMs < DEPOSE_MS) return undefined;

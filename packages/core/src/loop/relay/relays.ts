@@ -40,6 +40,8 @@ export class Relays {
   /** On the leader: the relay that has brought each agent's last renewal, and the grants for each relay. */
   readonly #via = new Map<NodeId, NodeId>();
   #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
+  /** Hosts that have lately asked this agent for its vote. They may not know that it has none, and may be no relays. */
+  readonly #candidates = new Set<NodeId>();
   #topology: Topology = DIRECT;
   #nowMs = 0;
   #inviteMs = 0;
@@ -73,6 +75,7 @@ export class Relays {
   receive(from: NodeId, message: PeerMessage): Exclude<PeerMessage, RelayMessage> | undefined {
     switch (message.type) {
       case 'raft':
+        if (message.message.type === 'MsgPreVote' && this.following?.isLost) this.#candidates.add(from);
         return message.message.type === 'MsgProp' ? this.#proposed(from, message.message) : message;
       case 'snapshotChunk':
         return message.isRelayed && this.following?.takesPiece(from, message) !== true ? undefined : message;
@@ -153,7 +156,9 @@ export class Relays {
     if (this.following === undefined) return;
     this.following.run();
     const { linked } = this.following.choice;
-    this.#introductions.dial(this.#called.length === 0 ? linked : [...linked, ...this.#called]);
+    this.#introductions.dial(
+      this.#called.length + this.#candidates.size === 0 ? linked : [...linked, ...this.#called, ...this.#candidates],
+    );
   }
 
   /** Call this at the end of each flush. */
@@ -225,6 +230,7 @@ export class Relays {
     this.#callMs = this.#nowMs + CALLS.ms;
     const { hostId, consensus } = this.#parts;
     const { relayed, relays } = this.#topology;
+    if (this.following?.isLost !== true) this.#candidates.clear();
     const isStranded = this.following?.isLost === true && !relays.some((id) => this.#connected.has(id));
     const state = this.#parts.state();
     const agents = isStranded || consensus.isLeader ? withAddress(state) : [];
