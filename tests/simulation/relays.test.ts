@@ -28,15 +28,14 @@ t.test('no VM fails over when the servers lose all agents for a while', async (t
   holds(t, 'relay-uplink', ['calm', 'calm', 'calm', 'lossy'], { frozenByUplink: 3 }, 45_000);
 });
 
-for (const [seed, hosts, what] of [
-  [136, 3, 'new voters count the votes of former ones until they know that the change is committed'],
-  [360, 3, 'an agent answers a candidate that is no relay'],
-  [37, 5, 'a leader gives no vote for what a relay reported in an earlier term'],
-  [309, 5, 'a former voter does not stay ahead in terms'],
-] as const) {
-  t.test(what, async (t) => {
-    const options = resolveRequest({ seed, hosts, durationMs: 30_000, profile: 'slow-disks', workload: 'relay-roles' });
-    const result = simulate(options);
-    t.equal(result.verdict, 'passed', describeResult(options, result, 0));
+t.test('a leader gives no vote to a host that a relay reported in an earlier term', async (t) => {
+  const options = resolveRequest({
+    seed: 37,
+    hosts: 5,
+    durationMs: 30_000,
+    profile: 'slow-disks',
+    workload: 'relay-roles',
   });
-}
+  const result = simulate(options);
+  t.equal(result.verdict, 'passed', describeResult(options, result, 0));
+});

@@ -18,7 +18,7 @@ export interface PeerView {
    * reachable. So a new leader does not restart the count.
    */
   readonly unreachableSinceMs: number | null;
-  /** Whether it has answered only through a relay so far. The leader may have no way to it. */
+  /** Whether it may have been heard only through a relay. The leader may have no way to it. */
   readonly isRelayed?: boolean;
   /** Set unless it is known to keep up with the log: why it is behind, or that this is not known yet. */
   readonly behind?: HostTrouble | 'unknown' | undefined;
