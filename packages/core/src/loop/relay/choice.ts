@@ -48,7 +48,9 @@ export class RelayChoice {
 
   /** A relay has confirmed a heartbeat after the next was due. Only a trial of the spare shows whose link is slow. */
   answeredLate(id: NodeId, view: RelayView): void {
-    const spare = this.linked.find((one) => one !== id && view.connected.has(one) && !this.#hasFailed(one, view));
+    const spare = this.linked.find(
+      (one) => one !== id && one !== view.leader && view.connected.has(one) && !this.#hasFailed(one, view),
+    );
     if (id !== this.relay || spare === undefined) return;
     this.#failedMs.set(id, view.nowMs);
     this.relay = spare;

@@ -22,6 +22,8 @@ const PATIENCE_MAX_MS = 10_000;
 const REVIEW_MS = { least: 2_000, perHost: 30 };
 /** Further time in ms after a review that dials. The next one takes a missing connection for a failure. */
 const DIAL_MS = 5_000;
+/** Quick confirmations in a row after which a late one may be the relay's fault. On a bad link, changes only do harm. */
+const QUICK_BEATS = 2;
 /** Most unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
@@ -40,6 +42,7 @@ export class Following {
   #beatMs = Number.NEGATIVE_INFINITY;
   #waitingSinceMs: number | null = null;
   #failures = 0;
+  #quickBeats = 0;
   #beatsAhead = 0;
   #confirmedIndex = 0;
   /** The last piece of a snapshot, and when it first came. */
@@ -155,8 +158,11 @@ export class Following {
     this.#roundTripMs = isNews && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
     this.#failures = 0;
     if (from === this.choice.relay) this.#waitingSinceMs = null;
-    if (isNews || this.#roundTripMs <= this.#everyMs) this.choice.answered(from);
+    const hasSlowed = !isNews && this.#quickBeats >= QUICK_BEATS && this.#roundTripMs > this.#everyMs;
+    if (!hasSlowed) this.choice.answered(from);
     else this.choice.answeredLate(from, this.#view);
+    if (this.#nowMs - sentMs < this.#everyMs / 3) this.#quickBeats++;
+    else if (this.#quickBeats < QUICK_BEATS || (hasSlowed && from !== this.choice.relay)) this.#quickBeats = 0;
     if (isNews) this.#parts.leaderChanged(leader);
     this.#compareTerms(index, leader);
   }
