@@ -40,8 +40,8 @@ export class Relays {
   /** On the leader: the relay that has brought each agent's last renewal, and the grants for each relay. */
   readonly #via = new Map<NodeId, NodeId>();
   #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
-  /** Hosts that have lately asked this agent for its vote. They may not know that it has none, and may be no relays. */
-  readonly #candidates = new Set<NodeId>();
+  /** Hosts that take this agent for a voter or a relay, and when each last asked. It must dial them to answer. */
+  readonly #askedMs = new Map<NodeId, number>();
   #topology: Topology = DIRECT;
   #nowMs = 0;
   #inviteMs = 0;
@@ -75,7 +75,7 @@ export class Relays {
   receive(from: NodeId, message: PeerMessage): Exclude<PeerMessage, RelayMessage> | undefined {
     switch (message.type) {
       case 'raft':
-        if (message.message.type === 'MsgPreVote' && this.following?.isLost) this.#candidates.add(from);
+        if (message.message.type === 'MsgPreVote' && this.following?.isLost) this.#askedMs.set(from, this.#nowMs);
         return message.message.type === 'MsgProp' ? this.#proposed(from, message.message) : message;
       case 'snapshotChunk':
         return message.isRelayed && this.following?.takesPiece(from, message) !== true ? undefined : message;
@@ -119,6 +119,10 @@ export class Relays {
         this.#feeds.follow(from, message);
         this.#gathering.follow(from, message);
       }
+    } else if (message.beat > 0 && !this.following.isLost) {
+      // All the servers that it knows may have become agents, and it believes nobody else.
+      this.#askedMs.set(from, this.#nowMs);
+      this.#introductions.introduce(this.#parts.state(), from);
     }
   }
 
@@ -157,7 +161,7 @@ export class Relays {
     this.following.run();
     const { linked } = this.following.choice;
     this.#introductions.dial(
-      this.#called.length + this.#candidates.size === 0 ? linked : [...linked, ...this.#called, ...this.#candidates],
+      this.#called.length + this.#askedMs.size === 0 ? linked : [...linked, ...this.#called, ...this.#askedMs.keys()],
     );
   }
 
@@ -230,7 +234,7 @@ export class Relays {
     this.#callMs = this.#nowMs + CALLS.ms;
     const { hostId, consensus } = this.#parts;
     const { relayed, relays } = this.#topology;
-    if (this.following?.isLost !== true) this.#candidates.clear();
+    for (const [id, atMs] of this.#askedMs) if (this.#nowMs - atMs > 2 * SPARE_MS) this.#askedMs.delete(id);
     const isStranded = this.following?.isLost === true && !relays.some((id) => this.#connected.has(id));
     const state = this.#parts.state();
     const agents = isStranded || consensus.isLeader ? withAddress(state) : [];
