@@ -221,8 +221,11 @@ export class PeerLink {
     try {
       const connection = await node.connect(peer.peerId, this.#addresses, attempt.signal);
       this.#connection = connection;
+      // A busy server would never catch up if its peers threw finished handshakes away.
+      timer.refresh();
       try {
         const stream = await connection.newStream([PEER_PROTOCOL], { signal: attempt.signal });
+        timer.refresh();
         return await new Promise<string>((resolve) => {
           const frames = new FrameStream(stream, MAX_HELLO_BYTES, {
             onPayload: (payload) => this.#received(payload, timer),

@@ -9,8 +9,9 @@ import { AddressError } from './error-text.ts';
 
 /** Time in ms that an address has before the next one is dialled too. */
 const HEAD_START_MS = 150;
-/** Time limit per address, in ms. */
+/** Time limits per address in ms: for TCP's answer, and then for the handshake with its two round trips. */
 const ADDRESS_MS = 2_000;
+const HANDSHAKE_MS = 4_000;
 
 type Dial = Transport['dial'];
 
@@ -53,8 +54,14 @@ function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<D
       // A connection keeps listening to its dial signal, so the winner's signal is never aborted.
       const attempt = new AbortController();
       attempts.add(attempt);
-      const limit = setTimeout(() => attempt.abort(new Error(`no answer within ${ADDRESS_MS} ms`)), ADDRESS_MS);
-      dial(address, { ...options, signal: AbortSignal.any([options.signal, attempt.signal]) })
+      const endAfter = (ms: number) => setTimeout(() => attempt.abort(new Error(`no answer within ${ms} ms`)), ms);
+      let limit = endAfter(ADDRESS_MS);
+      const onProgress = ({ type }: { readonly type: string }): void => {
+        if (type !== 'upgrader:encrypt-outbound-connection') return;
+        clearTimeout(limit);
+        limit = endAfter(HANDSHAKE_MS);
+      };
+      dial(address, { ...options, onProgress, signal: AbortSignal.any([options.signal, attempt.signal]) })
         .finally(() => {
           clearTimeout(limit);
           attempts.delete(attempt);

@@ -18,7 +18,7 @@ export interface TransportTuning {
    * ends it.
    */
   readonly takenOverMs: number;
-  /** Combined time limit for dialling, opening a stream and the exchange of hellos. */
+  /** Time limit for each of three steps: dialling, opening a stream, and the exchange of hellos. */
   readonly openMs: number;
   /** Time that a host with a higher id gives the other one for the first dial, so that only one connection is made. */
   readonly courtesyMs: number;
