@@ -18,10 +18,8 @@ async function pair(t: Test) {
   return { server, agent };
 }
 
-async function move({ transport, node }: LoopbackMember, peer: LoopbackMember): Promise<void> {
+function move({ transport, node }: LoopbackMember, peer: LoopbackMember): void {
   transport.announce([...node.addresses(), ...node.addresses()]);
-  // yamux throws if a connection ends in the turn in which a stream was opened.
-  await new Promise(setImmediate);
   for (const connection of node.connections(peer.node.peerId)) connection.abort(new Error('the address is gone'));
 }
 

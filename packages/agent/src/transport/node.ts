@@ -19,6 +19,7 @@ import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
 import { leanFrames } from './noise-frames.ts';
 import { racingDials } from './racing-dials.ts';
+import { safeOpening } from './safe-opening.ts';
 
 /** The function for log lines. */
 export type Log = JournalPort['log'];
@@ -65,7 +66,7 @@ function newLibp2p(
       ),
     ],
     connectionEncrypters: [leanFrames(noise({ crypto: NOISE_CRYPTO }))],
-    streamMuxers: [yamux({ streamOptions: { maxStreamWindowSize: MAX_STREAM_WINDOW } })],
+    streamMuxers: [safeOpening(yamux({ streamOptions: { maxStreamWindowSize: MAX_STREAM_WINDOW } }))],
     // Each peer link detects a dead connection itself, without opening a stream for each check.
     connectionMonitor: { enabled: false },
     connectionManager: {
