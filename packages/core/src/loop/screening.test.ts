@@ -238,5 +238,8 @@ t.test('a candidate counts a voter that was introduced as an agent, unless its o
     world.run(1_100);
     hear(3, { type: 'raft', message: { type: 'MsgPreVoteResp', from: 3, to: 2, term: term + 1, reject: false } });
     t.equal(loop.status.role, role);
+    for (const high of [1e6, 2e6])
+      hear(3, { type: 'raft', message: { type: 'MsgVoteResp', from: 3, to: 2, term: high, reject: true } });
+    t.ok(loop.status.term < 2_000, 'it cannot use up the terms');
   }
 });

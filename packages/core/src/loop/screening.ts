@@ -29,6 +29,10 @@ export interface Arrived {
   readonly message: PeerMessage;
 }
 
+function capped(message: Message, ownTerm: number): Message {
+  return { ...message, term: Math.min(message.term, ownTerm + TERMS_MAX) };
+}
+
 /** The checks of one host. */
 export class Screening {
   readonly #parts: ScreeningParts;
@@ -66,15 +70,19 @@ export class Screening {
         : undefined;
     }
     const { consensus, introductions, replica } = this.#parts;
-    if (message.type === 'MsgPreVoteResp' || message.type === 'MsgVoteResp')
-      return introductions.needsVoteOf(replica.state, from, consensus.node.lastIndex) ? message : undefined;
+    const { term, role, lastIndex } = consensus.node;
+    if (message.type === 'MsgPreVoteResp' || message.type === 'MsgVoteResp') {
+      const isCandidate = role === 'preCandidate' || role === 'candidate';
+      return isCandidate && introductions.needsVoteOf(replica.state, from, lastIndex)
+        ? capped(message, term)
+        : undefined;
+    }
     if (message.type !== 'MsgAppResp' && message.type !== 'MsgHeartbeatResp') return undefined;
-    const { term, role } = consensus.node;
     if (message.term <= term) return message;
     // A former voter may be ahead in terms. It follows again only after an election in a later term.
     if (role !== 'leader' || nowMs - this.#deposedAtMs < DEPOSE_MS) return undefined;
     this.#deposedAtMs = nowMs;
-    return { ...message, term: Math.min(message.term, term + TERMS_MAX) };
+    return capped(message, term);
   }
 
   #proposals(
