@@ -4,6 +4,7 @@ import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
 import type { HostTrouble } from '../model/host-trouble.ts';
+import { isFenced } from '../model/vm.ts';
 import { type ControlOptions, type Decision, heard, type LeaderView } from './decision.ts';
 
 /** Whether a host is reachable, or its trouble, as far as the leader can tell; otherwise undefined. */
@@ -24,6 +25,11 @@ function judge(
   return nowMs - sinceMs > options.lostAfterMs ? false : undefined;
 }
 
+/** A host that was lost earlier, and has no VM left to wait for, is no sign of an outage. */
+function wasGivenUp(state: ClusterState, { id, reachable, inOutage }: Host): boolean {
+  return !reachable && !inOutage && ![...state.vmsOnHost(id)].some(({ spec }) => isFenced(spec));
+}
+
 /** Returns `hostReachable` for each host whose reachability has changed. */
 export function planReachability(
   state: ClusterState,
@@ -40,7 +46,7 @@ export function planReachability(
     const verdict = judge(host, view, nowMs, options);
     const reachable = verdict === true;
     const trouble = typeof verdict === 'string' && inForce(state, 6) ? verdict : undefined;
-    const inOutage = (verdict === false && view.isInOutage?.(host.id)) || undefined;
+    const inOutage = (verdict === false && view.isInOutage?.(host.id) && !wasGivenUp(state, host)) || undefined;
     const isKnown = reachable === host.reachable && trouble === host.trouble && inOutage === host.inOutage;
     if (verdict === undefined || isKnown) continue;
     decisions.push({

@@ -161,3 +161,12 @@ t.test('after a lost quorum, late agents get their time too, but not after an or
     t.equal(waits(70_000), noQuorumMs === 30_000);
   }
 });
+
+t.test('so does a second leader, before the log has any mark of that outage', async (t) => {
+  const { agents, hear, waits } = silenced(20);
+  agents.startedMs = 0;
+  agents.watch(60_000, 30_000);
+  agents.clear();
+  hear(10, 75_000);
+  t.same([waits(239_999), waits(240_000)], [true, false]);
+});

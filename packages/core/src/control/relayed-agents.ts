@@ -99,7 +99,8 @@ export class RelayedAgents {
       // All must arrive again. Even the last agents to report may be cut off.
       this.applied.clear();
     } else if (nowMs - this.#outageMs >= CONTROL_OPTIONS.lostAfterMs) this.#longOutageMs = nowMs;
-    if (expected > this.#directHosts && nowMs - this.#leaderlessMs < SILENT_MS) this.#longOutageMs = nowMs;
+    if (expected > this.#directHosts && nowMs - this.#leaderlessMs < waitMs)
+      this.#longOutageMs = Math.max(this.#longOutageMs ?? 0, this.#leaderlessMs);
   }
 
   /** For how long an agent has been silent or unreachable. An election does not restart the latter. */

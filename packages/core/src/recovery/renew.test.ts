@@ -311,3 +311,13 @@ t.test('a log that a newer build wrote is refused', async (t) => {
     message: /format 200/,
   });
 });
+
+t.test('a recovered cluster waits for no host of an earlier outage', async (t) => {
+  const cluster = lab();
+  cluster.apply({ type: 'hostReachable', hostId: 1, reachable: false, inOutage: true });
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false, inOutage: true });
+  const marked = () => [...cluster.state.hosts()].filter(({ inOutage }) => inOutage).length;
+  t.equal(marked(), 2);
+  renew(cluster.state, options(cluster.state));
+  t.equal(marked(), 0);
+});

@@ -103,7 +103,7 @@ function putSuccessor(tx: Transaction, cluster: Cluster, { successor, atMs }: Re
     if (host === undefined || host.removed === 'compromised') {
       throw new N3xError(ERROR_CODES.refused, 'this host had been removed from the cluster: recover on another one');
     }
-    const { removed: _, ...kept } = host;
+    const { removed: _, inOutage: __, ...kept } = host;
     return tx.put({ ...kept, ...up, settings: { ...host.settings, role: votingRole(host) } });
   }
   const { host } = successor;
@@ -122,7 +122,7 @@ function votingRole({ settings }: Pick<Host, 'settings'>): Host['settings']['rol
 
 function loseOthers(tx: Transaction, own: Host): string[] {
   const lost: string[] = [];
-  for (const host of [...tx.state.hosts()]) {
+  for (const { inOutage: _, ...host } of [...tx.state.hosts()]) {
     if (host.id === own.id) continue;
     lost.push(host.name);
     if (host.membership === 'lost') continue;
