@@ -9,8 +9,10 @@ import { chunkChecksum } from './snapshot-checksum.ts';
 
 /** A piece is closed once its records reach this many bytes. */
 export const CHUNK_BYTES = 256 * 1024;
-/** Time in ms after which an unacknowledged piece is sent again. */
+/** Time in ms after which an unacknowledged piece is sent again, or asked about. */
 export const RESEND_MS = 1_000;
+/** A larger piece is sent again only if the follower lacks it. On a thin link, its copies would leave room for nothing else. */
+const SMALL_BYTES = CHUNK_BYTES / 16;
 /** Time in ms without progress after which a transfer is given up. */
 export const GIVE_UP_MS = 20_000;
 
@@ -24,6 +26,8 @@ interface Transfer {
   readonly cutAtMs: number;
   next: number;
   sentAtMs: number;
+  /** Whether the follower was asked about the piece since that was last sent. */
+  isAsked: boolean;
   progressAtMs: number;
 }
 
@@ -84,6 +88,7 @@ export class SnapshotSender {
       cutAtMs: nowMs,
       next: 0,
       sentAtMs: nowMs,
+      isAsked: false,
       progressAtMs: nowMs,
     };
     this.#transfers.set(to, transfer);
@@ -131,10 +136,10 @@ export class SnapshotSender {
       this.#host.finished(from, true);
       return;
     }
-    // This answers a piece that was sent twice.
-    if (next === transfer.next) return;
+    // This is a second answer about the piece before.
+    if (next === transfer.next && !transfer.isAsked) return;
+    if (next !== transfer.next) transfer.progressAtMs = nowMs;
     transfer.next = next;
-    transfer.progressAtMs = nowMs;
     this.#sendPiece(from, transfer, nowMs);
   }
 
@@ -145,7 +150,8 @@ export class SnapshotSender {
         this.#transfers.delete(to);
         this.#host.finished(to, false);
       } else if (nowMs - transfer.sentAtMs >= RESEND_MS) {
-        this.#sendPiece(to, transfer, nowMs);
+        const bytes = pieceOf(transfer, transfer.next)?.reduce((sum, [, value]) => sum + value.length, 0) ?? 0;
+        this.#sendPiece(to, transfer, nowMs, bytes > SMALL_BYTES);
       }
     }
   }
@@ -155,18 +161,20 @@ export class SnapshotSender {
     this.#transfers.clear();
   }
 
-  #sendPiece(to: NodeId, transfer: Transfer, nowMs: number): void {
+  /** A question is an empty piece whose checksum is wrong in every bit. Every build answers that with the piece that it needs. */
+  #sendPiece(to: NodeId, transfer: Transfer, nowMs: number, isQuestion = false): void {
     const records = pieceOf(transfer, transfer.next);
     if (records === undefined) return;
     transfer.sentAtMs = nowMs;
+    transfer.isAsked = isQuestion;
     this.#host.send(to, {
       type: 'snapshotChunk',
       term: transfer.term,
       snapshot: transfer.snapshot,
       offset: transfer.next,
       last: pieceOf(transfer, transfer.next + 1) === undefined,
-      records,
-      checksum: chunkChecksum(records),
+      records: isQuestion ? [] : records,
+      checksum: isQuestion ? ~chunkChecksum([]) >>> 0 : chunkChecksum(records),
     });
   }
 }

@@ -147,3 +147,17 @@ t.test('a large state is encoded piece by piece, as it was at the start', async 
     sent.length - 1,
   );
 });
+
+t.test('a link that needs four seconds for a piece carries each one once', async (t) => {
+  const [{ sender: from, sent, ended }, to] = [sender(), new SnapshotReceiver()];
+  from.start(2, 3, META, records(100, 10_000), 0);
+  let carried = 0;
+  for (let nowMs = 1_000; ended.length === 0; nowMs += 1_000) {
+    from.tick(nowMs);
+    for (const chunk of nowMs % 4_000 === 0 ? sent.splice(0) : []) {
+      carried += chunk.records.length;
+      from.acknowledged(2, META.index, to.receive(1, chunk).ack?.next ?? 0, nowMs);
+    }
+  }
+  t.same([ended, carried], [[true], 100]);
+});
