@@ -125,6 +125,7 @@ export class HostLoop {
       {
         ...{
           hostId: options.hostId,
+          directHosts: options.directHosts,
           consensus,
           journal,
           transport: ports.transport,

@@ -80,14 +80,14 @@ export class RelayChoice {
   }
 
   /** Moves towards the two best relays. It gives up no connection before both are there. */
-  review(view: RelayView): void {
+  review(view: RelayView, linksAll = false): void {
     this.#noteUnconnected(view);
     const isOpen = (id: NodeId): boolean => view.connected.has(id);
     const best = this.#bestTwo(view);
     const works = (id: NodeId): boolean => isOpen(id) && view.isReachable(id) && !this.#hasFailed(id, view);
     this.relay = best.find(works) ?? this.relay;
     const kept = best.every(isOpen) ? [] : this.linked.filter(isOpen);
-    this.linked = [...new Set([this.relay, ...best, ...kept])];
+    this.linked = [...new Set([this.relay, ...best, ...(linksAll ? view.relays : kept)])];
   }
 
   #noteUnconnected({ connected, nowMs }: RelayView): void {

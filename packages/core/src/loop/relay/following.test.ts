@@ -14,7 +14,7 @@ function returning(hostCount: number, first: number, term = 1) {
   const connected = new Set<number>();
   const nothing = () => undefined;
   const parts = {
-    ...{ hostId: 9, random: new SeededRandom(1), journal: { log: nothing } },
+    ...{ hostId: 9, directHosts: 16, random: new SeededRandom(1), journal: { log: nothing } },
     consensus: { applied: { index: 1, term: 1 }, node: { term, step } },
     ...{ runsAlone: nothing, renewLease: nothing, leaderChanged: nothing, state: () => ({ hostCount, host: nothing }) },
     transport: {
@@ -73,5 +73,13 @@ t.test('only an agent that stays ahead in terms dials the leader and lets Raft a
     t.same(told, []);
     run(2_900, true);
     t.same([told, following.choice.linked.includes(LEADER)], term === 1 ? [[], false] : [[[LEADER, 1]], true]);
+  }
+});
+
+t.test('in a cluster that may soon have no relays, an agent keeps a link to the leader', async (t) => {
+  for (const hosts of [20, 21]) {
+    const { following, run } = returning(hosts, 2);
+    run(20_000, true);
+    t.equal(following.choice.linked.length, hosts === 20 ? 3 : 2);
   }
 });

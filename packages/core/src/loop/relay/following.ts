@@ -24,6 +24,8 @@ const REVIEW_MS = { least: 2_000, perHost: 30 };
 const DIAL_MS = 5_000;
 /** Quick confirmations in a row after which a late one may be the relay's fault. On a bad link, changes only do harm. */
 const QUICK_BEATS = 2;
+/** A cluster so near the limit may soon have no relays. A distant agent could not dial the leader within its lease then. */
+const NEARLY_SMALL = 1.25;
 /** Most unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
@@ -214,7 +216,7 @@ export class Following {
   #review(): void {
     if (this.#reviewMs !== undefined) {
       if (this.#nowMs < this.#reviewMs) return;
-      this.choice.review(this.#view);
+      this.choice.review(this.#view, this.#parts.state().hostCount <= this.#parts.directHosts * NEARLY_SMALL);
     }
     this.#planReview(this.choice.linked.every((id) => this.#connected.has(id)) ? 0 : DIAL_MS);
   }

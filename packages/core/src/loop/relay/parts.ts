@@ -13,6 +13,8 @@ import type { Consensus } from '../consensus.ts';
 /** The parts of one host. */
 export interface RelayParts {
   readonly hostId: NodeId;
+  /** The option of the loop. */
+  readonly directHosts: number;
   readonly consensus: Consensus;
   readonly transport: Pick<TransportPort, 'send'>;
   readonly journal: Pick<JournalPort, 'log'>;
