@@ -2,8 +2,10 @@
  * Tests the way between two hosts. The asking host uses a temporary key and a new connection, so a test that hangs never
  * delays the cluster's own messages. Its real key signs the temporary one.
  */
+
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
 import { publicKeyFromRaw } from '@libp2p/crypto/keys';
 import type { Connection, Stream } from '@libp2p/interface';
 import { peerIdToKey } from '@n3x/core/join/base58';
@@ -23,6 +25,8 @@ const KNOCK_MS = 2_000;
 const EXCHANGE_MS = 4_000;
 /** Time limit in ms for the large message, in addition to eight round trips. */
 const LARGE_MS = 1_500;
+/** Time limit in ms for all probes, so that a distant host does not cost an examination the results of the others. */
+const ALL_MS = 6_500;
 
 const addresses = z.array(z.string().max(256)).max(16);
 const requestSchema = z.object({
@@ -130,6 +134,8 @@ export interface Probed {
   readonly aheadMs?: number;
   readonly passesLarge?: boolean;
   readonly back?: Knock | undefined;
+  /** Set if the time ran out. */
+  readonly isCutShort?: true;
 }
 
 /** The asking side. Call {@link stop} afterwards. */
@@ -137,6 +143,7 @@ export class Prober {
   readonly #node: PeerNode;
   readonly #request: Omit<ProbeRequest, 'type'>;
   readonly #open: Connection[] = [];
+  readonly #over = pause(ALL_MS, undefined, { ref: false });
 
   private constructor(node: PeerNode, request: Omit<ProbeRequest, 'type'>) {
     this.#node = node;
@@ -150,8 +157,19 @@ export class Prober {
   }
 
   /** Tests the way to a host. Only a host with this key gets a request. Without `onHello`, the test ends after the first answer. */
-  async probe(peerId: string, targets: readonly string[], onHello?: (hello: ProbeAnswer) => void): Promise<Probed> {
+  probe(peerId: string, targets: readonly string[], onHello?: (hello: ProbeAnswer) => void): Promise<Probed> {
+    const soFar: Probed = { port: 'silent', isCutShort: true };
+    return Promise.race([this.#test(peerId, targets, soFar, onHello), this.#over.then(() => ({ ...soFar }))]);
+  }
+
+  async #test(
+    peerId: string,
+    targets: readonly string[],
+    soFar: Probed,
+    onHello?: (hello: ProbeAnswer) => void,
+  ): Promise<Probed> {
     const { result: port, open } = await knock(targets);
+    Object.assign(soFar, { port });
     const connections = await Promise.all(open.slice(0, 3).map((address) => this.#connect(address)));
     const [connection, ...spare] = connections.filter((one) => one?.remotePeer.toString() === peerId);
     if (connection === undefined) {
@@ -164,9 +182,11 @@ export class Prober {
     const aheadMs = Math.max(0, hello.nowMs - Date.now()) + Math.min(0, hello.nowMs - beforeMs);
     if (onHello === undefined) return { port, hello, aheadMs };
     const largeMs = LARGE_MS + 4 * (Date.now() - beforeMs);
+    Object.assign(soFar, { hello, aheadMs });
     onHello(hello);
     const back = (await this.#ask(connection, { type: 'back' }))?.back;
     if (back === undefined) return { port, hello, aheadMs };
+    Object.assign(soFar, { back });
     // This is last, because nothing passes a connection after a lost large packet.
     const echo = await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(LARGE_BYTES) }, largeMs);
     return { port, hello, aheadMs, back, passesLarge: echo?.padding?.length === LARGE_BYTES };

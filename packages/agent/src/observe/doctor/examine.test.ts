@@ -122,6 +122,11 @@ t.test('checks against other hosts', async (t) => {
   t.match(await finding(host, 'clock', { aheadMs: 600_000 }), /^bad: the clock is 600 s behind n2/);
   t.match(await finding(host, 'clock', { aheadMs: 600_000 }, { aheadMs: 0 }), /^ok/, 'the other clock is wrong');
   t.match(await finding(host, 'mtu', { passesLarge: false }), /^bad/);
+  const far = { name: 'far', isCutShort: true, passesLarge: undefined as never, aheadMs: 0, hello: {} } as const;
+  for (const id of ['mtu', 'peer-port'] as const)
+    t.match(await finding(host, id, {}, far), /^unknown: .*far is too slow/);
+  t.match(await finding(host, 'mtu', { passesLarge: false }, far), /^bad/);
+  t.match(await finding(host, 'clock', far), /^ok: the clock agrees with far/);
 });
 
 t.test('no remedy writes to a file that NixOS generates', async (t) => {

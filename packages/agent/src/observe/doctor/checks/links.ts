@@ -22,7 +22,7 @@ function names(peers: readonly Peer[]): string {
 /** Judges the hosts that have answered. */
 async function compared(survey: Survey, judge: (peers: Peer[]) => Promise<Verdict[]> | Verdict[]): Promise<Verdict[]> {
   const { peers, isMember } = await survey.peers();
-  const answered = peers.filter(({ passesLarge }) => passesLarge !== undefined);
+  const answered = peers.filter((one) => (one.isCutShort ? one.aheadMs : one.passesLarge) !== undefined);
   if (answered.length > 0) return await judge(answered);
   if (peers.some(({ hello }) => hello?.refusal !== undefined))
     return [unknown('the cluster does not accept this host or its token')];
@@ -36,6 +36,12 @@ async function compared(survey: Survey, judge: (peers: Peer[]) => Promise<Verdic
   ];
 }
 
+/** Names the hosts whose probe ran out of time before this result. */
+function tooSlow(peers: readonly Peer[], result: 'back' | 'passesLarge'): Verdict[] {
+  const slow = peers.filter((one) => one.isCutShort && one[result] === undefined);
+  return slow.length === 0 ? [] : [unknown(`the link to ${names(slow)} is too slow for this check`)];
+}
+
 const peerPort: Check = async (survey) => {
   const { running, token } = survey.subject;
   const found = await compared(survey, (peers) =>
@@ -44,6 +50,7 @@ const peerPort: Check = async (survey) => {
       : [ok(`connections to and from ${names(peers)} work`)],
   );
   const { peers } = await survey.peers();
+  found.push(...tooSlow(peers, 'back'));
   const blocked = peers.filter(({ back = 'open' }) => back !== 'open');
   if (running !== undefined && blocked.length > 0) {
     const { host, port } = endpointOf(ownAddresses(survey.subject)[0] ?? '');
@@ -71,7 +78,7 @@ const peerPort: Check = async (survey) => {
 const mtu: Check = (survey) =>
   compared(survey, (peers) => {
     const stuck = peers.filter(({ passesLarge }) => passesLarge === false);
-    if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`)];
+    if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`), ...tooSlow(peers, 'passesLarge')];
     // A smaller MTU here could break the guests' VXLANs, so the command only finds the narrow link.
     const remedy = `tracepath -n ${word(endpointOf(stuck[0]?.addresses[0] ?? '').host)}`;
     return [bad(`small messages reach ${names(stuck)}, but 64 KiB do not: the network drops large packets`, remedy)];
