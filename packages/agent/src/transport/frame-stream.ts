@@ -10,6 +10,8 @@ import { thriftyWindow } from './thrifty-window.ts';
 export interface FrameStreamHandlers {
   /** A payload, valid only during the call. A {@link WireError} thrown here ends the stream. */
   onPayload(payload: Uint8Array): void;
+  /** Data has arrived, which need not complete a payload. */
+  onData?(bytes: number): void;
   /** The stream accepts data again after `send` returned false. */
   onDrain(): void;
   /** The stream has ended. Called once. `problem` is a {@link WireError} when the peer sent invalid data. */
@@ -91,6 +93,7 @@ export class FrameStream {
   }
 
   #take(event: StreamMessageEvent): void {
+    this.#handlers.onData?.(event.data.byteLength);
     const pieces = event.data instanceof Uint8Array ? [event.data] : event.data;
     try {
       for (const piece of pieces) {

@@ -89,6 +89,7 @@ export class Libp2pTransport implements TransportPort {
       supersedes: (clusterId) => options.supersedes?.(clusterId) ?? false,
       onMessage: (from, message, peerId) => options.onMessage(from, message, peerId),
       onStream: (id) => this.#link(id),
+      onBusy: (id, connection) => this.#links.get(id)?.busy(connection),
     });
     this.#keys = new KeyNews(options.node, options.log, (peers) => this.#connectTo(peers));
     this.#news = new AddressNews({

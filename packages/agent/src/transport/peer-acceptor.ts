@@ -24,10 +24,14 @@ export interface PeerAcceptorOptions {
   onMessage(from: NodeId, message: PeerMessage, peerId: string): void;
   /** The stream of a member has begun or ended. */
   onStream(id: NodeId): void;
+  /** A member keeps sending much data. */
+  onBusy(id: NodeId, connection: Connection): void;
 }
 
 /** Minimum time in ms between two log lines about the same peer and reason. */
 const LOG_QUIET_MS = 10_000;
+/** Least size of a piece of data that may keep a thin link busy. */
+const BULK_BYTES = 16 * 1024;
 
 /** Accepts streams from peers. Reads only the newest one of each member. */
 export class PeerAcceptor {
@@ -57,6 +61,7 @@ export class PeerAcceptor {
     const peerId = connection.remotePeer.toString();
     const { tuning } = this.#options;
     let member: PeerAddress | undefined;
+    let busyMs = 0;
     const frames = new FrameStream(stream, tuning.maxFrameBytes, {
       onPayload: (payload) => {
         if (member !== undefined) this.#deliver(member, frames, payload);
@@ -64,6 +69,13 @@ export class PeerAcceptor {
           clearTimeout(timer);
           member = this.#greet(peerId, frames, payload);
         }
+      },
+      onData: (bytes) => {
+        if (bytes < BULK_BYTES || member === undefined || performance.now() - busyMs < tuning.checkMs) return;
+        busyMs = performance.now();
+        // The peer's ping may wait behind this data for longer than its limit.
+        frames.send([PONG]);
+        this.#options.onBusy(member.id, connection);
       },
       onDrain: () => undefined,
       onEnd: (problem) => {

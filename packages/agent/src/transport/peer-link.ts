@@ -73,6 +73,9 @@ export class PeerLink {
   #answerDueMs: number | undefined;
   /** Wall clock time of the last ping, comparable with the opening times of connections. */
   #askedAtMs = 0;
+  /** Monotonic time of the last hello or ping, and how long the last answer took. */
+  #sentMs = 0;
+  #roundTripMs = 0;
 
   /** Starts connecting immediately. */
   constructor(options: PeerLinkOptions) {
@@ -131,7 +134,8 @@ export class PeerLink {
    */
   doubt(nowMs: number): void {
     if (!this.#connected) return;
-    const dueMs = nowMs + this.#options.tuning.doubtMs;
+    const { doubtMs, deadMs } = this.#options.tuning;
+    const dueMs = nowMs + Math.min(deadMs, doubtMs + 2 * this.#roundTripMs);
     if (this.#answerDueMs === undefined) this.#ask(dueMs);
     else this.#answerDueMs = Math.min(this.#answerDueMs, dueMs);
   }
@@ -150,18 +154,26 @@ export class PeerLink {
     this.#answerDueMs += lateMs;
     if (nowMs <= this.#answerDueMs) return;
     const reason = new Error('the peer does not confirm anything');
+    // The stream ends first, so that the log has this reason.
+    this.#frames?.abort(reason);
     this.#connection?.abort(reason);
     // Other connections from before the ping are dead too, and the next attempt would use one of them.
     for (const connection of node.connections(peer.peerId)) {
       if (connection.timeline.open < this.#askedAtMs) connection.abort(reason);
     }
-    this.#frames?.abort(reason);
+  }
+
+  /** Much data arrives on this connection. The answer to a ping may wait behind more of it. */
+  busy(connection: Connection): void {
+    if (connection === this.#connection && this.#answerDueMs !== undefined)
+      this.#answerDueMs = performance.now() + this.#options.tuning.deadMs;
   }
 
   #ask(dueMs: number): void {
     this.#unconfirmed = false;
     this.#answerDueMs = dueMs;
     this.#askedAtMs = Date.now();
+    this.#sentMs = performance.now();
     this.#enqueue(PING);
   }
 
@@ -240,6 +252,7 @@ export class PeerLink {
           });
           this.#frames = frames;
           attempt.signal.addEventListener('abort', () => frames.abort(new Error('no hello in time')), { once: true });
+          this.#sentMs = performance.now();
           frames.send([encodeHello(this.#options.hello)]);
         });
       } finally {
@@ -256,6 +269,7 @@ export class PeerLink {
   }
 
   #received(payload: Uint8Array, timer: NodeJS.Timeout): void {
+    if (!this.#connected || this.#answerDueMs !== undefined) this.#roundTripMs = performance.now() - this.#sentMs;
     if (this.#connected) {
       if (!isControl(payload, PONG)) throw new WireError('malformed', 'the peer did not answer with a pong');
       this.#answerDueMs = undefined;

@@ -1,37 +1,78 @@
+/** Distant and thin links, with the daemon's own time limits. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
 import t, { type Test } from 'tap';
+import { answerProbe, PROBE_PROTOCOL, Prober } from './probe.ts';
 import { loopbackMember, stopAll, until } from './test-loopback.ts';
 
 t.setTimeout(5 * 60_000);
-t.jobs = 2;
+t.jobs = 5;
 
-/** A host must connect with the daemon's own limits, although the whole opening takes longer than each of them. */
-const ROUND_TRIP_MS = 1_300;
+const FAR = { roundTripMs: 1_300, bytesPerMs: 1e6 };
+const THIN = { roundTripMs: 0, bytesPerMs: 100 };
 
-function pipeLate(from: Socket, to: Socket): void {
-  from.on('data', (data) => setTimeout(() => to.write(data), ROUND_TRIP_MS / 2));
+function pipeLate(from: Socket, to: Socket, { roundTripMs, bytesPerMs }: typeof FAR): void {
+  let queue = Promise.resolve();
+  from.on('data', (data) => {
+    queue = queue.then(async () => {
+      await pause(data.length / bytesPerMs);
+      setTimeout(() => to.write(data), roundTripMs / 2);
+    });
+  });
   from.on('error', () => undefined).on('close', () => to.destroy());
 }
 
-async function slowAddress(t: Test, [target = '']: readonly string[]): Promise<string> {
+async function slowAddress(t: Test, [target = '']: readonly string[], link: typeof FAR): Promise<string> {
   const proxy = createServer((near) => {
     const far = connect(Number(target.split('/').at(-1)), '127.0.0.1');
-    pipeLate(near, far);
-    pipeLate(far, near);
+    pipeLate(near, far, link);
+    pipeLate(far, near, link);
   });
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => void proxy.close());
   return `/ip4/127.0.0.1/tcp/${(proxy.address() as AddressInfo).port}`;
 }
 
-for (const length of [1, 2]) {
-  void t.test(`an agent reaches a distant server (addresses: ${length})`, async (t) => {
-    const [server, agent] = [await loopbackMember(1), await loopbackMember(2)];
-    t.teardown(() => stopAll(server, agent));
-    const addresses = await Promise.all(Array.from({ length }, () => slowAddress(t, server.node.addresses())));
-    server.transport.setPeers([{ id: 2, peerId: agent.node.peerId, addresses: [] }]);
-    agent.transport.setPeers([{ id: 1, peerId: server.node.peerId, addresses }]);
-    await t.resolves(until('both are connected', () => !!server.connected.get(2) && !!agent.connected.get(1)));
-  });
+async function pair(t: Test, link: typeof FAR, length = 1) {
+  const [server, agent] = [await loopbackMember(1), await loopbackMember(2, { tuning: { checkMs: 50 } })];
+  t.teardown(() => stopAll(server, agent));
+  const addresses = await Promise.all(Array.from({ length }, () => slowAddress(t, server.node.addresses(), link)));
+  server.transport.setPeers([{ id: 2, peerId: agent.node.peerId, addresses: [] }]);
+  agent.transport.setPeers([{ id: 1, peerId: server.node.peerId, addresses }]);
+  await until('both are connected', () => !!server.connected.get(2) && !!agent.connected.get(1));
+  return { server, agent, addresses };
 }
+
+for (const length of [1, 2]) {
+  void t.test(`an agent reaches a distant server (addresses: ${length})`, (t) => t.resolves(pair(t, FAR, length)));
+}
+
+void t.test('a new address does not cost a distant host a connection that works', async (t) => {
+  const { server, agent } = await pair(t, FAR);
+  agent.transport.announce(agent.node.addresses());
+  await until('the server knows it', () => server.transport.peer(2)?.addresses.length === 1);
+  t.match(agent.transport.stats().links.get(1), { connected: true, sessions: 1 });
+});
+
+void t.test('a message arrives although it holds up a ping for longer than that may take', async (t) => {
+  const { server, agent } = await pair(t, THIN);
+  const entries = [{ type: 'normal', term: 1, index: 1, data: new Uint8Array(1_000_000) } as const];
+  server.transport.send(2, { type: 'feed', term: 1, after: 0, entries });
+  agent.transport.send(1, { type: 'snapshotAck', term: 1, index: 1, next: 0 });
+  await t.resolves(until('it is there', () => agent.received.length === 1));
+});
+
+void t.test('the probe of a distant host ends with what it has found', async (t) => {
+  const { server, agent, addresses } = await pair(t, FAR);
+  const answer = async () => ({ nowMs: Date.now(), back: 'open' }) as const;
+  server.node.letStrangersIn(true);
+  await server.node.serve(
+    PROBE_PROTOCOL,
+    (...opened) => void answerProbe(...opened, answer).catch(() => undefined),
+    {},
+  );
+  const prober = await Prober.start(agent.identity, undefined);
+  t.teardown(() => prober.stop());
+  t.match(await prober.probe(server.node.peerId, addresses, () => undefined), { port: 'open', isCutShort: true });
+});

@@ -26,7 +26,7 @@ export interface TransportTuning {
   readonly checkMs: number;
   /** Time after which a connection with unconfirmed data counts as dead. */
   readonly deadMs: number;
-  /** The same when there is a reason to suspect that it is dead. */
+  /** The same when there is a reason to suspect that it is dead, in addition to two round trips. */
   readonly doubtMs: number;
 }
 

@@ -27,7 +27,7 @@ async function joinCluster(call: Call<'joinCluster'>): Promise<RouteResult<'join
     } catch (cause) {
       if (!(cause instanceof N3xError)) throw cause;
       const { addresses } = call.backend.local();
-      const message = `the cluster accepted this host, but has not reached it yet at ${addresses.join(', ')}: make sure that the other hosts can connect to this address. Join again with the same token to keep waiting, or cancel the join with "n3xctl cluster leave" on this host`;
+      const message = `the cluster accepted this host, but has not reached it yet at ${addresses.join(', ')}: make sure that the other hosts can connect to this address. A slow link may only need more time. Join again with the same token to keep waiting, or cancel the join with "n3xctl cluster leave" on this host`;
       throw new N3xError(cause.code, message, { details: { ...cause.details, outcome: 'unknown' }, cause });
     }
   }
