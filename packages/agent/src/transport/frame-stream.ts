@@ -4,6 +4,7 @@ import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/inter
 import { encodeFrames, FrameDecoder } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { asError } from './error-text.ts';
+import { shortFrames } from './short-frames.ts';
 import { thriftyWindow } from './thrifty-window.ts';
 
 /** Callbacks to the owner of a stream. */
@@ -31,6 +32,7 @@ export class FrameStream {
     this.#handlers = handlers;
     this.#decoder = new FrameDecoder(maxBytes);
     thriftyWindow(stream);
+    shortFrames(stream);
     stream.addEventListener('message', (event) => this.#take(event));
     stream.addEventListener('drain', () => {
       if (!this.#over) handlers.onDrain();

@@ -10,14 +10,17 @@ t.setTimeout(5 * 60_000);
 t.jobs = 5;
 
 const FAR = { roundTripMs: 1_300, bytesPerMs: 1e6 };
-const THIN = { roundTripMs: 0, bytesPerMs: 100 };
+const THIN = { roundTripMs: 0, bytesPerMs: 32 };
 
 function pipeLate(from: Socket, to: Socket, { roundTripMs, bytesPerMs }: typeof FAR): void {
   let queue = Promise.resolve();
-  from.on('data', (data) => {
+  from.on('data', (data: Buffer) => {
     queue = queue.then(async () => {
-      await pause(data.length / bytesPerMs);
-      setTimeout(() => to.write(data), roundTripMs / 2);
+      for (let at = 0; at < data.length; at += 4_096) {
+        const part = data.subarray(at, at + 4_096);
+        await pause(part.length / bytesPerMs);
+        setTimeout(() => to.write(part), roundTripMs / 2);
+      }
     });
   });
   from.on('error', () => undefined).on('close', () => to.destroy());
@@ -57,7 +60,7 @@ void t.test('a new address does not cost a distant host a connection that works'
 
 void t.test('a message arrives although it holds up a ping for longer than that may take', async (t) => {
   const { server, agent } = await pair(t, THIN);
-  const entries = [{ type: 'normal', term: 1, index: 1, data: new Uint8Array(1_000_000) } as const];
+  const entries = [{ type: 'normal', term: 1, index: 1, data: new Uint8Array(350_000) } as const];
   server.transport.send(2, { type: 'feed', term: 1, after: 0, entries });
   agent.transport.send(1, { type: 'snapshotAck', term: 1, index: 1, next: 0 });
   await t.resolves(until('it is there', () => agent.received.length === 1));

@@ -26,8 +26,9 @@ interface Transfer {
   readonly cutAtMs: number;
   next: number;
   sentAtMs: number;
-  /** Whether the follower was asked about the piece since that was last sent. */
-  isAsked: boolean;
+  /** Questions about the piece since it was last sent, and those about the piece before whose answers may still come. */
+  questions: number;
+  staleQuestions: number;
   progressAtMs: number;
 }
 
@@ -38,17 +39,20 @@ export interface SnapshotSenderHost {
   finished(to: NodeId, ok: boolean): void;
 }
 
-/** Splits records into pieces of about {@link CHUNK_BYTES}. Always gives at least one piece. */
+/**
+ * Splits records into pieces of about {@link CHUNK_BYTES}. Always gives at least one piece. The first is small, so that an
+ * agent on a thin link learns of the transfer before it tries another relay.
+ */
 export function* cutPieces(records: Iterable<readonly [string, Uint8Array]>): Generator<Records> {
   let piece: (readonly [string, Uint8Array])[] = [];
-  let bytes = 0;
+  let room = SMALL_BYTES;
   for (const record of records) {
-    if (bytes >= CHUNK_BYTES) {
+    if (room <= 0) {
       yield piece;
-      [piece, bytes] = [[], 0];
+      [piece, room] = [[], CHUNK_BYTES];
     }
     piece.push(record);
-    bytes += record[0].length + record[1].length;
+    room -= record[0].length + record[1].length;
   }
   yield piece;
 }
@@ -88,7 +92,8 @@ export class SnapshotSender {
       cutAtMs: nowMs,
       next: 0,
       sentAtMs: nowMs,
-      isAsked: false,
+      questions: 0,
+      staleQuestions: 0,
       progressAtMs: nowMs,
     };
     this.#transfers.set(to, transfer);
@@ -102,7 +107,7 @@ export class SnapshotSender {
   share(to: NodeId, leastIndex: number, nowMs: number): number | undefined {
     for (const other of this.#transfers.values()) {
       if (other.snapshot.index < leastIndex || nowMs - other.cutAtMs >= GIVE_UP_MS) continue;
-      const transfer = { ...other, next: 0, progressAtMs: nowMs };
+      const transfer = { ...other, next: 0, staleQuestions: 0, progressAtMs: nowMs };
       this.#transfers.set(to, transfer);
       this.#sendPiece(to, transfer, nowMs);
       return other.snapshot.index;
@@ -136,10 +141,11 @@ export class SnapshotSender {
       this.#host.finished(from, true);
       return;
     }
-    // This is a second answer about the piece before.
-    if (next === transfer.next && !transfer.isAsked) return;
-    if (next !== transfer.next) transfer.progressAtMs = nowMs;
-    transfer.next = next;
+    if (next !== transfer.next) {
+      transfer.next = next;
+      transfer.progressAtMs = nowMs;
+      transfer.staleQuestions = transfer.questions;
+    } else if (transfer.staleQuestions-- > 0 || transfer.questions === 0) return;
     this.#sendPiece(from, transfer, nowMs);
   }
 
@@ -166,7 +172,7 @@ export class SnapshotSender {
     const records = pieceOf(transfer, transfer.next);
     if (records === undefined) return;
     transfer.sentAtMs = nowMs;
-    transfer.isAsked = isQuestion;
+    transfer.questions = isQuestion ? transfer.questions + 1 : 0;
     this.#host.send(to, {
       type: 'snapshotChunk',
       term: transfer.term,

@@ -39,7 +39,8 @@ t.test('pieces are bounded, and there is always one', async (t) => {
   t.equal([...cutPieces([])].length, 1);
   const pieces = [...cutPieces(records(100, 10_000))];
   t.ok(pieces.length >= 4);
-  for (const piece of pieces.slice(0, -1)) {
+  t.equal(pieces[0]?.length, 2, 'the first is small');
+  for (const piece of pieces.slice(1, -1)) {
     const bytes = piece.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     t.ok(bytes >= CHUNK_BYTES && bytes < CHUNK_BYTES + 10_100);
   }
@@ -160,4 +161,15 @@ t.test('a link that needs four seconds for a piece carries each one once', async
     }
   }
   t.same([ended, carried], [[true], 100]);
+});
+
+t.test('a late answer about one piece does not count as the loss of the next', async (t) => {
+  const { sender: from, sent } = sender();
+  const answer = (nowMs: number): number => {
+    from.tick(nowMs);
+    from.acknowledged(2, META.index, 1, nowMs);
+    return sent.filter((chunk) => chunk.offset === 1 && chunk.records.length > 0).length;
+  };
+  from.start(2, 3, META, records(100, 10_000), 0);
+  t.same([1_000, 2_000, 3_000].map(answer), [1, 1, 2]);
 });

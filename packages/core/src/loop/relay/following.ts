@@ -9,6 +9,7 @@ import { hostZone } from '../../model/host.ts';
 import { leaseTimingOf, renewEveryMs } from '../../model/lease-timing.ts';
 import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 import type { ConfirmMessage, FeedMessage, FollowMessage, SnapshotChunk } from '../../wire/peer-message.ts';
+import { GIVE_UP_MS } from '../snapshot-sender.ts';
 import { RelayChoice, type RelayView } from './choice.ts';
 import type { RelayParts } from './parts.ts';
 
@@ -16,7 +17,7 @@ import type { RelayParts } from './parts.ts';
 const BEAT_MS = 1_400;
 /** Time in ms between two messages to a spare relay, which show whether its connection still works. */
 export const SPARE_MS = 10_000;
-/** Longest wait in ms for a confirmation, and for the next piece of a snapshot. */
+/** Longest wait in ms for a confirmation. */
 const PATIENCE_MAX_MS = 10_000;
 /** Mean time between two reviews of the choice. It grows with the cluster, so that servers get new connections slowly. */
 const REVIEW_MS = { least: 2_000, perHost: 30 };
@@ -103,7 +104,7 @@ export class Following {
     }
     if (this.isLost) this.choice.linkAll(this.#view);
     // Another relay would begin the snapshot from its start.
-    if (nowMs - this.#pieceMs < PATIENCE_MAX_MS) return;
+    if (nowMs - this.#pieceMs < GIVE_UP_MS) return;
     if (this.#waitingSinceMs === null) this.#review();
     else if (nowMs - this.#waitingSinceMs >= this.#patienceMs) {
       this.#failures++;
