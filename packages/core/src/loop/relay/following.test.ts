@@ -36,7 +36,7 @@ function returning(hostCount: number, first: number, term = 1) {
   connected.add(first);
   following.stream(first, true);
   run(100, true);
-  return { following, run, told };
+  return { following, run, told, connected, applied: parts.consensus.applied, beat: () => beat };
 }
 
 t.test('in a fleet, an agent that is back leaves the servers to the others before it dials a spare', async (t) => {
@@ -82,4 +82,24 @@ t.test('in a cluster that may soon have no relays, an agent keeps a link to the 
     run(20_000, true);
     t.equal(following.choice.linked.length, hosts === 20 ? 3 : 2);
   }
+});
+
+t.test('an agent keeps its relay until a snapshot is stored, however late the confirmations are', async (t) => {
+  const { following, run, connected, applied, beat } = returning(20, 2);
+  for (const id of [1, 3]) connected.add(id);
+  run(40_000, true);
+  following.choice.answered(3);
+  following.choice.relay = 2;
+  run(100, true);
+  for (const offset of [0, 1, 2]) {
+    t.ok(following.takesPiece(2, { offset, last: offset === 2, snapshot: { index: 9 } } as never));
+    const first = beat() + 1;
+    run(12_000, false);
+    for (const late of [first, first + 1])
+      following.confirmed(2, { type: 'confirm', beat: late, read: '', index: 9, leader: LEADER });
+    t.equal(following.choice.relay, 2);
+  }
+  applied.index = 9;
+  following.confirmed(2, { type: 'confirm', beat: beat() - 2, read: '', index: 9, leader: LEADER });
+  t.equal(following.choice.relay, 3);
 });

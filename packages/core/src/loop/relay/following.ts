@@ -49,8 +49,7 @@ export class Following {
   #beatsAhead = 0;
   #confirmedIndex = 0;
   /** The last piece of a snapshot, and when it first came. */
-  #piece = -1;
-  #pieceMs = Number.NEGATIVE_INFINITY;
+  #piece: { readonly index: LogIndex; readonly offset: number; readonly atMs: number } | undefined;
   #reviewMs: number | undefined;
   #spareMs = 0;
   /** The relay that has got the last heartbeat, and the last index that it was told. */
@@ -103,8 +102,7 @@ export class Following {
       for (const id of this.choice.linked) if (id !== this.choice.relay) this.#follow(id, { wants: 'nothing' });
     }
     if (this.isLost) this.choice.linkAll(this.#view);
-    // Another relay would begin the snapshot from its start.
-    if (nowMs - this.#pieceMs < GIVE_UP_MS) return;
+    if (this.#awaitsSnapshot) return;
     if (this.#waitingSinceMs === null) this.#review();
     else if (nowMs - this.#waitingSinceMs >= this.#patienceMs) {
       this.#failures++;
@@ -162,7 +160,7 @@ export class Following {
     this.#failures = 0;
     if (from === this.choice.relay) this.#waitingSinceMs = null;
     const hasSlowed = !isNews && this.#quickBeats >= QUICK_BEATS && this.#roundTripMs > this.#everyMs;
-    if (!hasSlowed) this.choice.answered(from);
+    if (!hasSlowed || this.#awaitsSnapshot) this.choice.answered(from);
     else this.choice.answeredLate(from, this.#view);
     if (this.#nowMs - sentMs < this.#everyMs / 3) this.#quickBeats++;
     else if (this.#quickBeats < QUICK_BEATS || (hasSlowed && from !== this.choice.relay)) this.#quickBeats = 0;
@@ -201,16 +199,15 @@ export class Following {
   }
 
   /** Whether to take a piece of a snapshot from this host. The pieces of two relays would displace each other. */
-  takesPiece(from: NodeId, { offset, last }: SnapshotChunk): boolean {
+  takesPiece(from: NodeId, { offset, snapshot }: SnapshotChunk): boolean {
     if (from !== this.choice.relay) return false;
-    if (offset !== this.#piece) this.#pieceMs = last ? Number.NEGATIVE_INFINITY : this.#nowMs;
-    this.#piece = offset;
+    if (offset !== this.#piece?.offset) this.#piece = { index: snapshot.index, offset, atMs: this.#nowMs };
     return true;
   }
 
   #beginAgain(): void {
     this.#beatMs = Number.NEGATIVE_INFINITY;
-    this.#pieceMs = Number.NEGATIVE_INFINITY;
+    this.#piece = undefined;
     this.#waitingSinceMs = this.#nowMs;
   }
 
@@ -239,6 +236,14 @@ export class Following {
     const applied = this.#parts.consensus.applied.index;
     if (wants !== 'nothing') this.#told.applied = applied;
     this.#parts.transport.send(to, { type: 'follow', applied, wants, beat, read });
+  }
+
+  /** Another relay would begin the snapshot from its start. */
+  get #awaitsSnapshot(): boolean {
+    const piece = this.#piece;
+    return (
+      piece !== undefined && piece.index > this.#parts.consensus.applied.index && this.#nowMs - piece.atMs < GIVE_UP_MS
+    );
   }
 
   get #everyMs(): number {
