@@ -72,13 +72,15 @@ export class RelayRules implements WorldObserver {
     if (leader === undefined || state.hostCount <= this.#directHosts || !inForce(state, 6)) return undefined;
     const hosts = [...state.hosts()].filter(({ reachable }) => reachable);
     const servers = hosts.filter(({ settings }) => settings.role !== 'agent');
+    // A cluster near the limit may lose its relays at any moment, so its agents need a link to whoever leads.
+    const wanted = state.hostCount <= 1.25 * this.#directHosts ? servers.length : Math.min(2, servers.length);
     let why: string | undefined;
     for (const { id, name } of hosts.filter((host) => !servers.includes(host))) {
       if (leader.loop?.raft.progress.has(id)) return `the leader replicates to agent ${name}`;
       if (this.#settled.has(id)) continue;
       const links = hosts.filter((other) => network.isConnected(id, other.id) || network.isConnected(other.id, id));
-      if (links.length !== Math.min(2, servers.length)) why = `agent ${name} has ${links.length} connections`;
-      else if (servers.length > 2 && links.some((other) => other.id === leader.id))
+      if (links.length !== wanted) why = `agent ${name} has ${links.length} connections`;
+      else if (servers.length > wanted && links.some((other) => other.id === leader.id))
         why = `agent ${name} uses the leader`;
       else this.#settled.add(id);
     }

@@ -117,6 +117,11 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'Number(id === view.leader)', replace: '0' }],
   },
   {
+    ...{ name: 'agents-lack-leader', summary: 'agents keep no link to the leader although relays may soon end' },
+    ...{ budget: 60, workload: 'relay-limit', profile: 'default', hosts: 4 },
+    rewrites: [{ find: 'linksAll ? view.relays : kept', replace: 'kept' }],
+  },
+  {
     ...{ name: 'leader-feeds-agents', summary: 'the leader still replicates to agents that follow relays' },
     ...{ budget: 30, workload: 'relays', profile: 'default', hosts: 3 },
     rewrites: [{ find: 'consensus.node.setRelayed(relayed);', replace: '' }],
