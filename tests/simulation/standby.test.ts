@@ -9,7 +9,8 @@ t.test('failovers go to hosts that hold the runner, also when some hosts are ful
 });
 
 t.test('runners follow moves, new hosts and replicas', async (t) => {
-  holds(t, 'standby-moves', ['leases', 'leases', 'leases'], { failoversToReady: 1, runnersFromPeers: 1 }, 45_000);
+  // About one run in four has such a failover.
+  holds(t, 'standby-moves', Array(14).fill('leases'), { failoversToReady: 1, runnersFromPeers: 1 }, 45_000);
   holds(t, 'standby-replicas', ['calm'], { runnersHeld: 6 }, 45_000);
 });
 
