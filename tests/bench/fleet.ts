@@ -22,6 +22,8 @@ import { processCpuMs } from './process-cpu.ts';
 import { round } from './statistics.ts';
 
 const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 1_000);
+/** Each host applies each entry. With 1,000, two cores fall behind by more than a lease. */
+const ROLLOUT_HOSTS = Number(process.env['BENCH_HOSTS'] ?? 500);
 const BURST_HOSTS = Number(process.env['BENCH_HOSTS'] ?? 150);
 const PROCESSES = 2;
 /** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
@@ -198,7 +200,7 @@ async function rollOut({ cluster, add, lapsesDuring }: Fleet): Promise<void> {
       return rollout.state !== 'running' && rollout;
     });
     const tookMs = performance.now() - beganMs;
-    add('updated agents', steps.updated ?? 0, '', String(HOSTS - 3));
+    add('updated agents', steps.updated ?? 0, '', String(ROLLOUT_HOSTS - 3));
     add('time of the rollout', tookMs / 1000, 's');
     add('leader: share of a core', ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs, '%');
   });
@@ -207,7 +209,7 @@ async function rollOut({ cluster, add, lapsesDuring }: Fleet): Promise<void> {
 
 /** A rollout over all agents. It is in their first state, because its first entry would stop each process for seconds. */
 export function benchFleetRollout(): Promise<Figure[]> {
-  return withFleet(HOSTS, rollOut, ROLLOUT);
+  return withFleet(ROLLOUT_HOSTS, rollOut, ROLLOUT);
 }
 
 /** A burst of writes. */
