@@ -1,5 +1,5 @@
 /**
- * yamux sends the first frame of a stream from a microtask of its own. If the connection has ended meanwhile, that throws
+ * yamux sends the first frame of a stream from a separate microtask. If the connection has ended meanwhile, that throws
  * where nobody can catch it, and ends the process.
  */
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
