@@ -1,10 +1,15 @@
+import { once } from 'node:events';
 import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { DataCluster } from '@n3x/core/machine/snapshot/test-cluster';
 import t, { type Test } from 'tap';
 import { TestCluster, TestHost } from '../../api/test-cluster.ts';
 import { scratch } from '../../base/test-scratch.ts';
 import { salvageConfig } from '../../config/salvage.ts';
+import { createIdentity } from '../../store/identity.ts';
+import { answerProbe, PROBE_PROTOCOL } from '../../transport/probe.ts';
+import { loopbackNode, TEST_CLUSTER } from '../../transport/test-loopback.ts';
 import { spaceVerdicts, syncVerdict } from './checks/disks.ts';
 import { CHECKS, examinationOf, type Pending, runChecks } from './examine.ts';
 import type { Peer } from './survey/peers.ts';
@@ -39,7 +44,7 @@ async function finding(subject: Subject, id: keyof typeof CHECKS, ...others: Par
   const peers = others.map(
     (one): Peer => ({ name: 'n2', peerId: '', addresses: [], port: 'open', passesLarge: true, ...one }),
   );
-  survey.peers = async () => ({ isMember: true, twins: [], peers });
+  survey.peers = async () => ({ isMember: true, twins: [], suspects: [], peers });
   const [found] = examinationOf('n1', [[id, await CHECKS[id](survey)]]).findings;
   return `${found?.status}: ${found?.message} $ ${found?.remedy}`;
 }
@@ -127,6 +132,9 @@ t.test('checks against other hosts', async (t) => {
     t.match(await finding(host, id, {}, far), /^unknown: .*far is too slow/);
   t.match(await finding(host, 'mtu', { passesLarge: false }, far), /^bad/);
   t.match(await finding(host, 'clock', far), /^ok: the clock agrees with far/);
+  const farther = { ...far, hello: undefined as never, aheadMs: undefined as never };
+  for (const id of ['mtu', 'peer-port', 'clone'] as const)
+    t.match(await finding(host, id, {}, farther), /^unknown: .*far is too slow/, `${id} without any answer`);
 });
 
 t.test('no remedy writes to a file that NixOS generates', async (t) => {
@@ -210,4 +218,23 @@ t.test('frozen VMs are named', async (t) => {
   const host = await hostOf(t);
   t.match(await finding({ ...host, running }, 'frozen'), /^bad: these VMs are frozen .*: db \$ n3xctl manual/);
   t.same(await CHECKS.frozen(new Survey({ ...host, running: { ...running, isFrozen: () => false } })), []);
+});
+
+t.test('a possible copy whose probe does not finish is not ruled out', async (t) => {
+  const [host, identity, { node }] = [await hostOf(t), await createIdentity(), await loopbackNode()];
+  const mute = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  t.teardown(() => node.stop().finally(() => mute.close()));
+  await once(mute, 'listening');
+  const knownAt = [`/ip4/127.0.0.1/tcp/${(mute.address() as AddressInfo).port}`];
+  const answer = async () => ({ nowMs: Date.now(), back: 'open', knownAt }) as const;
+  node.letStrangersIn(true);
+  await node.serve(PROBE_PROTOCOL, (...opened) => void answerProbe(...opened, answer).catch(() => undefined), {});
+  const peers = [{ id: 2, peerId: node.peerId, addresses: node.addresses() }];
+  const cluster = { clusterId: TEST_CLUSTER, hostId: 1, name: 'n1', peers };
+  await mkdir(host.config.dataDir);
+  await writeFile(join(host.config.dataDir, 'identity.json'), JSON.stringify({ ...identity, cluster }));
+  const status = async () => examinationOf('n1', [['clone', await CHECKS.clone(new Survey(host))]]).findings[0]?.status;
+  t.equal(await status(), 'unknown');
+  mute.close();
+  t.equal(await status(), 'ok', 'nothing listens there');
 });

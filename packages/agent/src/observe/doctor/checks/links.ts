@@ -37,7 +37,7 @@ async function compared(survey: Survey, judge: (peers: Peer[]) => Promise<Verdic
 }
 
 /** Names the hosts whose probe ran out of time before this result. */
-function tooSlow(peers: readonly Peer[], result: 'back' | 'passesLarge'): Verdict[] {
+function tooSlow(peers: readonly Peer[], result: 'hello' | 'back' | 'passesLarge'): Verdict[] {
   const slow = peers.filter((one) => one.isCutShort && one[result] === undefined);
   return slow.length === 0 ? [] : [unknown(`the link to ${names(slow)} is too slow for this check`)];
 }
@@ -76,9 +76,10 @@ const peerPort: Check = async (survey) => {
 };
 
 const mtu: Check = (survey) =>
-  compared(survey, (peers) => {
+  compared(survey, async (peers) => {
+    const slow = tooSlow((await survey.peers()).peers, 'passesLarge');
     const stuck = peers.filter(({ passesLarge }) => passesLarge === false);
-    if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`), ...tooSlow(peers, 'passesLarge')];
+    if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`), ...slow];
     // A smaller MTU here could break the guests' VXLANs, so the command only finds the narrow link.
     const remedy = `tracepath -n ${word(endpointOf(stuck[0]?.addresses[0] ?? '').host)}`;
     return [bad(`small messages reach ${names(stuck)}, but 64 KiB do not: the network drops large packets`, remedy)];
@@ -136,8 +137,11 @@ const address: Check = async (survey) => {
 const clone: Check = (survey) =>
   compared(survey, async (peers) => {
     const own = await marksOf(survey.subject);
-    const found = [ok(`this host is no copy of ${names(peers)}`)];
-    for (const twin of (await survey.peers()).twins) {
+    const { twins, suspects, peers: all } = await survey.peers();
+    const found = [ok(`this host is no copy of ${names(peers)}`), ...tooSlow(all, 'hello')];
+    for (const { host } of suspects.map(endpointOf))
+      found.push(unknown(`other hosts also know the key of this host at ${host}, which did not answer the probe`));
+    for (const twin of twins) {
       const message = `the n3xd at ${endpointOf(twin).host} has the key of this host: stop the copy, and remove its data directory`;
       found.push(bad(message, 'systemctl stop n3xd  # only on the copy'));
     }

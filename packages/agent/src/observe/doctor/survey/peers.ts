@@ -38,6 +38,8 @@ export interface Peers {
   readonly peers: readonly Peer[];
   /** Addresses at which another n3xd has the key of this one. */
   readonly twins: readonly string[];
+  /** Addresses that may have such a copy, but whose probe did not finish. */
+  readonly suspects: readonly string[];
 }
 
 /** The addresses that this host announces, or would announce. */
@@ -82,7 +84,7 @@ export async function probePeers(subject: Subject): Promise<Peers> {
   const stored = await readIdentity(path);
   const isMember = stored?.cluster !== undefined;
   const targets = targetsOf(subject, stored).slice(0, PEERS_MAX);
-  if (targets.length === 0) return { isMember, peers: [], twins: [] };
+  if (targets.length === 0) return { isMember, peers: [], twins: [], suspects: [] };
   const self =
     stored === undefined ? await createIdentity() : { peerId: stored.peerId, privateKey: identityKey(stored, path) };
   const addresses = ownAddresses(subject);
@@ -97,15 +99,18 @@ export async function probePeers(subject: Subject): Promise<Peers> {
       addresses,
     },
   );
-  const suspects = new Map<string, Promise<string[]>>();
-  const twinAt = async (address: string) => {
-    const marks = (await prober.probe(self.peerId, [address])).hello?.marks;
-    return marks === undefined || (marks.boot === own.boot && marks.data === own.data) ? [] : [address];
+  const searches = new Map<string, Promise<void>>();
+  const [twins, suspects]: [string[], string[]] = [[], []];
+  const search = async (address: string) => {
+    const { hello, port, isCutShort } = await prober.probe(self.peerId, [address]);
+    const marks = hello?.marks;
+    if (marks !== undefined && (marks.boot !== own.boot || marks.data !== own.data)) twins.push(address);
+    if (hello === undefined && (isCutShort || port === 'open')) suspects.push(address);
   };
   const onHello = ({ knownAt = [] }: ProbeAnswer) => {
     for (const address of knownAt) {
-      const isNew = !addresses.includes(address) && !suspects.has(address);
-      if (isNew && suspects.size < PEERS_MAX) suspects.set(address, twinAt(address));
+      const isNew = !addresses.includes(address) && !searches.has(address);
+      if (isNew && searches.size < PEERS_MAX) searches.set(address, search(address));
     }
   };
   try {
@@ -116,7 +121,8 @@ export async function probePeers(subject: Subject): Promise<Peers> {
         return { ...target, ...probed, name: told ?? target.name };
       }),
     );
-    return { isMember, peers, twins: (await Promise.all(suspects.values())).flat() };
+    await Promise.all(searches.values());
+    return { isMember, peers, twins: twins.sort(), suspects: suspects.sort() };
   } finally {
     await prober.stop();
   }
