@@ -227,7 +227,7 @@ t.test('a paused receiver holds the sender back instead of storing', async (t) =
     return (a.transport.stats().links.get(2)?.droppedMessages ?? 0) > 100;
   });
   const stats = a.transport.stats().links.get(2);
-  t.ok((stats?.queuedBytes ?? 0) <= 2 * 1024 * 1024 + 512 * 1024, `${stats?.queuedBytes} bytes wait`);
+  t.ok((stats?.queuedBytes ?? 0) <= tuning.maxQueuedBytes + 1024, `${stats?.queuedBytes} bytes wait`);
   t.equal(b.received.length, 0);
   b.transport.resume();
   await until('what was queued arrives', () => b.received.length > 10);

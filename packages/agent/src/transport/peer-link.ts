@@ -92,6 +92,11 @@ export class PeerLink {
     return this.#connected;
   }
 
+  /** The stream asks for more before its own buffer is empty, and does not limit that buffer. */
+  get #waitingBytes(): number {
+    return this.#queuedBytes + (this.#frames?.bufferedBytes ?? 0);
+  }
+
   /** Changes the addresses to dial. */
   setAddresses(addresses: readonly string[]): void {
     this.#addresses = addresses;
@@ -100,7 +105,7 @@ export class PeerLink {
   /** Queues a payload of at most `maxFrameBytes` until the end of this turn of the event loop, or drops it. */
   send(payload: Uint8Array): void {
     const { maxQueuedMessages, maxQueuedBytes } = this.#options.tuning;
-    const fits = this.#queue.length < maxQueuedMessages && this.#queuedBytes + payload.length <= maxQueuedBytes;
+    const fits = this.#queue.length < maxQueuedMessages && this.#waitingBytes + payload.length <= maxQueuedBytes;
     if (!this.#connected || !fits) {
       this.#dropped++;
       return;
@@ -181,7 +186,7 @@ export class PeerLink {
     return {
       connected: this.#connected,
       queuedMessages: this.#queue.length,
-      queuedBytes: this.#queuedBytes + (this.#frames?.bufferedBytes ?? 0),
+      queuedBytes: this.#waitingBytes,
       sentMessages: this.#sentMessages,
       droppedMessages: this.#dropped,
       sessions: this.#sessions,
