@@ -10,7 +10,7 @@ import { configurationsOf } from '../../model/install.ts';
 import type { Rollout } from '../../model/rollout.ts';
 import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
 import { aboutHost } from '../about.ts';
-import { hostOf, hostsOf } from '../rollout/guard.ts';
+import { holdingUp, hostOf } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -34,7 +34,7 @@ export function whyUnbootable(state: ClusterState, { netboot }: Host): string | 
 /** Why a host must wait for its turn because of netboot, in one line; undefined when it need not. */
 export function netbootHold(state: ClusterState, rollout: Rollout, host: Host): string | undefined {
   if (host.netboot === undefined && !isBootServer(host)) return undefined;
-  const away = hostsOf(state, rollout).flatMap((one) => (isTaken(one) && state.host(one.hostId)) || []);
+  const away = holdingUp(state, rollout).flatMap((one) => (isTaken(one) && state.host(one.hostId)) || []);
   const other = away.find((one) => (host.netboot === undefined ? one.netboot !== undefined : isBootServer(one)));
   if (other !== undefined) return `${other.name} is being updated, and a netboot host needs its boot servers`;
   if (host.netboot === undefined) return undefined;

@@ -15,19 +15,18 @@ function wantsToBuild(state: ClusterState, rollout: Rollout, hostId: number): bo
   return hostOf(state, rollout, hostId)?.step === 'building' && state.host(hostId)?.reachable === true;
 }
 
-const builders = memo((state, rollout: Rollout): readonly number[] => {
-  // Confined hosts wait for the revision that another host finds.
-  const [first, last]: [number[], number[]] = [[], []];
-  for (const id of rollout.hosts) {
-    if (wantsToBuild(state, rollout, id)) (isConfined(state, id) ? last : first).push(id);
-    if (first.length === BUILDERS_MAX) return first;
-  }
-  return [...first, ...last].slice(0, BUILDERS_MAX);
-});
-
-/** Whether a host builds only when others have finished. */
+/** Whether a host builds only when others have finished. Confined hosts come last, because they wait for the revision. */
 export function isQueuedBuilder(state: ClusterState, rollout: Rollout, hostId: number): boolean {
-  return wantsToBuild(state, rollout, hostId) && !builders(state, rollout).includes(hostId);
+  if (!wantsToBuild(state, rollout, hostId)) return false;
+  const { hosts } = rollout;
+  const [own, isLate] = [hosts.indexOf(hostId), isConfined(state, hostId)];
+  let ahead = 0;
+  // The hosts right before a queued one are usually still building, so a search backwards ends early.
+  for (let back = 1; back < hosts.length && ahead < BUILDERS_MAX; back++) {
+    const id = hosts.at(own - back) ?? hostId;
+    if (wantsToBuild(state, rollout, id) && (isConfined(state, id) === isLate ? id < hostId : isLate)) ahead++;
+  }
+  return ahead === BUILDERS_MAX;
 }
 
 /** Whether agents may follow this host. */

@@ -25,6 +25,11 @@ export const hostsOf = memo((state, rollout: Rollout): readonly RolloutHost[] =>
   return rollout.hosts.map((hostId) => byId?.get(hostId)).filter((one) => one !== undefined);
 });
 
+/** The records that can hold up other hosts: those that are taken, have failed or list VMs. Usually they are few. */
+export function holdingUp(state: ClusterState, rollout: Rollout): RolloutHost[] {
+  return state.rolloutHosts(rollout.name)?.holdingUp() ?? [];
+}
+
 /** The record of one host. */
 export function hostOf(state: ClusterState, rollout: Rollout, hostId: number): RolloutHost | undefined {
   return state.rolloutHosts(rollout.name)?.get(hostId);
@@ -32,7 +37,7 @@ export function hostOf(state: ClusterState, rollout: Rollout, hostId: number): R
 
 /** Hosts that failed in a rollout: they went back, were never changed, or did not stay well. */
 export function failuresOf(state: ClusterState, rollout: Rollout): RolloutHost[] {
-  return hostsOf(state, rollout).filter(
+  return holdingUp(state, rollout).filter(
     ({ step, back, ill }) => back !== true && (step === 'returned' || step === 'failed' || ill === true),
   );
 }
@@ -94,7 +99,7 @@ export function takenHosts(state: ClusterState): Set<number> {
   }
   for (const rollout of state.table('rollout').all()) {
     if (rollout.finishedAtMs !== undefined) continue;
-    for (const one of hostsOf(state, rollout)) if (isTaken(one)) taken.add(one.hostId);
+    for (const one of holdingUp(state, rollout)) if (isTaken(one)) taken.add(one.hostId);
   }
   return taken;
 }

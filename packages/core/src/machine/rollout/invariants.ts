@@ -1,7 +1,7 @@
 /** Invariants of rollouts. They are written from the rules, independently of `apply`. */
 import type { ObjectChange } from '../../model/object.ts';
 import { ROLLOUTS_MAX, type Rollout } from '../../model/rollout.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
+import { type RolloutHost, rolloutStepSchema } from '../../model/rollout-host.ts';
 import type { ClusterState } from '../state/state.ts';
 
 const AWAY = new Set(['draining', 'switching', 'keeping']);
@@ -11,6 +11,19 @@ function limitOf({ spec, hosts }: Rollout): number {
   const { maxUnavailable } = spec;
   if (typeof maxUnavailable === 'number') return maxUnavailable;
   return Math.max(1, Math.floor((hosts.length * Number(maxUnavailable.slice(0, -1))) / 100));
+}
+
+function isIndexed(state: ClusterState, { name }: Rollout, hosts: readonly RolloutHost[]): boolean {
+  const index = state.rolloutHosts(name);
+  const listed = index?.holdingUp() ?? [];
+  const due = hosts.filter(
+    ({ step, ill, vms }) => AWAY.has(step) || step === 'failed' || step === 'returned' || ill || vms,
+  );
+  return (
+    listed.length === due.length &&
+    due.every((one) => listed.includes(one)) &&
+    rolloutStepSchema.options.every((step) => index?.count(step) === hosts.filter((one) => one.step === step).length)
+  );
 }
 
 /** Checks all rollouts and the records of their hosts. */
@@ -25,6 +38,7 @@ export function checkRollouts(state: ClusterState, found: string[]): void {
     of.delete(rollout.name);
     const ids = hosts.map(({ hostId }) => hostId).sort((a, b) => a - b);
     if (ids.join() !== rollout.hosts.join()) wrong(`has hosts ${rollout.hosts.join()}, but records of ${ids.join()}`);
+    if (!isIndexed(state, rollout, hosts)) wrong('its index differs from its records');
     const away = hosts.filter(({ step }) => AWAY.has(step));
     if (away.length > limitOf(rollout)) wrong(`${away.length} hosts are away, and the limit is ${limitOf(rollout)}`);
     const isOver = rollout.state === 'done' || rollout.state === 'aborted';

@@ -12,7 +12,7 @@ import { netbootHold } from '../netboot/trials.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import { BUILDERS_MAX, busyServer, isServer } from './fleet.ts';
-import { hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
+import { holdingUp, hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
 import { isSettling, rebootHold, whoIsNotReady } from './vms.ts';
 
 /** What the state does not say about the present. */
@@ -45,32 +45,28 @@ function whoIsAway(
 }
 
 /** Hosts whose turn is over, and that do not count as available yet. */
-function onProbation(all: readonly RolloutHost[], now: Present): RolloutHost[] {
-  return all.filter((one) => now.soaking.has(one.hostId) || isSettling(one));
+function onProbation(state: ClusterState, rollout: Rollout, now: Present): RolloutHost[] {
+  const hosts = now.soaking.size === 0 ? holdingUp(state, rollout) : hostsOf(state, rollout);
+  return hosts.filter((one) => now.soaking.has(one.hostId) || isSettling(one));
 }
 
 /** Why no host may begin or switch, whatever the limits, in one line; undefined when nothing is wrong. */
 const whatIsWrong = memo((state, rollout: Rollout): string | undefined => {
   const failures = rollout.state === 'running' ? newFailuresOf(state, rollout) : [];
   if (failures.length > 0) return `${listed(failures.map((one) => one.host))} failed`;
-  const all = hostsOf(state, rollout);
-  return whoIsNotReady(state, rollout, all);
+  return whoIsNotReady(state, rollout, holdingUp(state, rollout));
 });
 
 /** Why no host may begin now, in one line; undefined when some may. */
-function whyNobody(
-  state: ClusterState,
-  rollout: Rollout,
-  all: readonly RolloutHost[],
-  now: Present,
-): string | undefined {
+function whyNobody(state: ClusterState, rollout: Rollout, now: Present): string | undefined {
   const wrong = whatIsWrong(state, rollout);
   if (wrong !== undefined) return wrong;
-  const taken = all.filter(isTaken);
-  const soaking = onProbation(all, now);
+  const taken = holdingUp(state, rollout).filter(isTaken);
+  const soaking = onProbation(state, rollout, now);
   const away = taken.length + soaking.length;
   const hasPassed = ({ step }: RolloutHost) => step === 'updated' || step === 'tried';
-  const well = all.filter(hasPassed).length - soaking.filter(hasPassed).length;
+  const hosts = state.rolloutHosts(rollout.name);
+  const well = (hosts?.count('updated') ?? 0) + (hosts?.count('tried') ?? 0) - soaking.filter(hasPassed).length;
   const { canary, maxUnavailable } = rollout.spec;
   // While canaries are under way or soaking, no other host begins.
   const areCanaries = rollout.state === 'running' && away + well >= canary && well < canary;
@@ -126,7 +122,7 @@ export function whyNotSwitch(
 
 /** Why `host` has to wait for its turn, in one line; undefined when it may begin. */
 export function whyNotYet(state: ClusterState, rollout: Rollout, host: Host, now: Present): string | undefined {
-  return whyNobody(state, rollout, hostsOf(state, rollout), now) ?? whyNotThisOne(state, rollout, host, now);
+  return whyNobody(state, rollout, now) ?? whyNotThisOne(state, rollout, host, now);
 }
 
 /**
@@ -141,7 +137,7 @@ export function nextTurn(
 ): { readonly hostId: number } | { readonly why: string; readonly held?: readonly RolloutHost[] } {
   const all = hostsOf(state, rollout);
   const ready = all.filter(({ step }) => step === 'ready');
-  const nobody = whyNobody(state, rollout, all, now);
+  const nobody = whyNobody(state, rollout, now);
   if (nobody !== undefined) return { why: nobody };
   let why: string | undefined;
   // When hosts build in waves, the leader is often the only ready host.
@@ -161,7 +157,7 @@ export function nextTurn(
     why ??= reason;
   }
   if (why !== undefined) return { why, held: inOrder };
-  const away = whoIsAway(state, all.filter(isTaken), onProbation(all, now));
+  const away = whoIsAway(state, all.filter(isTaken), onProbation(state, rollout, now));
   return { why: away ?? whoBuilds(state, all) };
 }
 

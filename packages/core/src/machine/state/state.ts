@@ -10,7 +10,6 @@ import type { ClusterEvent } from '../../model/event.ts';
 import type { Host } from '../../model/host.ts';
 import type { ReleasedAddress } from '../../model/network.ts';
 import type { Subject } from '../../model/object.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { AddressBook } from './address-book.ts';
 import { STATE_LIMITS, type StateLimits } from './history.ts';
@@ -25,6 +24,7 @@ import {
   recordKey,
 } from './record-codec.ts';
 import { RecordHash } from './record-hash.ts';
+import type { RolloutHosts } from './rollout-hosts.ts';
 import { type NamedKind, StateTables, type Table } from './tables.ts';
 
 /** The replicated state. */
@@ -128,8 +128,8 @@ export class ClusterState {
     return this.#tables.hosts[which];
   }
 
-  /** The records of a rollout's hosts, by host id. The map is live. */
-  rolloutHosts(rollout: string): ReadonlyMap<number, RolloutHost> | undefined {
+  /** The records of a rollout's hosts. The object is live. */
+  rolloutHosts(rollout: string): Omit<RolloutHosts, 'put' | 'delete'> | undefined {
     return this.#tables.rolloutHosts.get(rollout);
   }
 

@@ -8,7 +8,6 @@ import type { Cluster } from '../../model/cluster.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { nameOf, type Subject } from '../../model/object.ts';
 import { SUBJECT_KINDS, type SubjectKind, type Subjects } from '../../model/object-kinds.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { Vm } from '../../model/vm.ts';
 import { AddressBook } from './address-book.ts';
 import { History, type StateLimits } from './history.ts';
@@ -16,6 +15,7 @@ import { HostTable } from './host-table.ts';
 import { VmIndexes } from './indexes.ts';
 import { KeyedObjects } from './keyed-objects.ts';
 import type { RecordObject } from './record-codec.ts';
+import { RolloutHosts } from './rollout-hosts.ts';
 
 /** Kinds whose objects are found by name. The cluster is a single object, and hosts are found by id. */
 export type NamedKind = Exclude<SubjectKind, 'cluster' | 'host'>;
@@ -41,8 +41,8 @@ export class StateTables {
   readonly history: History;
   readonly addresses = new AddressBook();
   readonly indexes = new VmIndexes();
-  /** By the name of the rollout, and then by host id. */
-  readonly rolloutHosts = new Map<string, Map<number, RolloutHost>>();
+  /** By the name of the rollout. */
+  readonly rolloutHosts = new Map<string, RolloutHosts>();
   // Each kind maps to a table with another type. Object.fromEntries cannot express that.
   readonly #named = Object.fromEntries(SUBJECT_KINDS.filter(isNamed).map(namedTable)) as NamedTables;
   /** A shortcut to the table that is read most. */
@@ -150,8 +150,9 @@ export class StateTables {
         return undefined;
       case 'rollouthost': {
         this.#named.rollouthost.put(object);
-        const hosts = this.rolloutHosts.get(object.rollout) ?? new Map<number, RolloutHost>();
-        this.rolloutHosts.set(object.rollout, hosts.set(object.hostId, object));
+        const hosts = this.rolloutHosts.get(object.rollout) ?? new RolloutHosts();
+        hosts.put(object);
+        this.rolloutHosts.set(object.rollout, hosts);
         return undefined;
       }
       default:
@@ -199,7 +200,8 @@ export class StateTables {
       case 'rollouthost': {
         this.#named.rollouthost.delete(object);
         const hosts = this.rolloutHosts.get(object.rollout);
-        if (hosts?.delete(object.hostId) && hosts.size === 0) this.rolloutHosts.delete(object.rollout);
+        hosts?.delete(object.hostId);
+        if (hosts?.size === 0) this.rolloutHosts.delete(object.rollout);
         return;
       }
       default:

@@ -1,0 +1,50 @@
+/** An index of one rollout's hosts. Every host applies every turn, so a turn must not read the records of all hosts. */
+import { isTaken, type RolloutHost, type RolloutStep } from '../../model/rollout-host.ts';
+
+function mayHoldUp(one: RolloutHost): boolean {
+  return isTaken(one) || one.step === 'returned' || one.step === 'failed' || one.ill === true || one.vms !== undefined;
+}
+
+/** The records of one rollout's hosts. */
+export class RolloutHosts {
+  readonly #byId = new Map<number, RolloutHost>();
+  readonly #holdingUp = new Set<RolloutHost>();
+  readonly #counts: Partial<Record<RolloutStep, number>> = {};
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  get(hostId: number): RolloutHost | undefined {
+    return this.#byId.get(hostId);
+  }
+
+  /** Number of hosts with this step. */
+  count(step: RolloutStep): number {
+    return this.#counts[step] ?? 0;
+  }
+
+  /** The hosts that are taken, have failed or list VMs, by rising id. */
+  holdingUp(): RolloutHost[] {
+    return [...this.#holdingUp].sort((a, b) => a.hostId - b.hostId);
+  }
+
+  put(one: RolloutHost): void {
+    this.#unindex(one.hostId);
+    this.#byId.set(one.hostId, one);
+    this.#counts[one.step] = this.count(one.step) + 1;
+    if (mayHoldUp(one)) this.#holdingUp.add(one);
+  }
+
+  delete(hostId: number): void {
+    this.#unindex(hostId);
+    this.#byId.delete(hostId);
+  }
+
+  #unindex(hostId: number): void {
+    const before = this.#byId.get(hostId);
+    if (before === undefined) return;
+    this.#counts[before.step] = this.count(before.step) - 1;
+    this.#holdingUp.delete(before);
+  }
+}
