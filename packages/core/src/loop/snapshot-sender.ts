@@ -11,8 +11,10 @@ import { chunkChecksum } from './snapshot-checksum.ts';
 export const CHUNK_BYTES = 256 * 1024;
 /** Time in ms after which an unacknowledged piece is sent again, or asked about. */
 export const RESEND_MS = 1_000;
-/** A larger piece is sent again only if the follower lacks it. On a thin link, its copies would leave room for nothing else. */
+/** The size of the first piece. */
 const SMALL_BYTES = CHUNK_BYTES / 16;
+/** Most questions that count as unanswered after a lost piece. Older ones were probably lost with it. */
+const QUESTIONS_IN_FLIGHT = 2;
 /** Time in ms without progress after which a transfer is given up. */
 export const GIVE_UP_MS = 20_000;
 
@@ -26,7 +28,7 @@ interface Transfer {
   readonly cutAtMs: number;
   next: number;
   sentAtMs: number;
-  /** Questions about the piece since it was last sent, and those about the piece before whose answers may still come. */
+  /** Questions about the piece since it was last sent, and earlier ones whose answers may still come. */
   questions: number;
   staleQuestions: number;
   progressAtMs: number;
@@ -146,6 +148,7 @@ export class SnapshotSender {
       transfer.progressAtMs = nowMs;
       transfer.staleQuestions = transfer.questions;
     } else if (transfer.staleQuestions-- > 0 || transfer.questions === 0) return;
+    else transfer.staleQuestions = Math.min(transfer.questions - 1, QUESTIONS_IN_FLIGHT);
     this.#sendPiece(from, transfer, nowMs);
   }
 
@@ -157,7 +160,8 @@ export class SnapshotSender {
         this.#host.finished(to, false);
       } else if (nowMs - transfer.sentAtMs >= RESEND_MS) {
         const bytes = pieceOf(transfer, transfer.next)?.reduce((sum, [, value]) => sum + value.length, 0) ?? 0;
-        this.#sendPiece(to, transfer, nowMs, bytes > SMALL_BYTES);
+        // Copies of a large piece would fill a thin link. The answer to any copy would look like the loss of the next piece.
+        this.#sendPiece(to, transfer, nowMs, bytes > SMALL_BYTES || pieceOf(transfer, transfer.next + 1) !== undefined);
       }
     }
   }

@@ -173,3 +173,31 @@ t.test('a late answer about one piece does not count as the loss of the next', a
   from.start(2, 3, META, records(100, 10_000), 0);
   t.same([1_000, 2_000, 3_000].map(answer), [1, 1, 2]);
 });
+
+/** How often each piece is sent over a link of 256 kbit/s. */
+function copiesOver({ roundTripMs = 100, backlogMs = 0, lostPiece = -1 }): number[] {
+  const [{ sender: from, sent, ended }, to] = [sender(), new SnapshotReceiver()];
+  const answers: { atMs: number; next: number }[] = [];
+  const copies: number[] = [];
+  let freeMs = backlogMs;
+  from.start(2, 3, META, records(2_500, 405), 0);
+  for (let nowMs = 0; ended.length === 0; nowMs += 10) {
+    from.tick(nowMs);
+    for (const chunk of sent.splice(0)) {
+      const isLost = chunk.offset === lostPiece && copies[lostPiece] === undefined;
+      copies[chunk.offset] = (copies[chunk.offset] ?? 0) + Math.sign(chunk.records.length);
+      if (isLost) continue;
+      freeMs = Math.max(freeMs, nowMs) + (80 + chunk.records.length * 420) / 32;
+      answers.push({ atMs: freeMs + roundTripMs, next: to.receive(1, chunk).ack?.next ?? 0 });
+    }
+    while (answers[0] !== undefined && answers[0].atMs <= nowMs)
+      from.acknowledged(2, META.index, answers.shift()?.next ?? 0, nowMs);
+  }
+  return copies;
+}
+
+t.test('one late or lost piece does not double the rest', async (t) => {
+  for (const link of [{ roundTripMs: 600 }, { backlogMs: 2_000 }, { backlogMs: 4_000 }])
+    t.same(copiesOver(link), [1, 1, 1, 1, 1], JSON.stringify(link));
+  t.same(copiesOver({ roundTripMs: 1_300, lostPiece: 2 }), [1, 1, 2, 1, 1]);
+});

@@ -103,3 +103,17 @@ t.test('an agent keeps its relay until a snapshot is stored, however late the co
   following.confirmed(2, { type: 'confirm', beat: beat() - 2, read: '', index: 9, leader: LEADER });
   t.equal(following.choice.relay, 3);
 });
+
+t.test('so it does for the first piece after a snapshot of one piece', async (t) => {
+  const { following, run, connected, applied } = returning(20, 2);
+  for (const id of [1, 3]) connected.add(id);
+  run(40_000, true);
+  const { relay } = following.choice;
+  following.takesPiece(relay, { offset: 0, snapshot: { index: 9 } } as never);
+  applied.index = 9;
+  following.takesPiece(relay, { offset: 0, snapshot: { index: 90 } } as never);
+  for (let second = 0; second < 5; second++) {
+    run(1_000, false);
+    t.equal(following.choice.relay, relay);
+  }
+});

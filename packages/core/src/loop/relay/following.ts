@@ -201,7 +201,8 @@ export class Following {
   /** Whether to take a piece of a snapshot from this host. The pieces of two relays would displace each other. */
   takesPiece(from: NodeId, { offset, snapshot }: SnapshotChunk): boolean {
     if (from !== this.choice.relay) return false;
-    if (offset !== this.#piece?.offset) this.#piece = { index: snapshot.index, offset, atMs: this.#nowMs };
+    if (offset !== this.#piece?.offset || this.#piece.index <= this.#parts.consensus.applied.index)
+      this.#piece = { index: snapshot.index, offset, atMs: this.#nowMs };
     return true;
   }
 
