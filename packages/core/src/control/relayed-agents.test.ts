@@ -156,7 +156,7 @@ t.test('after a lost quorum, late agents get their time too, but not after an or
     const { agents, hear, waits } = silenced(20);
     agents.startedMs = 0;
     agents.clear();
-    agents.watch(60_000, 60_000 - noQuorumMs);
+    agents.watch(60_000, 60_000 - noQuorumMs, 1);
     hear(10, 60_100);
     t.equal(waits(70_000), noQuorumMs === 30_000);
   }
@@ -165,8 +165,20 @@ t.test('after a lost quorum, late agents get their time too, but not after an or
 t.test('so does a second leader, before the log has any mark of that outage', async (t) => {
   const { agents, hear, waits } = silenced(20);
   agents.startedMs = 0;
-  agents.watch(60_000, 30_000);
+  agents.watch(60_000, 30_000, 1);
   agents.clear();
   hear(10, 75_000);
   t.same([waits(239_999), waits(240_000)], [true, false]);
+});
+
+t.test('a server that alone was cut off does not take that for an outage when it leads', async (t) => {
+  for (const termAfter of [1, 2]) {
+    const { agents, hear, waits } = silenced(20);
+    agents.clear();
+    agents.watch(0, null, 1);
+    agents.watch(60_000, 55_000, 1);
+    for (const nowMs of [61_000, 62_000]) agents.watch(nowMs, null, termAfter);
+    hear(19, 90_000);
+    t.equal(waits(100_000), termAfter === 2);
+  }
 });

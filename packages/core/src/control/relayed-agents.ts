@@ -43,6 +43,8 @@ export class RelayedAgents {
   #longOutageMs: number | undefined;
   /** When this host last had been without a quorum for long. No leader saw an outage at that time. */
   #leaderlessMs = Number.NEGATIVE_INFINITY;
+  /** The term and that time when this host last had a quorum. */
+  #withQuorum = { term: 0, leaderlessMs: this.#leaderlessMs };
   /** The first pass of this leader. */
   #ledMs: number | undefined;
   #firstMs = 0;
@@ -73,10 +75,14 @@ export class RelayedAgents {
   }
 
   /** Call this on each tick, also on a follower. */
-  watch(nowMs: number, noQuorumSinceMs: number | null): void {
+  watch(nowMs: number, noQuorumSinceMs: number | null, term: number): void {
     this.startedMs ??= nowMs;
     const sinceMs = Math.max(noQuorumSinceMs ?? nowMs, this.startedMs);
     if (nowMs - sinceMs >= CONTROL_OPTIONS.lostAfterMs) this.#leaderlessMs = nowMs;
+    if (noQuorumSinceMs !== null) return;
+    // If the leader has stayed, only this host was cut off.
+    if (term === this.#withQuorum.term) this.#leaderlessMs = this.#withQuorum.leaderlessMs;
+    else this.#withQuorum = { term, leaderlessMs: this.#leaderlessMs };
   }
 
   /**

@@ -347,7 +347,7 @@ export class HostLoop {
     const view: ExpiryView = { nowMs, wallMs, noQuorumSinceMs: this.#quorum.missingSinceMs, noQuorumGraceMs };
     this.#commands.expire(view);
     this.#reads.expire(view);
-    this.#control.look(this.state, nowMs, view.noQuorumSinceMs);
+    this.#control.look(this.state, nowMs, view.noQuorumSinceMs, this.#consensus.node.term);
     if (this.#consensus.isLeader) this.#control.tick();
     this.#workers.tick();
   }

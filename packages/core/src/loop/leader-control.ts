@@ -83,9 +83,9 @@ export class LeaderControl {
   }
 
   /** Updates who is reachable. Call this on each tick, even while another host is leader. */
-  look(state: ClusterState, nowMs: number, noQuorumSinceMs: number | null): void {
+  look(state: ClusterState, nowMs: number, noQuorumSinceMs: number | null, term: number): void {
     this.#reachability.look(state, nowMs);
-    this.relayed.watch(nowMs, noQuorumSinceMs);
+    this.relayed.watch(nowMs, noQuorumSinceMs, term);
   }
 
   /** The stream to another host has opened or broken. */
