@@ -117,3 +117,17 @@ t.test('so it does for the first piece after a snapshot of one piece', async (t)
     t.equal(following.choice.relay, relay);
   }
 });
+
+t.test('an agent that has paused reads its input before it leaves its relay', async (t) => {
+  for (const wasAnswered of [true, false]) {
+    const { following, connected, beat } = returning(20, 2);
+    connected.add(3);
+    for (const nowMs of [11_400, 11_500]) following.tick(nowMs);
+    following.run();
+    const { relay } = following.choice;
+    following.tick(12_700);
+    if (wasAnswered) following.confirmed(relay, { type: 'confirm', beat: beat(), read: '', index: 1, leader: LEADER });
+    following.tick(wasAnswered ? 12_750 : 13_900);
+    t.equal(following.choice.relay === relay, wasAnswered);
+  }
+});

@@ -27,6 +27,8 @@ const DIAL_MS = 5_000;
 const QUICK_BEATS = 2;
 /** A cluster so near the limit may soon have no relays. A distant agent could not dial the leader within its lease then. */
 const NEARLY_SMALL = 1.25;
+/** Time in ms between two ticks from which on this host itself has paused. */
+const PAUSE_MS = 400;
 /** Most unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
@@ -45,6 +47,7 @@ export class Following {
   #beatMs = Number.NEGATIVE_INFINITY;
   #waitingSinceMs: number | null = null;
   #failures = 0;
+  #hasPaused = false;
   #quickBeats = 0;
   #beatsAhead = 0;
   #confirmedIndex = 0;
@@ -96,13 +99,15 @@ export class Following {
   }
 
   tick(nowMs: number): void {
+    // After a pause, timers run before input is read, so the confirmation may be here already. That excuses only one tick in a row.
+    this.#hasPaused = !this.#hasPaused && nowMs - this.#nowMs >= PAUSE_MS;
     this.#nowMs = nowMs;
     if (nowMs >= this.#spareMs) {
       this.#spareMs = nowMs + SPARE_MS;
       for (const id of this.choice.linked) if (id !== this.choice.relay) this.#follow(id, { wants: 'nothing' });
     }
     if (this.isLost) this.choice.linkAll(this.#view);
-    if (this.#awaitsSnapshot) return;
+    if (this.#awaitsSnapshot || this.#hasPaused) return;
     if (this.#waitingSinceMs === null) this.#review();
     else if (nowMs - this.#waitingSinceMs >= this.#patienceMs) {
       this.#failures++;
