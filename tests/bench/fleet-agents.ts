@@ -1,6 +1,6 @@
 /**
  * A process with many agents. Each has its own libp2p node, transport and loop. Their disks store nothing, and their
- * drivers do nothing. They share the decoded records of their first state, to fit on one machine.
+ * drivers do nothing. They share the decoded records of their first state and the decoded commands, to fit on one machine.
  */
 
 import { once } from 'node:events';
@@ -11,7 +11,7 @@ import { SeededRandom } from '@n3x/core/base/random';
 import { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
-import { decodeProposal } from '@n3x/core/machine/proposal-codec';
+import { type DecodedProposal, decodeProposal } from '@n3x/core/machine/proposal-codec';
 import type { StoredState } from '@n3x/core/ports/storage';
 import { SharedCodec } from '@n3x/sim/world/shared-codec';
 import { IDLE_PORTS } from './idle-ports.ts';
@@ -35,7 +35,16 @@ const TICK_MS = 200;
 const buildMs = (hostId: number): number => 10_000 + (hostId % 41) * 1_000;
 
 const NOTHING = new Uint8Array();
-const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING, proposal: decodeProposal });
+const decoded = new Map<string, DecodedProposal>();
+
+function proposal(bytes: Uint8Array): DecodedProposal {
+  const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  const found = decoded.get(key) ?? decodeProposal(bytes);
+  decoded.set(key, found);
+  return found;
+}
+
+const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING, proposal });
 /** Until then, the agents do nothing for a rollout. */
 const systemsStart = Promise.withResolvers<void>();
 const log = (): void => undefined;

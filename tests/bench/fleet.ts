@@ -22,10 +22,14 @@ import { processCpuMs } from './process-cpu.ts';
 import { round } from './statistics.ts';
 
 const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 1_000);
-/** Each host applies each entry. With 1,000, two cores fall behind by more than a lease. */
-const ROLLOUT_HOSTS = Number(process.env['BENCH_HOSTS'] ?? 500);
 const BURST_HOSTS = Number(process.env['BENCH_HOSTS'] ?? 150);
 const PROCESSES = 2;
+/** A full collection of a shared heap stops hundreds of hosts together for seconds, and two cores never catch up with that. */
+const WITHOUT_FULL_COLLECTIONS = [
+  ...['--no-memory-reducer', '--external-memory-accounted-in-global-limit'],
+  ...['--initial-old-space-size=9216', '--max-old-space-size=12288'],
+  ...['--min-semi-space-size=256', '--max-semi-space-size=256'],
+];
 /** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
 const settleMs = (hosts: number): number => 20_000 + hosts * 105;
 const IDLE_MS = 15_000;
@@ -118,10 +122,9 @@ async function withFleet(
 ): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
   const children = Array.from({ length: PROCESSES }, () =>
-    // A compaction of the heap would stop hundreds of hosts together.
     fork(join(import.meta.dirname, 'fleet-agents.ts'), {
       serialization: 'advanced',
-      execArgv: ['--no-memory-reducer', '--max-old-space-size=8192'],
+      execArgv: WITHOUT_FULL_COLLECTIONS,
     }),
   );
   const figures: Figure[] = [];
@@ -200,7 +203,7 @@ async function rollOut({ cluster, add, lapsesDuring }: Fleet): Promise<void> {
       return rollout.state !== 'running' && rollout;
     });
     const tookMs = performance.now() - beganMs;
-    add('updated agents', steps.updated ?? 0, '', String(ROLLOUT_HOSTS - 3));
+    add('updated agents', steps.updated ?? 0, '', String(HOSTS - 3));
     add('time of the rollout', tookMs / 1000, 's');
     add('leader: share of a core', ((processCpuMs(leader.pid) - cpuMs) * 100) / tookMs, '%');
   });
@@ -209,7 +212,7 @@ async function rollOut({ cluster, add, lapsesDuring }: Fleet): Promise<void> {
 
 /** A rollout over all agents. It is in their first state, because its first entry would stop each process for seconds. */
 export function benchFleetRollout(): Promise<Figure[]> {
-  return withFleet(ROLLOUT_HOSTS, rollOut, ROLLOUT);
+  return withFleet(HOSTS, rollOut, ROLLOUT);
 }
 
 /** A burst of writes. */
