@@ -27,7 +27,8 @@ const PROCESSES = 2;
 /** A full collection of a shared heap stops hundreds of hosts together for seconds, and two cores never catch up with that. */
 const WITHOUT_FULL_COLLECTIONS = [
   ...['--no-memory-reducer', '--external-memory-accounted-in-global-limit'],
-  ...['--initial-old-space-size=9216', '--max-old-space-size=12288'],
+  // V8 limits the initial size to half of the largest.
+  ...['--initial-old-space-size=9216', '--max-old-space-size=18432'],
   ...['--min-semi-space-size=256', '--max-semi-space-size=256'],
 ];
 /** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
