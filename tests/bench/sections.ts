@@ -67,12 +67,12 @@ export const SECTIONS = {
   fleet: {
     title: 'A thousand hosts',
     about:
-      'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests.',
+      'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests. They share decoded commands, and make no full garbage collection, which would stop 500 hosts together.',
   },
   rollout: {
-    title: 'A rollout over 500 hosts',
+    title: 'A rollout over a thousand hosts',
     about:
-      'A smaller cluster of the same kind updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores.',
+      'The same cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores. This part needs 20 GiB of memory.',
   },
   burst: {
     title: 'A burst on 150 hosts',
