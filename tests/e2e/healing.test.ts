@@ -77,3 +77,19 @@ await t.test('a removed host that comes back is refused, reports that, and can j
   await until('it follows', 60_000, async () => (await membership(lost.name)) === 'learner');
   t.match((await lost.json<ClusterStatus>(['cluster', 'status'])).quorum, { voters: 3, reachable: 3 });
 });
+
+await t.test('so do two hosts that were removed together, although they accept each other', async (t) => {
+  const both = await cluster.addAgents(2);
+  for (const host of both) await until('it knows all', 60_000, async () => (await host.hosts()).length === 6);
+  await Promise.all(both.map((host) => host.kill('SIGTERM')));
+  for (const { name } of both)
+    await until('it is removed', 120_000, async () => (await first.ctl(['host', 'remove', name, '--yes'])).code === 0);
+  await Promise.all(both.map((host) => host.start()));
+  for (const host of both) await until('it knows', 60_000, async () => (await host.log()).includes('cluster.takenOut'));
+  for (const host of both) {
+    const token = await first.token('--role', 'agent');
+    t.match((await host.ctl(['cluster', 'join', token])).stderr, /this host was removed .*"n3xctl cluster leave"/);
+    t.match(await host.ctl(['cluster', 'leave']), { code: 0 });
+    t.match(await host.ctl(['cluster', 'join', token]), { code: 0 });
+  }
+});

@@ -1,6 +1,8 @@
 /** Why a host that belongs to a cluster cannot make or join another, and what to do instead. */
+
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { ClusterMembership } from '../store/identity.ts';
+import { TAKEN_OUT } from './member.ts';
 
 type Named = Pick<ClusterMembership, 'name' | 'clusterId'>;
 
@@ -16,9 +18,10 @@ export function requireNoCluster(cluster: Named | undefined): void {
 /** Throws if a member may not join with a token of the cluster whose id begins with `clusterPrefix`. */
 export function requireJoinable(
   { name, clusterId }: Named,
-  { clusterPrefix, hasQuorum }: { clusterPrefix: string; hasQuorum: boolean },
+  { clusterPrefix, hasQuorum, takenOut }: { clusterPrefix: string; hasQuorum: boolean; takenOut: boolean },
 ): void {
   if (clusterId.startsWith(clusterPrefix)) {
+    if (takenOut) throw new N3xError(ERROR_CODES.alreadyMember, TAKEN_OUT);
     throw new N3xError(
       ERROR_CODES.alreadyMember,
       `host ${name} is a member of this token's cluster already: run "n3xctl cluster join" on the host that should join it`,

@@ -251,7 +251,11 @@ export class Daemon {
       if (former?.joinedWith === token.id) return { clusterId: former.clusterId, hostId: former.hostId };
       if (former !== undefined) {
         const hasQuorum = !options.abandon && this.#member?.shell.status.hasQuorum === true;
-        requireJoinable(former, { clusterPrefix: token.clusterPrefix, hasQuorum });
+        requireJoinable(former, {
+          clusterPrefix: token.clusterPrefix,
+          hasQuorum,
+          takenOut: this.#member?.takenOut === true,
+        });
       }
       const { name } = this.config;
       const self = { uid: randomUUID(), name, ...this.#info(), addresses: this.addresses, facts: this.#facts };

@@ -1,23 +1,37 @@
 import t from 'tap';
 import { Exclusion } from './exclusion.ts';
 
+const VOTERS = [1, 2, 3];
+
 t.test('a host is out when nobody has known it for a while', async (t) => {
   const exclusion = new Exclusion();
-  t.equal(exclusion.unknown(1_000), false, 'a single answer may come from a lagging member');
-  t.equal(exclusion.unknown(3_999), false);
-  t.equal(exclusion.unknown(4_000), true);
+  t.equal(exclusion.unknown(2, 1_000, VOTERS), false, 'a single answer may come from a lagging member');
+  t.equal(exclusion.unknown(2, 3_999, VOTERS), false);
+  t.equal(exclusion.unknown(2, 4_000, VOTERS), true);
   t.equal(exclusion.isCertain, true);
-  t.equal(exclusion.unknown(5_000), false, 'that is no news');
+  t.equal(exclusion.unknown(2, 5_000, VOTERS), false, 'that is no news');
   exclusion.connected(2, true);
   t.equal(exclusion.isCertain, false, 'a member that knows it proves the opposite');
 });
 
-t.test('as long as one member knows it, it is not out', async (t) => {
+t.test('as long as one member knows it, a minority cannot put it out', async (t) => {
   const exclusion = new Exclusion();
-  exclusion.unknown(1_000);
+  exclusion.unknown(2, 1_000, VOTERS);
   exclusion.connected(3, true);
-  t.equal(exclusion.unknown(9_000), false);
+  t.equal(exclusion.unknown(2, 9_000, VOTERS), false);
   exclusion.connected(3, false);
-  t.equal(exclusion.unknown(10_000), false, 'the time starts again');
-  t.equal(exclusion.unknown(13_000), true);
+  t.equal(exclusion.unknown(2, 10_000, VOTERS), false, 'the time starts again');
+  t.equal(exclusion.unknown(2, 13_000, VOTERS), true);
+});
+
+t.test('most voters overrule a member that knows it', async (t) => {
+  const exclusion = new Exclusion();
+  exclusion.connected(5, true);
+  for (const id of [1, 2, 6]) exclusion.unknown(id, 1_000, VOTERS);
+  for (const id of [1, 6]) t.equal(exclusion.unknown(id, 9_000, VOTERS), false, 'one old answer does not count');
+  t.equal(exclusion.unknown(2, 9_000, VOTERS), true);
+  exclusion.connected(7, true);
+  t.equal(exclusion.isCertain, true);
+  exclusion.connected(2, true);
+  t.equal(exclusion.isCertain, false, 'that voter was only behind');
 });

@@ -10,6 +10,9 @@ const CERTAIN_MS = 3_000;
 /** The members' answers about this host since their connections opened. */
 export class Exclusion {
   readonly #accepting = new Set<NodeId>();
+  /** The first and the last refusal of each member since it last accepted this host. */
+  readonly #refusals = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
+  #voters: readonly NodeId[] = [];
   #unknownSinceMs: number | null = null;
   #isCertain = false;
 
@@ -25,18 +28,26 @@ export class Exclusion {
       return;
     }
     this.#accepting.add(id);
+    this.#refusals.delete(id);
     this.#unknownSinceMs = null;
-    this.#isCertain = false;
+    this.#isCertain &&= this.#isOutvoted;
   }
 
   /**
    * A member has said that it does not know this host. Returns true when the removal has just become certain. `nowMs`
-   * is monotonic.
+   * is monotonic. A majority of `voters` overrules the members that accept it, which may be behind or removed themselves.
    */
-  unknown(nowMs: number): boolean {
-    if (this.#accepting.size > 0 || this.#isCertain) return false;
-    this.#unknownSinceMs ??= nowMs;
-    this.#isCertain = nowMs - this.#unknownSinceMs >= CERTAIN_MS;
+  unknown(id: NodeId, nowMs: number, voters: readonly NodeId[]): boolean {
+    this.#voters = voters;
+    this.#refusals.set(id, { firstMs: this.#refusals.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
+    if (this.#isCertain) return false;
+    if (this.#accepting.size === 0) this.#unknownSinceMs ??= nowMs;
+    this.#isCertain = nowMs - (this.#unknownSinceMs ?? nowMs) >= CERTAIN_MS || this.#isOutvoted;
     return this.#isCertain;
+  }
+
+  get #isOutvoted(): boolean {
+    const refusals = this.#voters.flatMap((id) => this.#refusals.get(id) ?? []);
+    return 2 * refusals.filter(({ firstMs, lastMs }) => lastMs - firstMs >= CERTAIN_MS).length > this.#voters.length;
   }
 }

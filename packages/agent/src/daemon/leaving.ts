@@ -79,7 +79,7 @@ export async function waitUntilOut(
 
 /**
  * Whether the others removed this host while it was unreachable. Only for a host without a leader: every reachable
- * member must cut its connections repeatedly, and none may still know it.
+ * member must cut its connections repeatedly, and none may still know it, unless most voters refuse this host.
  */
 export async function wasTakenOut(member: Member): Promise<boolean> {
   const since = performance.now();
@@ -97,6 +97,8 @@ export async function wasTakenOut(member: Member): Promise<boolean> {
  * connection.
  */
 async function askAll(member: Member, name: string): Promise<Answer> {
+  // The stale state of a member that still accepts this host does not count against the voters.
+  if (member.takenOut) return 'cut';
   const others = [...member.shell.state.hosts()].filter((host) => host.id !== member.membership.hostId);
   // In a large cluster, each further host would cost a new connection.
   const rank = ({ settings, reachable }: Host): number => Number(settings.role === 'agent') * 2 + Number(!reachable);

@@ -276,8 +276,11 @@ export class Member {
         contacts.changed(id, connected);
         member?.shell.handle({ type: 'peer', id, connected });
       },
-      onUnknown: () => {
-        if (!exclusion.unknown(performance.now())) return;
+      onUnknown: (id) => {
+        const status = member?.shell.status;
+        // Voters cannot overrule a leader, which has the newest state.
+        const voters = status?.hasQuorum === false ? status.confState.voters : [];
+        if (!exclusion.unknown(id, performance.now(), voters)) return;
         member?.shell.handle({ type: 'excluded' });
         journal.log('error', 'cluster.takenOut', { cluster: membership.clusterId, message: TAKEN_OUT });
       },
