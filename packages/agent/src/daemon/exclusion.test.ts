@@ -35,3 +35,14 @@ t.test('most voters overrule a member that knows it', async (t) => {
   exclusion.connected(2, true);
   t.equal(exclusion.isCertain, false, 'that voter was only behind');
 });
+
+t.test('refusals from before a quorum, or during one, do not count later', async (t) => {
+  const exclusion = new Exclusion();
+  exclusion.connected(1, true);
+  for (const nowMs of [0, 3_000]) for (const id of [2, 3]) exclusion.unknown(id, nowMs, VOTERS);
+  t.ok(exclusion.isCertain);
+  exclusion.clear();
+  for (const nowMs of [4_000, 8_000]) for (const id of [2, 3]) exclusion.unknown(id, nowMs, []);
+  exclusion.unknown(2, 60_000, VOTERS);
+  t.notOk(exclusion.isCertain);
+});

@@ -10,7 +10,7 @@ const CERTAIN_MS = 3_000;
 /** The members' answers about this host since their connections opened. */
 export class Exclusion {
   readonly #accepting = new Set<NodeId>();
-  /** The first and the last refusal of each member since it last accepted this host. */
+  /** The first and the last refusal of each voter since it last accepted this host. */
   readonly #refusals = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
   #voters: readonly NodeId[] = [];
   #unknownSinceMs: number | null = null;
@@ -39,11 +39,19 @@ export class Exclusion {
    */
   unknown(id: NodeId, nowMs: number, voters: readonly NodeId[]): boolean {
     this.#voters = voters;
-    this.#refusals.set(id, { firstMs: this.#refusals.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
+    if (voters.includes(id))
+      this.#refusals.set(id, { firstMs: this.#refusals.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
     if (this.#isCertain) return false;
     if (this.#accepting.size === 0) this.#unknownSinceMs ??= nowMs;
     this.#isCertain = nowMs - (this.#unknownSinceMs ?? nowMs) >= CERTAIN_MS || this.#isOutvoted;
     return this.#isCertain;
+  }
+
+  /** A leader with a quorum has accepted this host, so the members that refused it were behind. */
+  clear(): void {
+    this.#refusals.clear();
+    this.#unknownSinceMs = null;
+    this.#isCertain = false;
   }
 
   get #isOutvoted(): boolean {

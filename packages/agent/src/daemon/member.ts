@@ -304,6 +304,10 @@ export class Member {
       contacts,
     );
     member = made;
+    made.shell.onQuorum = () => {
+      exclusion.clear();
+      if (!made.superseded) made.shell.handle({ type: 'excluded', wasWrong: true });
+    };
     await netboot?.start();
     await member.#tunnels.start();
     await member.#volumeStreams.start();

@@ -67,6 +67,8 @@ t.test('a host that was removed starts nothing', async (t) => {
   host.loop.handle({ type: 'runAlone' });
   t.same(run(LONG_MS), []);
   t.notOk(host.loop.runsAlone);
+  host.loop.handle({ type: 'excluded', wasWrong: true });
+  t.same(run(LONG_MS), ['start'], 'the refusal was a mistake');
 });
 
 t.test('an order that it may have followed before its reboot holds it back, and a report does not', async (t) => {

@@ -67,9 +67,9 @@ export class Alone {
     this.#isOrdered = false;
   }
 
-  /** Call this when the host is no longer a member. Its VMs may run elsewhere by now. */
-  exclude(): void {
-    this.#isExcluded = true;
+  /** Whether the host is no longer a member, so that its VMs may run elsewhere by now. */
+  setExcluded(isExcluded: boolean): void {
+    this.#isExcluded = isExcluded;
   }
 
   /** Call this on every tick. */

@@ -281,7 +281,7 @@ export class HostLoop {
         this.#alone.order();
         return;
       case 'excluded':
-        this.#alone.exclude();
+        this.#alone.setExcluded(input.wasWrong !== true);
         return;
       default:
         this.#workers.handle(input, this.#nowMs);

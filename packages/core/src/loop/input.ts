@@ -70,5 +70,5 @@ export type LoopInput =
    * hears one. It is ignored while the host has a leader. `HostLoop.runsAlone` shows the result.
    */
   | { readonly type: 'runAlone' }
-  /** Another member says that this host was removed, or that the cluster was recovered without it. */
-  | { readonly type: 'excluded' };
+  /** Another member says that this host was removed, or that the cluster was recovered without it. `wasWrong` takes that back. */
+  | { readonly type: 'excluded'; readonly wasWrong?: true };

@@ -139,8 +139,12 @@ const clone: Check = (survey) =>
     const own = await marksOf(survey.subject);
     const { twins, suspects, peers: all } = await survey.peers();
     const found = [ok(`this host is no copy of ${names(peers)}`), ...tooSlow(all, 'hello')];
-    for (const { host } of suspects.map(endpointOf))
-      found.push(unknown(`other hosts also know the key of this host at ${host}, which did not answer the probe`));
+    for (const { host, port } of suspects.map(endpointOf))
+      found.push(
+        unknown(
+          `other hosts also know the key of this host at ${host} port ${port}, which did not answer the probe: it may be a copy, a proxy or a slow link`,
+        ),
+      );
     for (const twin of twins) {
       const message = `the n3xd at ${endpointOf(twin).host} has the key of this host: stop the copy, and remove its data directory`;
       found.push(bad(message, 'systemctl stop n3xd  # only on the copy'));
