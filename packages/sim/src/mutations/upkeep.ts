@@ -28,7 +28,9 @@ export const UPKEEP_MUTATIONS: readonly Mutation[] = [
       summary: 'a rollout goes on while the VMs that it has moved are down',
       ...COMMON,
     },
-    rewrites: [{ find: '  return whoIsNotReady(state, rollout, all);', replace: '  return undefined;' }],
+    rewrites: [
+      { find: '  return whoIsNotReady(state, rollout, holdingUp(state, rollout));', replace: '  return undefined;' },
+    ],
   },
   {
     ...{ name: 'paused-rollout-drains', summary: 'the drain of a paused rollout goes on', ...COMMON, budget: 120 },
