@@ -25,7 +25,7 @@ export const hostsOf = memo((state, rollout: Rollout): readonly RolloutHost[] =>
   return rollout.hosts.map((hostId) => byId?.get(hostId)).filter((one) => one !== undefined);
 });
 
-/** The records that can hold up other hosts: those that are taken, have failed or list VMs. Usually they are few. */
+/** The records that can hold up the rollout: their hosts are taken, have failed or list VMs. Usually they are few. */
 export function holdingUp(state: ClusterState, rollout: Rollout): RolloutHost[] {
   return state.rolloutHosts(rollout.name)?.holdingUp() ?? [];
 }
