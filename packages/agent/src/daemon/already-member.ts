@@ -1,8 +1,8 @@
 /** Why a host that belongs to a cluster cannot make or join another, and what to do instead. */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { TAKEN_OUT } from '@n3x/core/loop/exclusion';
 import type { ClusterMembership } from '../store/identity.ts';
-import { TAKEN_OUT } from './member.ts';
 
 type Named = Pick<ClusterMembership, 'name' | 'clusterId'>;
 

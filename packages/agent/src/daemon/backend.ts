@@ -5,6 +5,7 @@ import { type Duplex, Readable, type Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { TAKEN_OUT } from '@n3x/core/loop/exclusion';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -42,7 +43,7 @@ import { hostAdoption } from './adoption.ts';
 import { type Diagnosed, hostDiagnosis } from './diagnosis.ts';
 import { createToken } from './joining.ts';
 import type { Journal } from './journal.ts';
-import { type Member, TAKEN_OUT } from './member.ts';
+import type { Member } from './member.ts';
 import { progressOf } from './progress.ts';
 import { hostSystems } from './systems.ts';
 

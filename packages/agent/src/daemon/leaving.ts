@@ -84,9 +84,8 @@ export async function waitUntilOut(
 export async function wasTakenOut(member: Member): Promise<boolean> {
   const since = performance.now();
   for (;;) {
-    const answer = await askAll(member, member.membership.name);
-    if (answer === 'gone') return true;
-    if (answer !== 'cut') return false;
+    // A member that answers `gone` still accepts this host, so it may only have been introduced to it.
+    if ((await askAll(member, member.membership.name)) !== 'cut') return false;
     if (performance.now() - since >= CUT_OFF_MS) return true;
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
   }
@@ -99,7 +98,9 @@ export async function wasTakenOut(member: Member): Promise<boolean> {
 async function askAll(member: Member, name: string): Promise<Answer> {
   // The stale state of a member that still accepts this host does not count against the voters.
   if (member.takenOut) return 'cut';
-  const others = [...member.shell.state.hosts()].filter((host) => host.id !== member.membership.hostId);
+  const others = [...member.shell.state.hosts()].filter(
+    ({ id }) => id !== member.membership.hostId && !member.unaware.has(id),
+  );
   // In a large cluster, each further host would cost a new connection.
   const rank = ({ settings, reachable }: Host): number => Number(settings.role === 'agent') * 2 + Number(!reachable);
   const asked = others.sort((a, b) => rank(a) - rank(b)).slice(0, DEFAULT_LOOP_OPTIONS.directHosts);

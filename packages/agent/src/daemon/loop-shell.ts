@@ -41,8 +41,6 @@ interface Waiter<T> {
 export class LoopShell implements ClientPort {
   /** Sees each input before the loop does. */
   onInput: ((input: LoopInput) => void) | undefined;
-  /** Called when the host has a quorum, after a time without one. */
-  onQuorum: (() => void) | undefined;
   readonly #loop: HostLoop;
   readonly #tickMs: number;
   readonly #leased: boolean;
@@ -58,7 +56,6 @@ export class LoopShell implements ClientPort {
   #timer: NodeJS.Timeout | null = null;
   #wake: NodeJS.Timeout | null = null;
   #stopped = false;
-  #hadQuorum = false;
   #quorumAtMs = Number.NEGATIVE_INFINITY;
 
   /** `ports` has all ports except the client's, which is this object. */
@@ -237,10 +234,7 @@ export class LoopShell implements ClientPort {
 
   #tick(): void {
     this.handle({ type: 'tick', nowMs: monotonicMs(), wallMs: Date.now() });
-    const { hasQuorum } = this.#loop.status;
-    if (hasQuorum) this.#quorumAtMs = monotonicMs();
-    if (hasQuorum && !this.#hadQuorum) this.onQuorum?.();
-    this.#hadQuorum = hasQuorum;
+    if (this.#loop.status.hasQuorum) this.#quorumAtMs = monotonicMs();
   }
 
   /** Only one timer at a time, since a busy loop needs no separate wake-up for each deadline. */

@@ -10,6 +10,7 @@ import { SeededRandom } from '@n3x/core/base/random';
 import { imageFor } from '@n3x/core/host/images/reconcile';
 import { mayServe, peersFor } from '@n3x/core/host/vm/store-paths';
 import { RESTART_WAIT_MS, staysFor } from '@n3x/core/lease/restart-lease';
+import { joinedLater } from '@n3x/core/loop/exclusion';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import type { HostFacts, HostSettings } from '@n3x/core/model/host';
@@ -55,17 +56,12 @@ import { Libp2pTransport } from '../transport/libp2p-transport.ts';
 import { MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL } from '../transport/member-streams.ts';
 import type { PeerNode } from '../transport/node.ts';
 import { Contacts } from './contacts.ts';
-import { Exclusion } from './exclusion.ts';
 import { acceptJoin, hasSuperseded } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { LoopShell } from './loop-shell.ts';
 import { createBootServer } from './netboot.ts';
 import { Processes } from './processes.ts';
 import { Rekeying } from './rekeying.ts';
-
-/** The message for a host that is no longer a member, with the next steps. */
-export const TAKEN_OUT =
-  'this host was removed from its cluster and no longer starts or stops VMs: run "n3xctl cluster leave" on it to make it forget the cluster, then join again with a new token';
 
 /** The parts of a member. */
 export interface MemberComponents {
@@ -115,7 +111,8 @@ export class Member {
   readonly #rekeying: Rekeying;
   readonly #losses: LossRecorder;
   readonly #recorder: ChangeRecorder;
-  readonly #exclusion: Exclusion;
+  /** The members that last said that they have not heard of this host yet. */
+  readonly unaware = new Set<number>();
   /** Its connections to the other members. */
   readonly contacts: Contacts;
   readonly processes = new Processes();
@@ -134,13 +131,11 @@ export class Member {
     membership: ClusterMembership,
     stored: StoredState,
     transport: Libp2pTransport,
-    exclusion: Exclusion,
     contacts: Contacts,
   ) {
     const { config, node, driver, volumes, system, fence, fencedUntilMs, journal } = components;
     this.membership = membership;
     this.#transport = transport;
-    this.#exclusion = exclusion;
     this.contacts = contacts;
     this.netboot = components.netboot;
     this.#recorder = components.recorder;
@@ -263,7 +258,6 @@ export class Member {
       stored: storedPosition(stored),
     });
     let member: Member | null = null;
-    const exclusion = new Exclusion();
     const contacts = new Contacts();
     const transport = new Libp2pTransport({
       node,
@@ -272,17 +266,17 @@ export class Member {
       log: journal.log.bind(journal),
       onMessage: (from, message, peerId) => member?.shell.handle({ type: 'received', from, peerId, message }),
       onPeer: (id, connected) => {
-        exclusion.connected(id, connected);
+        member?.unaware.delete(id);
         contacts.changed(id, connected);
         member?.shell.handle({ type: 'peer', id, connected });
       },
-      onUnknown: (id) => {
-        const status = member?.shell.status;
-        // Voters cannot overrule a leader, which has the newest state.
-        const voters = status?.hasQuorum === false ? status.confState.voters : [];
-        if (!exclusion.unknown(id, performance.now(), voters)) return;
-        member?.shell.handle({ type: 'excluded' });
-        journal.log('error', 'cluster.takenOut', { cluster: membership.clusterId, message: TAKEN_OUT });
+      joinedLater: (id) => member === null || joinedLater(member.shell.state, id),
+      onUnknown: (id, isBehind) => {
+        if (isBehind) member?.unaware.add(id);
+        else {
+          member?.unaware.delete(id);
+          member?.shell.handle({ type: 'refused', id });
+        }
       },
       supersedes: (clusterId) => {
         const cluster = member?.shell.state.cluster;
@@ -295,19 +289,8 @@ export class Member {
     const netboot = await createBootServer(components, membership.hostId, () => made);
     // From here to the start of the loop, nothing may wait for I/O: messages would arrive too early.
     await transport.start();
-    const made: Member = new Member(
-      { ...components, recorder, netboot },
-      membership,
-      stored,
-      transport,
-      exclusion,
-      contacts,
-    );
+    const made: Member = new Member({ ...components, recorder, netboot }, membership, stored, transport, contacts);
     member = made;
-    made.shell.onQuorum = () => {
-      exclusion.clear();
-      if (!made.superseded) made.shell.handle({ type: 'excluded', wasWrong: true });
-    };
     await netboot?.start();
     await member.#tunnels.start();
     await member.#volumeStreams.start();
@@ -346,7 +329,7 @@ export class Member {
 
   /** Whether the other members say that this host is no longer a member. */
   get takenOut(): boolean {
-    return this.#exclusion.isCertain;
+    return this.shell.status.takenOut === true;
   }
 
   /** Whether another member has said that the cluster was recovered without this host. */

@@ -4,6 +4,7 @@ import type { BackoffLimits } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { same } from '@n3x/core/machine/state/difference';
 import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
+import { CROWD_MS } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { encodePeerMessage, WIRE_VERSION } from '@n3x/core/wire/codec';
 import type { Hello } from '@n3x/core/wire/hello';
@@ -19,8 +20,6 @@ import { DEFAULT_TUNING, type TransportTuning } from './tuning.ts';
 const SPARSE_CHECKS = 10;
 /** Time in ms for which a link outlasts a change of this host's addresses, or the last other stream to its peer. */
 const HOLD_MS = 15_000;
-/** An agent's pauses between two dials, in ms per host. They spread the handshakes of a server that comes back. */
-const CROWD_MS = { first: 10, last: 30 };
 
 /** Options of a transport. */
 export interface Libp2pTransportOptions {
@@ -37,8 +36,10 @@ export interface Libp2pTransportOptions {
   supersedes?(clusterId: string): boolean;
   /** A member belongs to another cluster now, which is a recovered version of this host's. */
   onSuperseded?(id: NodeId): void;
-  /** A member says that this host is not a member. */
-  onUnknown?(id: NodeId): void;
+  /** Whether the host with that id has joined after this host's state. Default: never. */
+  joinedLater?(id: NodeId): boolean;
+  /** A member does not know this host. With `isBehind`, its state is older than this host's join. */
+  onUnknown?(id: NodeId, isBehind: boolean): void;
   readonly tuning?: Partial<TransportTuning>;
 }
 
@@ -88,6 +89,7 @@ export class Libp2pTransport implements TransportPort {
       memberOf: (peerId) => this.#byPeerId.get(peerId),
       supersedes: (clusterId) => options.supersedes?.(clusterId) ?? false,
       onMessage: (from, message, peerId) => options.onMessage(from, message, peerId),
+      joinedLater: (id) => options.joinedLater?.(id) ?? false,
       onStream: (id) => this.#link(id),
       onBusy: (id, connection) => this.#links.get(id)?.busy(connection),
     });
@@ -288,9 +290,9 @@ export class Libp2pTransport implements TransportPort {
       backoff: () => this.#backoff(),
       onConnected: (connected) => this.#options.onPeer(peer.id, connected),
       onSuperseded: () => this.#options.onSuperseded?.(peer.id),
-      onUnknown: () => {
+      onUnknown: (isBehind) => {
         if (this.#options.node.formerKeys.length > 0) compareKeys();
-        this.#options.onUnknown?.(peer.id);
+        this.#options.onUnknown?.(peer.id, isBehind);
       },
       onOtherKey: compareKeys,
     });

@@ -21,6 +21,8 @@ export interface PeerAcceptorOptions {
   memberOf(peerId: string): PeerAddress | undefined;
   /** Whether this host's cluster is a recovered version of the one with that id. */
   supersedes(clusterId: string): boolean;
+  /** Whether the host with that id has joined after this host's state. */
+  joinedLater(id: NodeId): boolean;
   onMessage(from: NodeId, message: PeerMessage, peerId: string): void;
   /** The stream of a member has begun or ended. */
   onStream(id: NodeId): void;
@@ -118,14 +120,14 @@ export class PeerAcceptor {
   }
 
   #greet(peerId: string, frames: FrameStream, payload: Uint8Array): PeerAddress | undefined {
-    const { hello, memberOf, supersedes } = this.#options;
+    const { hello, memberOf, supersedes, joinedLater } = this.#options;
     const theirs = decodeHello(payload, hello.version);
     const member = memberOf(peerId);
     let reason: RefusalReason | undefined;
     if (theirs.type === 'refusal') reason = 'version';
     else if (theirs.clusterId !== hello.clusterId)
       reason = supersedes(theirs.clusterId) ? 'superseded' : 'wrongCluster';
-    else if (member === undefined) reason = 'unknownMember';
+    else if (member === undefined) reason = joinedLater(theirs.hostId) ? 'notKnownYet' : 'unknownMember';
     else if (theirs.hostId !== member.id) reason = 'wrongHost';
     if (reason !== undefined || member === undefined) {
       this.#refuse(peerId, frames, reason ?? 'unknownMember');

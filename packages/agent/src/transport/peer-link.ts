@@ -30,8 +30,8 @@ export interface PeerLinkOptions {
   onConnected(connected: boolean): void;
   /** The authenticated peer now belongs to a recovered version of this host's cluster. */
   onSuperseded(): void;
-  /** The authenticated peer says that this host is not a member. */
-  onUnknown(): void;
+  /** The authenticated peer does not know this host. With `isBehind`, its state is older than this host's join. */
+  onUnknown(isBehind: boolean): void;
   /** Another key has answered at an address of the peer. */
   onOtherKey(): void;
 }
@@ -288,7 +288,8 @@ export class PeerLink {
         new Error('refused: the peer now belongs to a recovered cluster, which this host must join again'),
       );
     } else if (answer.type === 'refusal') {
-      if (answer.reason === 'unknownMember') this.#options.onUnknown();
+      const isBehind = answer.reason === 'notKnownYet';
+      if (isBehind || answer.reason === 'unknownMember') this.#options.onUnknown(isBehind);
       const versions =
         answer.version === hello.version ? '' : ` (version ${answer.version} there, ${hello.version} here)`;
       this.#frames?.abort(new Error(`refused: ${answer.reason}${versions}`));

@@ -6,11 +6,10 @@ import type { VmSpecInput } from '../model/vm.ts';
 import { ALONE_MS } from './alone.ts';
 import { TestHost, TestWorld } from './test-world.ts';
 
-/** Host 1 of three has just booted, and hears nobody. `tail` is in its log, but not in its applied state. */
-function booted(spec: Partial<VmSpecInput>, tail: readonly Command[] = [], startedGeneration = 1) {
+/** Host 1 has just booted, and hears nobody. `tail` is in its log, but not in its applied state. */
+function booted(spec: Partial<VmSpecInput>, tail: readonly Command[] = [], startedGeneration = 1, hosts = 3) {
   const cluster = new SampleCluster();
-  cluster.join('n2');
-  cluster.join('n3');
+  for (let id = 2; id <= hosts; id++) cluster.join(`n${id}`);
   cluster.create('dns', spec);
   cluster.assign('dns', 1);
   const { uid = '', assignment, volumes = [] } = cluster.state.vm('dns') ?? {};
@@ -61,14 +60,51 @@ t.test('so does one with a volume', async (t) => {
   t.same(booted({ ...STAYS, source: { kind: 'inline', volumes } }).run(LONG_MS), ['start']);
 });
 
-t.test('a host that was removed starts nothing', async (t) => {
+t.test('a host whose cluster was recovered without it starts nothing', async (t) => {
   const { host, run } = booted(STAYS);
   host.loop.handle({ type: 'excluded' });
   host.loop.handle({ type: 'runAlone' });
   t.same(run(LONG_MS), []);
   t.notOk(host.loop.runsAlone);
-  host.loop.handle({ type: 'excluded', wasWrong: true });
-  t.same(run(LONG_MS), ['start'], 'the refusal was a mistake');
+});
+
+t.test('one refusal holds it back, until that member accepts the host or an operator decides', async (t) => {
+  for (const input of [{ type: 'peer', id: 2, connected: true }, { type: 'runAlone' }] as const) {
+    const { host, run } = booted(STAYS);
+    run(ALONE_MS.afterStart - 100);
+    host.loop.handle({ type: 'refused', id: 2 });
+    host.loop.handle({ type: 'peer', id: 3, connected: true });
+    t.same(run(LONG_MS), []);
+    t.notOk(host.loop.status.takenOut);
+    host.loop.handle(input);
+    t.same(run(1_000), ['start']);
+  }
+});
+
+t.test('a removed host starts nothing, even after it has heard a leader without a majority', async (t) => {
+  const { host, run } = booted(STAYS);
+  for (const ms of [100, 4_000]) {
+    run(ms);
+    host.loop.handle({ type: 'refused', id: 2 });
+  }
+  t.ok(host.loop.status.takenOut);
+  const message = { type: 'MsgHeartbeat', from: 3, to: 1, term: 2, commit: 0, context: '' } as const;
+  host.loop.handle({ type: 'peer', id: 3, connected: true });
+  host.loop.handle({ type: 'received', from: 3, message: { type: 'raft', message } });
+  run(100);
+  t.ok(host.loop.status.hasQuorum);
+  run(LONG_MS);
+  host.loop.handle({ type: 'runAlone' });
+  t.same(run(1_000), []);
+  t.notOk(host.loop.runsAlone);
+});
+
+t.test('an agent of a fleet also waits for its longest pause between two dials', async (t) => {
+  const { host, run } = booted(STAYS, [], 1, 100);
+  const members = [{ id: 2, peerId: 'n2', addresses: [] }];
+  host.loop.handle({ type: 'received', from: 2, message: { type: 'members', index: 1_000, members, isRelayed: true } });
+  t.same(run(ALONE_MS.afterStart + 2_900), []);
+  t.same(run(1_000), ['start']);
 });
 
 t.test('an order that it may have followed before its reboot holds it back, and a report does not', async (t) => {

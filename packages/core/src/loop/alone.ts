@@ -3,9 +3,14 @@
  * other host gets such a VM before this one has confirmed its end. So the state must have every order that this host has
  * ever followed. A host follows only entries that it has stored, but a crash may set its applied state back.
  */
+
 import type { Command } from '../machine/command.ts';
+import type { JournalPort } from '../ports/journal.ts';
+import { CROWD_MS } from '../ports/transport.ts';
 import type { Entry, LogIndex } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
+import { Exclusion } from './exclusion.ts';
+import type { LoopInput } from './input.ts';
 import type { Replica } from './replica.ts';
 
 /**
@@ -31,17 +36,18 @@ const HARMLESS: ReadonlySet<Command['type']> = new Set([
 
 /** One run of a host's daemon. Times are monotonic. */
 export class Alone {
+  readonly exclusion: Exclusion;
   readonly #consensus: Consensus;
   readonly #replica: Replica;
   /** An earlier run may have applied the log up to here. 0 once this run is known to have missed no order. */
   #formerIndex: LogIndex;
   #judgedIndex: LogIndex | undefined;
   #fromMs: number | null = null;
-  #isExcluded = false;
   #mayAct = false;
   #isOrdered = false;
 
-  constructor(consensus: Consensus, replica: Replica) {
+  constructor(consensus: Consensus, replica: Replica, journal: JournalPort) {
+    this.exclusion = new Exclusion(journal);
     this.#consensus = consensus;
     this.#replica = replica;
     this.#formerIndex = consensus.node.lastIndex;
@@ -49,17 +55,19 @@ export class Alone {
 
   /** Whether the host may act alone, as of the last tick. */
   get mayAct(): boolean {
-    return (this.#mayAct || this.#isOrdered) && !this.#isExcluded;
+    return ((this.#mayAct && !this.exclusion.isSuspected) || this.#isOrdered) && !this.exclusion.forbids;
   }
 
   /** Whether an operator answers for the other hosts being off, so that this host may give itself a lease. */
   get isOrdered(): boolean {
-    return this.#isOrdered && !this.#isExcluded;
+    return this.#isOrdered && !this.exclusion.forbids;
   }
 
-  /** Takes that order. It holds until the host has a leader. */
-  order(): void {
-    this.#isOrdered = true;
+  /** The operator's order holds until the host has a leader. */
+  handle(input: Extract<LoopInput, { type: 'runAlone' | 'refused' | 'excluded' }>, nowMs: number): void {
+    if (input.type === 'runAlone') this.#isOrdered = true;
+    else if (input.type === 'excluded') this.exclusion.superseded();
+    else this.exclusion.refused(input.id, this.#replica.state, this.#consensus.applied.confState, nowMs);
   }
 
   /** Call this while the host has a leader, which may give its VMs to others again. */
@@ -67,15 +75,13 @@ export class Alone {
     this.#isOrdered = false;
   }
 
-  /** Whether the host is no longer a member, so that its VMs may run elsewhere by now. */
-  setExcluded(isExcluded: boolean): void {
-    this.#isExcluded = isExcluded;
-  }
-
-  /** Call this on every tick. */
-  tick(isCurrent: boolean, nowMs: number): void {
-    if (isCurrent) this.#fromMs = nowMs + ALONE_MS.later;
-    this.#fromMs ??= nowMs + ALONE_MS.afterStart;
+  /** Call this on every tick. An agent behind a relay pauses longer between two dials, so a refusal may come later. */
+  tick(isCurrent: boolean, isRelayed: boolean, nowMs: number): void {
+    if (isCurrent) {
+      this.#fromMs = nowMs + ALONE_MS.later;
+      this.exclusion.clear();
+    }
+    this.#fromMs ??= nowMs + ALONE_MS.afterStart + (isRelayed ? this.#replica.state.hostCount * CROWD_MS.last : 0);
     this.#mayAct = nowMs >= this.#fromMs && this.#hasAllOrders();
   }
 

@@ -120,7 +120,7 @@ export class HostLoop {
     });
     const [replica, consensus, introductions] = [this.#replica, this.#consensus, this.#introductions];
     this.#screening = new Screening({ replica, consensus, introductions, journal });
-    this.#alone = new Alone(consensus, replica);
+    this.#alone = new Alone(consensus, replica, journal);
     this.#relays = new Relays(
       {
         ...{
@@ -176,6 +176,7 @@ export class HostLoop {
       appliedIndex: applied.index,
       confState: applied.confState,
       hasQuorum: this.#quorum.isThere,
+      takenOut: this.#alone.exclusion.isCertain,
       pendingRequests: this.#commands.size + this.#reads.size - this.#proofs,
     };
   }
@@ -243,6 +244,7 @@ export class HostLoop {
       case 'peer':
         this.#control.stream(input.id, input.connected);
         this.#relays.stream(input.id, input.connected);
+        this.#alone.exclusion.connected(input.id, input.connected);
         if (input.connected) {
           this.#introductions.greet(this.state, input.id);
           this.#succession.loss.opened(input.id);
@@ -278,10 +280,9 @@ export class HostLoop {
         this.#leases.guestsOff();
         return;
       case 'runAlone':
-        this.#alone.order();
-        return;
+      case 'refused':
       case 'excluded':
-        this.#alone.setExcluded(input.wasWrong !== true);
+        this.#alone.handle(input, this.#nowMs);
         return;
       default:
         this.#workers.handle(input, this.#nowMs);
@@ -338,7 +339,7 @@ export class HostLoop {
     this.#publish();
     this.#relays.tick(nowMs, this.#leader);
     this.#judgeQuorum();
-    this.#alone.tick(this.#current === 'yes', nowMs);
+    this.#alone.tick(this.#current === 'yes', this.#introductions.topology.relayed.has(this.#options.hostId), nowMs);
     const { proposalRetryMs, noQuorumGraceMs } = this.#options;
     this.#commands.proposeAgain(nowMs - proposalRetryMs);
     this.#reads.askAgain(nowMs - proposalRetryMs);

@@ -70,5 +70,7 @@ export type LoopInput =
    * hears one. It is ignored while the host has a leader. `HostLoop.runsAlone` shows the result.
    */
   | { readonly type: 'runAlone' }
-  /** Another member says that this host was removed, or that the cluster was recovered without it. `wasWrong` takes that back. */
-  | { readonly type: 'excluded'; readonly wasWrong?: true };
+  /** A peer has refused a stream, because this host is not a member. */
+  | { readonly type: 'refused'; readonly id: NodeId }
+  /** Another member says that the cluster was recovered without this host. */
+  | { readonly type: 'excluded' };

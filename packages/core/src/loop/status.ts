@@ -14,5 +14,7 @@ export interface LoopStatus {
   readonly confState: ConfState;
   /** Whether this host knows a leader with a quorum. */
   readonly hasQuorum: boolean;
+  /** Whether the other members say that this host is no longer a member. */
+  readonly takenOut?: boolean;
   readonly pendingRequests: number;
 }

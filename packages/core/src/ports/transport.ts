@@ -4,6 +4,9 @@ import type { PeerAddress, PeerMessage } from '../wire/peer-message.ts';
 
 export type { PeerAddress };
 
+/** An agent's pauses between two dials, in ms per host. They spread the handshakes of a server that comes back. */
+export const CROWD_MS = { first: 10, last: 30 } as const;
+
 /** Limits the streams of a host in a large cluster. */
 export interface Dialling {
   /** The peers to connect to. */

@@ -22,9 +22,10 @@ export interface Hello {
 
 /**
  * Why a host refuses a stream. The order is the code on the wire. `superseded`: the other host's cluster was recovered
- * or restored, and continues under the id that this host uses.
+ * or restored, and continues under the id that this host uses. `notKnownYet`: the other host has joined after this host's state.
+ * Released builds cannot read that reason, and just dial again.
  */
-export const REFUSALS = ['version', 'wrongCluster', 'unknownMember', 'wrongHost', 'superseded'] as const;
+export const REFUSALS = ['version', 'wrongCluster', 'unknownMember', 'wrongHost', 'superseded', 'notKnownYet'] as const;
 
 /** Why a host refuses a stream. */
 export type RefusalReason = (typeof REFUSALS)[number];

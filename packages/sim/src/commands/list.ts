@@ -37,6 +37,7 @@ import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
 import { ACKNOWLEDGED, INVARIANTS, ONCE } from '../checkers/reference-machine.ts';
 import { ROLLOUT_RELAYS } from '../checkers/relays.ts';
+import { REMOVED_HOSTS } from '../checkers/removed-hosts.ts';
 import { REPLACED_KEPT, REPLICA_REMAINS } from '../checkers/replicas.ts';
 import { RESTART_POLICY } from '../checkers/restarts.ts';
 import {
@@ -83,6 +84,7 @@ export const RULES: Readonly<Record<string, string>> = {
     'a leader changes the voters only when needed, and only if the reachable ones can commit the change',
   [ONE_CHANGE]: 'no configuration change begins before the last one is committed',
   [CAUGHT_UP]: 'no host gets a vote before it has caught up with the log',
+  [REMOVED_HOSTS]: 'a removed host starts no VM once a member has refused it, and no member takes itself for removed',
   [VM_ONCE]: 'no guest ever executes on two hosts at the same time, as long as clocks stay within their bound',
   [NOT_ENDED]: 'a guest is ended only if a user or its own policy wants that, or the log gave it to another host',
   [UNDISTURBED]: 'a fault of one host stops no VM of another host',

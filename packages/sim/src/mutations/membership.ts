@@ -3,6 +3,7 @@ import type { Mutation } from './mutation.ts';
 
 /** Replacing a dead voter needs machines that fail permanently, and time. */
 const HEALING = { budget: 20, workload: 'healing', profile: 'default', durationMs: 60_000 } as const;
+const REMOVALS = { budget: 80, workload: 'removals', profile: 'calm', hosts: 3, durationMs: 50_000 } as const;
 
 /** The planted bugs of membership. */
 export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
@@ -104,5 +105,25 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
         replace: 'const forMs = graceMs * options.rebalancePatience * 0;',
       },
     ],
+  },
+  {
+    ...{
+      name: 'one-refusal-ignored',
+      summary: 'a removed host starts VMs until it is certain of its removal',
+      ...REMOVALS,
+    },
+    rewrites: [{ find: ' && !this.exclusion.isSuspected', replace: '' }],
+  },
+  {
+    ...{ name: 'removed-hosts-agree', summary: 'a removed host trusts another one more than a server', ...REMOVALS },
+    rewrites: [{ find: 'this.#trusted.size > 0 || ', replace: '' }],
+  },
+  {
+    ...{
+      name: 'new-host-called-removed',
+      summary: 'a host that has missed a join calls the new host removed',
+      ...REMOVALS,
+    },
+    rewrites: [{ find: 'return id >= (state.cluster?.nextHostId ?? 0);', replace: 'return false;' }],
   },
 ];

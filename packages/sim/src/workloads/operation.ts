@@ -113,6 +113,8 @@ export interface Workload {
   readonly bursts?: true;
   /** The servers lose all agents for a while. */
   readonly uplink?: true;
+  /** Removed hosts return. */
+  readonly removals?: true;
   /** Links slow down gradually. */
   readonly congestion?: true;
   /** In a cluster with more hosts, agents follow relays. Default: as in n3xd. */

@@ -15,6 +15,7 @@ import { MirrorParts } from './mirrors.ts';
 import { NotificationParts } from './notifications.ts';
 import type { Parts } from './parts.ts';
 import { relayParts } from './relays.ts';
+import { RemovalParts } from './removals.ts';
 import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
@@ -43,6 +44,7 @@ export function partsOf(
   if (workload.installs) parts.push(new InstallParts(world, state, random.fork('installs')));
   if (workload.shaping) parts.push(new ShapingParts(world, state, random.fork('shaping')));
   if (workload.directHosts) parts.push(relayParts(world, state, random.fork('relays'), workload.directHosts));
+  if (workload.removals) parts.push(new RemovalParts(world, state, random.fork('removals')));
   const isCalm = profile.name === 'calm' && !faults?.length;
   if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), isCalm));
   if (workload.uplink) parts.push(uplinkParts(world, random.fork('uplink'), isCalm));

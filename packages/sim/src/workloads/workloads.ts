@@ -377,6 +377,15 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
       next: (source) => vmWrite(source, 'running'),
     },
   },
+  removals: {
+    ...{ name: 'removals', summary: 'removed hosts return with their VMs, and a server misses a join' },
+    ...{ clients: 2, pauseMs: 600, membership: false, agents: 2, removals: true },
+    next: (source) => {
+      const [name, spec] = [chooseVm(source), { ...LARGE, failover: 'stay' } as const];
+      const command = { type: 'vmCreate', name, uid: `u${source.sequence}`, spec, power: 'running' } as const;
+      return { type: 'write', object: `vm/${name}`, command };
+    },
+  },
   shaping: {
     ...{ name: 'shaping', summary: 'hosts with VMs get slow or dead links for a limited time' },
     ...{ clients: 1, pauseMs: 1_500, membership: false, shaping: true, next: (source) => vmWrite(source, 'running') },
@@ -417,6 +426,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     summary: 'like relays, with agents that all lose the servers for a while',
   }),
   ...relayed('relay-congestion', 'congestion'),
+  ...relayed('relay-removals', 'removals', { agents: 2 }),
   ...relayed('relay-roles', 'agents'),
   ...relayed('relay-rollouts', 'rollouts'),
   // Joins and leaves take this cluster across the limit, in both directions.

@@ -1,4 +1,5 @@
 /** Connects one run of a daemon to the parts of its simulated machine. */
+import { joinedLater } from '@n3x/core/loop/exclusion';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { DriverListener } from './driver-parts.ts';
 import type { DaemonRun, HostParts } from './host-parts.ts';
@@ -16,6 +17,8 @@ export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>
   const transport = network.attach(host.id, {
     onMessage: (from, message) => deliver({ type: 'received', from, message }),
     onPeer: (id, connected) => deliver({ type: 'peer', id, connected }),
+    onRefused: (id) => deliver({ type: 'refused', id }),
+    refuses: (id) => host.loop !== undefined && !host.isStalled && !joinedLater(host.loop.state, id),
   });
   const listener: DriverListener = {
     observed: (vms) => deliver({ type: 'observed', vms }),

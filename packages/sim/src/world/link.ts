@@ -9,6 +9,10 @@ import type { LinkProfile } from './link-profile.ts';
 export interface NetworkHandlers {
   onMessage(from: NodeId, message: PeerMessage): void;
   onPeer(id: NodeId, connected: boolean): void;
+  /** A peer says that this host is not a member. */
+  onRefused?(id: NodeId): void;
+  /** Whether this host says so to a host that is none of its peers. */
+  refuses?(id: NodeId): boolean;
 }
 
 /** One run of one host. */

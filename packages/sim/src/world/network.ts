@@ -352,6 +352,8 @@ export class SimNetwork {
       const pause = link.pauseMs * (0.5 + link.random.below(1_000) / 2_000);
       link.pauseMs = Math.min(link.pauseMs * 2, LAST_PAUSE_MS);
       this.#attemptLater(link, pause);
+      const peer = this.isOpen(link.from, link.to) ? this.#hosts.get(link.to) : undefined;
+      if (peer?.handlers.refuses?.(link.from)) host.handlers.onRefused?.(link.to);
       return;
     }
     // Connection, encryption and hello take three round trips.

@@ -1,0 +1,101 @@
+/**
+ * Detects that the others have removed this host from the cluster while it was unreachable. Its VMs may run elsewhere by now, so
+ * one refusal holds back their start. Users are told only after consistent answers, because a member may lack this host's new key, and
+ * released builds also refuse a host that has joined without their knowledge.
+ */
+import type { ClusterState } from '../machine/state/state.ts';
+import type { JournalPort } from '../ports/journal.ts';
+import type { ConfState, NodeId } from '../raft/types.ts';
+import { mayLead } from './peers.ts';
+
+/** Time in ms during which members must say so, without any contradiction. */
+const CERTAIN_MS = 3_000;
+
+/** The message for a host that is no longer a member, with the next steps. */
+export const TAKEN_OUT =
+  'this host was removed from its cluster and no longer starts or stops VMs: run "n3xctl cluster leave" on it to make it forget the cluster, then join again with a new token';
+
+/** Whether a host has joined after this state, which then cannot tell whether it was removed. Ids only grow. */
+export function joinedLater(state: ClusterState, id: NodeId): boolean {
+  return id >= (state.cluster?.nextHostId ?? 0);
+}
+
+/** The members' answers about this host since its state was last current. Times are monotonic. */
+export class Exclusion {
+  readonly #journal: JournalPort;
+  readonly #accepting = new Set<NodeId>();
+  /** The first and the last refusal of each member since it last accepted this host. */
+  readonly #refusals = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
+  /** The refusing members that may lead. */
+  readonly #trusted = new Set<NodeId>();
+  #voters: readonly NodeId[] = [];
+  #unknownSinceMs: number | null = null;
+  #isCertain = false;
+  #wasCertain = false;
+  #isSuperseded = false;
+
+  constructor(journal: JournalPort) {
+    this.#journal = journal;
+  }
+
+  /** Whether this host was removed. */
+  get isCertain(): boolean {
+    return this.#isCertain;
+  }
+
+  /** Whether this host may have been removed. A confined agent's word counts only while no member accepts this host. */
+  get isSuspected(): boolean {
+    return this.#trusted.size > 0 || (this.#refusals.size > 0 && this.#accepting.size === 0);
+  }
+
+  /** Whether not even an operator's order lets this host start VMs. */
+  get forbids(): boolean {
+    return this.#wasCertain || this.#isSuperseded;
+  }
+
+  /** The connection to a member has opened, so that member accepts this host, or it has closed. */
+  connected(id: NodeId, isOpen: boolean): void {
+    if (!isOpen) {
+      this.#accepting.delete(id);
+      return;
+    }
+    this.#accepting.add(id);
+    this.#refusals.delete(id);
+    this.#trusted.delete(id);
+    this.#unknownSinceMs = null;
+    this.#isCertain &&= this.#isOutvoted;
+  }
+
+  /** A member says that this host is none. Most voters overrule the members that accept it, which may be behind or removed themselves. */
+  refused(id: NodeId, state: ClusterState, conf: ConfState, nowMs: number): void {
+    this.#voters = conf.voters;
+    this.#refusals.set(id, { firstMs: this.#refusals.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
+    if (mayLead(state, conf, id)) this.#trusted.add(id);
+    if (this.#isCertain) return;
+    if (this.#accepting.size === 0) this.#unknownSinceMs ??= nowMs;
+    this.#isCertain = nowMs - (this.#unknownSinceMs ?? nowMs) >= CERTAIN_MS || this.#isOutvoted;
+    if (!this.#isCertain) return;
+    this.#wasCertain = true;
+    this.#journal.log('error', 'cluster.takenOut', { cluster: state.cluster?.id, message: TAKEN_OUT });
+  }
+
+  /** The cluster was recovered without this host. A quorum of the former cluster does not change that. */
+  superseded(): void {
+    this.#isSuperseded = true;
+  }
+
+  /** Call this while the state is current. A majority has then confirmed a read, so the members that refused were wrong. */
+  clear(): void {
+    this.#wasCertain = false;
+    if (this.#refusals.size === 0) return;
+    this.#refusals.clear();
+    this.#trusted.clear();
+    this.#unknownSinceMs = null;
+    this.#isCertain = false;
+  }
+
+  get #isOutvoted(): boolean {
+    const refusals = this.#voters.flatMap((id) => this.#refusals.get(id) ?? []);
+    return 2 * refusals.filter(({ firstMs, lastMs }) => lastMs - firstMs >= CERTAIN_MS).length > this.#voters.length;
+  }
+}

@@ -1,0 +1,48 @@
+/** S3: a removed host that returns starts no VM once a member has refused it, and no member takes itself for removed. */
+import type { LoopInput } from '@n3x/core/loop/input';
+import type { LoopStatus } from '@n3x/core/loop/status';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
+
+/** Name of the rule. */
+export const REMOVED_HOSTS = 'S3 removed-hosts';
+
+/** Watches what hosts make of refusals. */
+export class RemovedHosts implements WorldObserver {
+  readonly counts = { refusedWithVms: 0, toldOfRemoval: 0 };
+  readonly #agreed: () => ClusterState | undefined;
+  /** The members that have refused each host in this run of its daemon. A crash may set such a member back. */
+  readonly #refusers = new Map<ObservedHost, Set<number>>();
+  readonly #told = new Set<ObservedHost>();
+
+  constructor(agreed: () => ClusterState | undefined) {
+    this.#agreed = agreed;
+  }
+
+  stopped(host: ObservedHost): void {
+    this.#refusers.delete(host);
+  }
+
+  /** Call this with every input of a host. */
+  input(host: ObservedHost, input: LoopInput): void {
+    if (input.type === 'peer' && input.connected) this.#refusers.get(host)?.delete(input.id);
+    if (input.type !== 'refused' || this.#agreed()?.host(host.id) !== undefined) return;
+    if (!this.#refusers.has(host) && host.loop?.state.indexes.onHost(host.id).size) this.counts.refusedWithVms++;
+    this.#refusers.set(host, (this.#refusers.get(host) ?? new Set<number>()).add(input.id));
+  }
+
+  /** Call this when a host asks its driver to start a VM. */
+  starts(host: ObservedHost): void {
+    const [by] = this.#refusers.get(host) ?? [];
+    if (by !== undefined)
+      throw new Violation(REMOVED_HOSTS, `${host.name} starts a VM after host ${by} has refused it`);
+  }
+
+  settled(host: ObservedHost, status: LoopStatus): void {
+    if (!status.takenOut) return;
+    this.counts.toldOfRemoval = this.#told.add(host).size;
+    const member = this.#agreed()?.host(host.id);
+    if (member !== undefined && member.membership !== 'leaving')
+      throw new Violation(REMOVED_HOSTS, `${host.name} is a member, but says that it was removed`);
+  }
+}

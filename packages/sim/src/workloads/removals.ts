@@ -1,0 +1,119 @@
+/** Two agents are removed while they are off, and boot again. Later, a new host reaches only a server that has missed its join. */
+
+import type { Random } from '@n3x/core/base/random';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { RemovedHosts } from '../checkers/removed-hosts.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import type { Parts } from './parts.ts';
+
+/** Times in ms. */
+const REMOVAL_AT_MS = 12_000;
+const JOIN_AT_MS = 30_000;
+const AGAIN_MS = 1_000;
+/** The longest time for which a returning host reaches no member. */
+const DARK_MS = 22_000;
+const APART_MS = 15_000;
+
+/** Hosts that the others refuse, rightly or not. */
+export class RemovalParts implements Parts {
+  readonly observer: RemovedHosts;
+  readonly rules: Parts['rules'];
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #off = new Set<SimulatedHost>();
+  #removed: readonly SimulatedHost[] = [];
+  #joining = false;
+  #isOver = false;
+
+  constructor(world: () => World, agreed: () => ClusterState | undefined, random: Random) {
+    this.#world = world;
+    this.#random = random;
+    this.observer = new RemovedHosts(agreed);
+    this.rules = {
+      counts: this.observer.counts,
+      applied: () => {
+        for (const host of this.#off) {
+          if (agreed()?.host(host.id) !== undefined) continue;
+          this.#off.delete(host);
+          world().timeline.after(0, () => this.#boot(host));
+        }
+      },
+    };
+  }
+
+  around(inner: Tampering): Tampering {
+    return {
+      ...inner,
+      input: (host, input) => {
+        this.observer.input(host, input);
+        return inner.input?.(host, input) ?? [input];
+      },
+      ports: (host, given, deliver) => {
+        const ports = inner.ports?.(host, given, deliver) ?? given;
+        const perform: typeof ports.driver.perform = (token, action) => {
+          if (action.type === 'start') this.observer.starts(host);
+          ports.driver.perform(token, action);
+        };
+        return { ...ports, driver: { ...ports.driver, perform } };
+      },
+    };
+  }
+
+  start(): void {
+    const { timeline, hosts } = this.#world();
+    const agents = hosts.slice(-2);
+    timeline.after(JOIN_AT_MS, () => this.#joinUnseen());
+    timeline.after(REMOVAL_AT_MS, () => {
+      if (this.#isOver) return;
+      this.#removed = agents;
+      for (const host of agents) this.#off.add(host);
+      this.#remove();
+    });
+  }
+
+  finish(): void {
+    this.#isOver = true;
+    for (const host of this.#removed) host.keepDown('power');
+  }
+
+  whyNotSettled(): string | undefined {
+    return this.#off.size > 0 || this.#joining ? 'a host has not been removed or has not joined yet' : undefined;
+  }
+
+  #remove(): void {
+    const { timeline, leader } = this.#world();
+    for (const host of this.#off) {
+      host.keepDown('power');
+      const command = { type: 'hostRemove', name: host.name, force: false } as const;
+      leader?.command(`remove.${host.name}.${Math.floor(timeline.nowMs)}`, command, AGAIN_MS, () => undefined);
+    }
+    if (this.#off.size > 0) timeline.after(AGAIN_MS, () => this.#remove());
+  }
+
+  /** In half of the cases, it only ever reaches one member. */
+  #boot(host: SimulatedHost): void {
+    const { timeline, network } = this.#world();
+    host.keepDown('power');
+    if (!this.#isOver) host.start();
+    host.retire();
+    const isCut = (from: number, to: number): boolean => from === host.id && !this.#removed.some(({ id }) => id === to);
+    timeline.after(this.#random.below(DARK_MS), network.block(isCut));
+    if (this.#random.below(2) === 0) network.block((from, to) => isCut(from, to) && to !== 1);
+  }
+
+  #joinUnseen(): void {
+    const world = this.#world();
+    const server = world.hosts.find((host) => host !== world.leader && host.id !== 1);
+    if (this.#isOver || server === undefined) return;
+    const apart = new Set([server.id]);
+    const mend = world.network.block((from, to) => apart.has(from) !== apart.has(to));
+    world.timeline.after(APART_MS, mend);
+    this.#joining = true;
+    world.join((host) => {
+      this.#joining = false;
+      apart.add(host.id);
+    }, 'agent');
+  }
+}
