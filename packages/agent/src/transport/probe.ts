@@ -19,6 +19,8 @@ import { PeerNode } from './node.ts';
 export const PROBE_PROTOCOL = '/n3x/probe/1';
 
 const LARGE_BYTES = 65_536;
+/** Fills a jumbo frame, and still passes a thin link in time. */
+const PACKET_BYTES = 9_216;
 const MESSAGE_BYTES_MAX = LARGE_BYTES + 8192;
 /** Time limits in ms. The first allows for one lost packet. */
 const KNOCK_MS = 2_000;
@@ -188,8 +190,11 @@ export class Prober {
     if (back === undefined) return { port, hello, aheadMs };
     Object.assign(soFar, { back });
     // This is last, because nothing passes a connection after a lost large packet.
-    const echo = await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(LARGE_BYTES) }, largeMs);
-    return { port, hello, aheadMs, back, passesLarge: echo?.padding?.length === LARGE_BYTES };
+    const passes = async (bytes: number) =>
+      (await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(bytes) }, largeMs))?.padding?.length === bytes;
+    const [passesPacket, passesLarge] = await Promise.all([passes(PACKET_BYTES), passes(LARGE_BYTES)]);
+    if (passesPacket && !passesLarge) return { port, hello, aheadMs, back, isCutShort: true };
+    return { port, hello, aheadMs, back, passesLarge };
   }
 
   async #connect(address: string): Promise<Connection | undefined> {

@@ -3,18 +3,22 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { answerProbe, PROBE_PROTOCOL, Prober } from './probe.ts';
+import { answerProbe, PROBE_PROTOCOL, type ProbeRequest, Prober } from './probe.ts';
 import { loopbackMember, stopAll, until } from './test-loopback.ts';
 
 t.setTimeout(5 * 60_000);
 t.jobs = 5;
 
-const FAR = { roundTripMs: 1_300, bytesPerMs: 1e6 };
-const THIN = { roundTripMs: 0, bytesPerMs: 32 };
+const FAR = { roundTripMs: 1_300, bytesPerMs: 1e6, mtu: Infinity };
+const THIN = { roundTripMs: 0, bytesPerMs: 32, mtu: Infinity };
+const NARROW = { roundTripMs: 0, bytesPerMs: 1e6, mtu: 8_900 };
 
-function pipeLate(from: Socket, to: Socket, { roundTripMs, bytesPerMs }: typeof FAR): void {
+function pipeLate(from: Socket, to: Socket, { roundTripMs, bytesPerMs, mtu }: typeof FAR): void {
   let queue = Promise.resolve();
+  let isStuck = false;
   from.on('data', (data: Buffer) => {
+    isStuck ||= data.length > mtu;
+    if (isStuck) return;
     queue = queue.then(async () => {
       for (let at = 0; at < data.length; at += 4_096) {
         const part = data.subarray(at, at + 4_096);
@@ -66,9 +70,9 @@ void t.test('a message arrives although it holds up a ping for longer than that 
   await t.resolves(until('it is there', () => agent.received.length === 1));
 });
 
-void t.test('the probe of a distant host ends with what it has found', async (t) => {
-  const { server, agent, addresses } = await pair(t, FAR);
-  const answer = async () => ({ nowMs: Date.now(), back: 'open' }) as const;
+async function probe(t: Test, link: typeof FAR) {
+  const { server, agent, addresses } = await pair(t, link);
+  const answer = async ({ padding }: ProbeRequest) => ({ nowMs: Date.now(), back: 'open', padding }) as const;
   server.node.letStrangersIn(true);
   await server.node.serve(
     PROBE_PROTOCOL,
@@ -77,5 +81,16 @@ void t.test('the probe of a distant host ends with what it has found', async (t)
   );
   const prober = await Prober.start(agent.identity, undefined);
   t.teardown(() => prober.stop());
-  t.match(await prober.probe(server.node.peerId, addresses, () => undefined), { port: 'open', isCutShort: true });
+  return await prober.probe(server.node.peerId, addresses, () => undefined);
+}
+
+void t.test('the probe of a distant host ends with what it has found', async (t) => {
+  t.match(await probe(t, FAR), { port: 'open', isCutShort: true });
+});
+
+void t.test('a probe tells a thin link from one that loses large packets', async (t) => {
+  const thin = await probe(t, THIN);
+  t.equal(thin.back, 'open');
+  t.not(thin.passesLarge, false);
+  t.match(await probe(t, NARROW), { passesLarge: false });
 });

@@ -193,7 +193,10 @@ t.test('a host that does not keep up, or is off, is named with the cause', async
   state.put({ ...host, reachable: false, trouble: 'disk' });
   t.match(await finding(subject, 'members'), /^bad: \S+ is heard, but its disk .* \$ ssh \S+ dmesg/);
   state.put({ ...host, reachable: false, trouble: 'link' });
-  t.match(await finding(subject, 'members'), /^bad: .*check the MTU.* \$ ssh \S+ n3xctl doctor/);
+  t.match(
+    await finding(subject, 'members'),
+    /^bad: .*its link is slow, loses large packets.* \$ ssh \S+ n3xctl doctor/,
+  );
   state.put({ ...host, reachable: false, shutdownIndex: 3 });
   t.match(await finding(subject, 'members'), /^warn: \S+ is off after an orderly shutdown/);
 });
