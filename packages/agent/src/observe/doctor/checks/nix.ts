@@ -3,21 +3,57 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { Vm } from '@n3x/core/model/vm';
-import { exists } from '../../../base/files.ts';
+import { access, constants } from '../../../base/disk.ts';
+import { toolEnvironment } from '../../../base/exec.ts';
+import { exists, isMissing } from '../../../base/files.ts';
 import { repositoryOf } from '../../../nix/git-owner.ts';
 import { groupsOf } from '../survey/groups.ts';
-import type { Check } from '../survey/survey.ts';
-import { bad, ok, some, warn, word } from '../survey/verdict.ts';
+import type { Check, Survey } from '../survey/survey.ts';
+import { bad, ok, some, type Verdict, warn, word } from '../survey/verdict.ts';
+
+/** The exit code of getent for an unknown name. */
+const NOT_FOUND = 2;
+
+/** Whether Nix builds as root without its daemon. A daemon may have other settings and groups than n3xd sees. */
+async function buildsAsRoot({ subject: { config, root } }: Survey, store = 'auto'): Promise<boolean> {
+  if (process.getuid?.() !== 0 || (config.nix.user ?? 'root') !== 'root') return false;
+  if (store !== 'auto') return /^(local\b|\/)/.test(store);
+  // Nix prefers its own state directory to the daemon, if it can write there.
+  return await access(join(root, 'nix/var/nix'), constants.W_OK).then(() => true, isMissing);
+}
+
+async function buildUsersFault(survey: Survey): Promise<Verdict | undefined> {
+  const settings = await survey.nixSettings();
+  const group = settings.get('build-users-group') ?? '';
+  if (group === '' || settings.get('auto-allocate-uids') === 'true' || settings.get('max-jobs') === '0')
+    return undefined;
+  if (!(await buildsAsRoot(survey, settings.get('store')))) return undefined;
+  // Like Nix, getent also knows groups that are not in /etc/group.
+  const { code, stdout } = await survey.subject.exec(['getent', 'group', group], {
+    timeoutMs: 5_000,
+    env: toolEnvironment(),
+  });
+  const isEmpty = code === 0 && stdout.trim().endsWith(':');
+  if (code !== NOT_FOUND && !isEmpty) return undefined;
+  const name = word(group);
+  return bad(
+    `Nix's build-users-group ${group} ${isEmpty ? 'has no members' : 'does not exist'}, so every build fails: create its users, or change that setting`,
+    survey.change(
+      '/etc/nix/nix.conf',
+      `groupadd -rf ${name} && seq 32 | xargs -I {} useradd -r -g ${name} -G ${name} -d /var/empty -s /bin/false nixbld{}`,
+    ),
+  );
+}
 
 const nix: Check = async (survey) => {
   try {
     await survey.nixSettings();
-    return [ok('Nix runs and accepts its settings')];
   } catch (error) {
     return [
       bad(`${describeError(error)}, so this host cannot build VMs: see nix.binary and nix.extra_config`, survey.edit),
     ];
   }
+  return [(await buildUsersFault(survey)) ?? ok('Nix runs and accepts its settings')];
 };
 
 function listed(settings: ReadonlyMap<string, string>, ...names: string[]): string[] {
