@@ -73,9 +73,9 @@ export class PeerLink {
   #answerDueMs: number | undefined;
   /** Wall clock time of the last ping, comparable with the opening times of connections. */
   #askedAtMs = 0;
-  /** Monotonic time of the last hello or ping, and how long the last answer took. */
+  /** Monotonic time of the last hello or ping, and how long the last three answers on this stream took. */
   #sentMs = 0;
-  #roundTripMs = 0;
+  #roundTripsMs: readonly number[] = [];
 
   /** Starts connecting immediately. */
   constructor(options: PeerLinkOptions) {
@@ -95,6 +95,11 @@ export class PeerLink {
   /** The stream asks for more before its own buffer is empty, and does not limit that buffer. */
   get #waitingBytes(): number {
     return this.#queuedBytes + (this.#frames?.bufferedBytes ?? 0);
+  }
+
+  /** The lower median. A pong is late if a host was busy, and early if the peer has sent it without a ping. */
+  get #roundTripMs(): number {
+    return this.#roundTripsMs.toSorted((a, b) => a - b)[(this.#roundTripsMs.length - 1) >> 1] ?? 0;
   }
 
   /** Changes the addresses to dial. */
@@ -274,7 +279,9 @@ export class PeerLink {
   }
 
   #received(payload: Uint8Array, timer: NodeJS.Timeout): void {
-    if (!this.#connected || this.#answerDueMs !== undefined) this.#roundTripMs = performance.now() - this.#sentMs;
+    const tookMs = performance.now() - this.#sentMs;
+    if (!this.#connected) this.#roundTripsMs = [tookMs];
+    else if (this.#answerDueMs !== undefined) this.#roundTripsMs = [...this.#roundTripsMs.slice(-2), tookMs];
     if (this.#connected) {
       if (!isControl(payload, PONG)) throw new WireError('malformed', 'the peer did not answer with a pong');
       this.#answerDueMs = undefined;
