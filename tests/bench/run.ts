@@ -34,7 +34,7 @@ import { benchPauses } from './pauses.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
 import { benchReplicas } from './replicas.ts';
-import { isPart, type Part, SECTIONS } from './sections.ts';
+import { isPart, type Part, SECTIONS, type Section } from './sections.ts';
 import { benchSimulator } from './simulator.ts';
 import { benchSnapshots } from './snapshots.ts';
 import { benchStandby } from './standby.ts';
@@ -128,6 +128,14 @@ const { values } = parseArgs({ options: { only: { type: 'string', multiple: true
 const wanted = (values.only ?? Object.keys(PARTS)).map((name) =>
   isPart(name) ? name : refuse(`there is no part "${name}": choose from ${Object.keys(PARTS).join(', ')}`),
 );
+const availableGib = Math.floor((process.availableMemory() / 2 ** 30) * 10) / 10;
+for (const part of wanted) {
+  const { needsGib = 0 }: Section = SECTIONS[part];
+  if (availableGib >= needsGib) continue;
+  refuse(
+    `${part} needs ${needsGib} GiB of memory, but ${availableGib} GiB are available: choose other parts with --only`,
+  );
+}
 if (values.write) {
   const changed = git('diff', '--name-only', 'HEAD', '--', 'packages', 'scripts', 'tests', `:!${FILES.data}`);
   if (changed !== '') refuse(`the page names a commit, so commit ${changed.split('\n', 1)} first`);

@@ -9,6 +9,8 @@ export interface Section {
   readonly hidden?: RegExp;
   /** Set if the part compares n3x with etcd. */
   readonly needsEtcd?: true;
+  /** The available memory without which the part is refused. */
+  readonly needsGib?: number;
 }
 
 /** All sections, by the name of their part. */
@@ -73,6 +75,7 @@ export const SECTIONS = {
     title: 'A rollout over a thousand hosts',
     about:
       'The same cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores. This part needs 20 GiB of memory.',
+    needsGib: 20,
   },
   burst: {
     title: 'A burst on 150 hosts',
