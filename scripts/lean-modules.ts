@@ -27,8 +27,14 @@ const UNUSED = /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request|
 const LOADED_LATE: Readonly<Record<string, string>> = {
   'string-width': 'export default (text) => load().default(text);',
   '@chainsafe/as-sha256': 'export const digest = (data) => load().digest(data);',
-  // `transport/cipher.ts` replaces it, but noise creates one when it is loaded.
-  '@chainsafe/as-chacha20poly1305': 'export const newInstance = () => undefined; export class ChaCha20Poly1305 {}',
+  '@chainsafe/as-chacha20poly1305': `
+    let made;
+    const cipher = () => (made ??= new (load().ChaCha20Poly1305)(load().newInstance()));
+    export const newInstance = () => undefined;
+    export class ChaCha20Poly1305 {
+      seal(...parts) { return cipher().seal(...parts); }
+      open(...parts) { return cipher().open(...parts); }
+    }`,
 };
 
 /** Schemas never change. So zod can return the same one for each of n3x's many `z.string()` and their like. */

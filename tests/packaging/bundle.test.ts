@@ -45,13 +45,15 @@ t.test('n3xd starts without the server of the web page', async (t) => {
 });
 
 /** The exports of a module of n3xd, as a bundle has them. */
-async function bundled<Module>(path: string): Promise<Module> {
+async function bundled<Module>(path: string, instance = ''): Promise<Module> {
   const source = join(ROOT, 'packages/agent/src', path);
   const { outputFiles } = await build({
     ...{ entryPoints: [source], bundle: true, write: false, platform: 'node', format: 'esm', plugins: [lean] },
     banner: { js: `import { createRequire } from 'node:module'; const require = createRequire('${source}');` },
   });
-  return await import(`data:text/javascript;base64,${Buffer.from(outputFiles[0]?.contents ?? []).toString('base64')}`);
+  return await import(
+    `data:text/javascript;base64,${Buffer.from(outputFiles[0]?.contents ?? []).toString('base64')}#${instance}`
+  );
 }
 
 t.test('shared schemas describe the same API', async (t) => {
@@ -59,11 +61,31 @@ t.test('shared schemas describe the same API', async (t) => {
   t.equal(JSON.stringify(await shared.openApiDocument('1')), JSON.stringify(await openApi.openApiDocument('1')));
 });
 
-t.test('the cipher works without WebAssembly', async (t) => {
-  const small = await bundled<typeof import('@n3x/agent/transport/cipher')>('transport/cipher.ts');
-  const input = [Buffer.alloc(40, 1), Buffer.alloc(12, 2), Buffer.alloc(0), Buffer.alloc(32, 3)] as const;
-  t.same(small.NOISE_CRYPTO.chaCha20Poly1305Encrypt(...input), NOISE_CRYPTO.chaCha20Poly1305Encrypt(...input));
-});
+for (const outcome of ['works', 'fails']) {
+  t.test(`the cipher loads WebAssembly only for a busy connection, and once if that ${outcome}`, async (t) => {
+    const small = await bundled<typeof import('@n3x/agent/transport/cipher')>('transport/cipher.ts', outcome);
+    const rest = [Buffer.alloc(12, 2), Buffer.alloc(0), Buffer.alloc(32, 3)] as const;
+    const plain = Buffer.alloc(40, 1);
+    const sealed = NOISE_CRYPTO.chaCha20Poly1305Encrypt(plain, ...rest).subarray();
+    const engine = Reflect.get(globalThis, 'WebAssembly');
+    let [nowMs, loads] = [0, 0];
+    const construct: typeof Reflect.construct = (...parts: Parameters<typeof Reflect.construct>) => {
+      loads++;
+      if (outcome === 'fails') throw new RangeError('out of memory');
+      return Reflect.construct(...parts);
+    };
+    t.intercept(engine, 'Instance', { value: new Proxy(engine.Instance, { construct }) });
+    t.capture(performance, 'now', () => nowMs);
+    const send = (everyMs: number): boolean =>
+      Array.from({ length: 1_000 }).every(() => {
+        nowMs += everyMs;
+        return Buffer.from(sealed).equals(small.NOISE_CRYPTO.chaCha20Poly1305Encrypt(plain, ...rest).subarray());
+      });
+    t.same([send(40), loads], [true, 0]);
+    t.same([send(1), loads], [true, 1]);
+    t.ok(plain.equals(small.NOISE_CRYPTO.chaCha20Poly1305Decrypt(sealed, ...rest).subarray()));
+  });
+}
 
 t.test('comparisons by locale become comparisons by code units', async (t) => {
   const source = 'list.sort((a, b) => a.id.toString().localeCompare(b.id.toString()))';
