@@ -1,5 +1,7 @@
-/** Changes modules for the bundles, so that a daemon does not spend memory on code that it never uses. */
+/** Changes modules for the bundles, so that a daemon does not spend memory or time on code that it does not need. */
+
 import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
 import type { Plugin } from 'esbuild';
 
 const COMPARISON = /([\w.]+(?:\(\))?)\.localeCompare\(([\w.]+(?:\(\))?)\)/g;
@@ -45,6 +47,25 @@ const SHARED_SCHEMAS = `
   [string, number, int, boolean] = [string, number, int, boolean].map((make) => sharePlain(make));
   [optional, nullable] = [optional, nullable].map((make) => share(make));`;
 
+/** Hot expressions of msgpackr, by file. Bytes and values stay the same. */
+const MSGPACKR: Readonly<Record<string, readonly (readonly [find: string, replace: string])[]>> = {
+  // The state has so many kinds of strings and objects that V8 would look these methods up for each character and key.
+  'pack.js': [
+    ['c1 = value.charCodeAt(i)', 'c1 = String.prototype.charCodeAt.call(value, i)'],
+    [
+      "typeof object.hasOwnProperty !== 'function' || object.hasOwnProperty(key)",
+      'Object.prototype.hasOwnProperty.call(object, key)',
+    ],
+  ],
+  // Larger messages skip the cache of keys in favour of the native string reader, even where there is none.
+  'unpack.js': [
+    [
+      'else if (!(srcStringEnd == 0 && srcEnd < 180))',
+      'else if (isNativeAccelerationEnabled && !(srcStringEnd == 0 && srcEnd < 180))',
+    ],
+  ],
+};
+
 /** The plugin for esbuild. */
 export const lean: Plugin = {
   name: 'lean',
@@ -75,6 +96,14 @@ export const lean: Plugin = {
     onLoad({ filter: /[\\/]zod[\\/]v4[\\/]classic[\\/]schemas\.js$/ }, async ({ path }) => ({
       contents: (await readFile(path, 'utf8')) + SHARED_SCHEMAS,
     }));
+    onLoad({ filter: /[\\/]msgpackr[\\/](un)?pack\.js$/ }, async ({ path }) => {
+      let contents = await readFile(path, 'utf8');
+      for (const [find, replace] of MSGPACKR[basename(path)] ?? []) {
+        if (!contents.includes(find)) throw new Error(`${path} has no "${find}": update scripts/lean-modules.ts`);
+        contents = contents.replaceAll(find, replace);
+      }
+      return { contents };
+    });
     // Error messages in about forty languages. n3x writes its own, and uses at most the English ones.
     onLoad({ filter: /[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({
       contents: "export { default as en } from './en.js';",

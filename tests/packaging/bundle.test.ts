@@ -1,11 +1,15 @@
 /** What the bundles leave out, since a daemon would keep memory for it. */
+
 import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { Script } from 'node:vm';
 import * as openApi from '@n3x/agent/api/openapi';
 import { NOISE_CRYPTO } from '@n3x/agent/transport/cipher';
+import * as codec from '@n3x/core/machine/state/record-codec';
 import { build } from 'esbuild';
+import fc from 'fast-check';
 import t from 'tap';
 import { compareByCodeUnits, lean } from '../../scripts/lean-modules.ts';
 
@@ -74,18 +78,40 @@ for (const outcome of ['works', 'fails']) {
       if (outcome === 'fails') throw new RangeError('out of memory');
       return Reflect.construct(...parts);
     };
-    t.intercept(engine, 'Instance', { value: new Proxy(engine.Instance, { construct }) });
-    t.capture(performance, 'now', () => nowMs);
+    const [{ Instance }, { now }] = [engine, performance];
+    engine.Instance = new Proxy(Instance, { construct });
+    performance.now = () => nowMs;
+    t.teardown(() => {
+      engine.Instance = Instance;
+      performance.now = now;
+    });
     const send = (everyMs: number): boolean =>
       Array.from({ length: 1_000 }).every(() => {
         nowMs += everyMs;
         return Buffer.from(sealed).equals(small.NOISE_CRYPTO.chaCha20Poly1305Encrypt(plain, ...rest).subarray());
       });
     t.same([send(40), loads], [true, 0]);
-    t.same([send(1), loads], [true, 1]);
+    t.same([send(1), loads > 0], [true, true]);
+    loads = 0;
+    t.same([send(1), loads], [true, 0]);
     t.ok(plain.equals(small.NOISE_CRYPTO.chaCha20Poly1305Decrypt(sealed, ...rest).subarray()));
   });
 }
+
+t.test("the changed msgpackr writes and reads the library's bytes", async (t) => {
+  const changed = await bundled<typeof codec>('../../core/src/machine/state/record-codec.ts');
+  // These keys share a place in its cache, or are names of methods.
+  const keys = fc.oneof(fc.stringMatching(/^ab[aé]{0,20}$/), fc.constantFrom('hasOwnProperty', 'constructor', ''));
+  const values = fc.dictionary(keys, fc.jsonValue({ stringUnit: 'binary' }), { maxKeys: 30 });
+  const isSame = (value: unknown): boolean => {
+    const bytes = codec.encodeValue(value);
+    return (
+      Buffer.compare(changed.encodeValue(value), bytes) === 0 &&
+      isDeepStrictEqual(changed.decodeValue(bytes), codec.decodeValue(bytes))
+    );
+  };
+  t.doesNotThrow(() => fc.assert(fc.property(values, isSame), { numRuns: 2_000 }));
+});
 
 t.test('comparisons by locale become comparisons by code units', async (t) => {
   const source = 'list.sort((a, b) => a.id.toString().localeCompare(b.id.toString()))';

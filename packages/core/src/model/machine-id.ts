@@ -2,10 +2,13 @@
 
 import { hex } from '../base/hex.ts';
 
+/** V8 would look this method up for each character. */
+const { charCodeAt } = String.prototype;
+
 /** FNV-1a over the UTF-16 units of a text. */
 function hash(start: number, text: string): number {
   let value = start;
-  for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x0100_0193);
+  for (let at = 0; at < text.length; at++) value = Math.imul(value ^ charCodeAt.call(text, at), 0x0100_0193);
   return value >>> 0;
 }
 
