@@ -73,10 +73,10 @@ for (const outcome of ['works', 'fails']) {
     const sealed = NOISE_CRYPTO.chaCha20Poly1305Encrypt(plain, ...rest).subarray();
     const engine = Reflect.get(globalThis, 'WebAssembly');
     let [nowMs, loads] = [0, 0];
-    const construct: typeof Reflect.construct = (...parts: Parameters<typeof Reflect.construct>) => {
+    const construct = (target: typeof Object, parts: unknown[]): object => {
       loads++;
       if (outcome === 'fails') throw new RangeError('out of memory');
-      return Reflect.construct(...parts);
+      return Reflect.construct(target, parts);
     };
     const [{ Instance }, { now }] = [engine, performance];
     engine.Instance = new Proxy(Instance, { construct });

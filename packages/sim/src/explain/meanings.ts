@@ -214,6 +214,13 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A queue grew beyond its bound. Look at which host should have drained it, and whether it was down or cut off.',
     shows: ['entries', 'snapshots', 'heartbeats'],
   },
+  'S3 removed-hosts': {
+    promise:
+      'The VMs of a removed host may run elsewhere, so it starts none after a member has refused it. A member that has missed a join does not call the new host removed.',
+    broken:
+      'A removed host started a VM, or a member took itself for removed. Look at who refused and who accepted it, and at which joins and removals they had applied.',
+    shows: ['applies'],
+  },
   'S3 vm-once': {
     promise:
       'A host runs VMs that may fail over only under its lease. The lease has certainly expired when the leader assigns them to another host. So each VM runs at most once at any moment of true time.',
