@@ -47,6 +47,9 @@ export interface ObserverOptions {
   readonly onError: (error: unknown) => void;
 }
 
+/** How one check inspects the VMs of each supervisor. */
+type Surveys = Map<Supervisor, Supervisor['inspect']>;
+
 interface Probed {
   readonly runId: string;
   readonly vm: DriverVm;
@@ -130,9 +133,10 @@ export class Observer {
     const found: ObservedVm[] = [];
     const running = new Map<string, number>();
     const watched = this.#watched;
+    const surveys: Surveys = new Map();
     this.#looks += 1;
     for (const name of await layout.names()) {
-      const vm = await this.#lookAt(name);
+      const vm = await this.#lookAt(name, surveys);
       if (vm === undefined) continue;
       if (vm.process !== undefined) running.set(name, vm.process.pid);
       found.push(vm);
@@ -152,14 +156,16 @@ export class Observer {
     return found;
   }
 
-  async #lookAt(name: string): Promise<ObservedVm | undefined> {
+  async #lookAt(name: string, surveys: Surveys): Promise<ObservedVm | undefined> {
     const { layout, supervisorOf, frozen } = this.#options;
     let claim = await layout.claim(name);
     let process: RunningProcess | undefined;
     let live: Pick<ObservedVm, 'bootState' | 'transfer'> = {};
     if (claim.kind === 'managed') {
       const supervisor = supervisorOf(claim.marker);
-      process = await supervisor.inspect(name, claim.marker);
+      const inspect = surveys.get(supervisor) ?? (await supervisor.survey?.()) ?? supervisor.inspect.bind(supervisor);
+      surveys.set(supervisor, inspect);
+      process = await inspect(name, claim.marker);
       live = await observeLive(layout, name, process?.pid);
       if (this.#looks % TEND_EVERY === 0) {
         // That may let the guest go on.
@@ -168,7 +174,7 @@ export class Observer {
         await supervisor.tend(name);
       }
       // The check itself may have found that a run has ended.
-      claim = await layout.claim(name);
+      if (process !== undefined || claim.marker.run !== null) claim = await layout.claim(name);
       if (process !== undefined && claim.kind === 'managed') await this.#keepFenced(name, claim.marker);
     }
     const isFrozen = await frozen.look(name, process?.pid);

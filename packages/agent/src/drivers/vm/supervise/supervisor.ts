@@ -40,6 +40,8 @@ export interface Supervisor {
   stop(name: string, timeoutMs: number, limitMs?: () => number): Promise<void>;
   /** The process of a VM, found by inspecting the host. */
   inspect(name: string, marker: Marker): Promise<RunningProcess | undefined>;
+  /** A cheaper {@link inspect} for one pass over all VMs. It may miss a process that others start after this call. */
+  survey?(): Promise<Supervisor['inspect']>;
   /** Whether the guest's systemd has reported that it is ready, and not that it is stopping. */
   notified(name: string): Promise<Answer>;
   /** The process of a microVM that n3x does not manage. Rejects when the process is ambiguous. */

@@ -152,6 +152,13 @@ t.test('a unit whose start waits in the queue of systemd has not been refused', 
   t.equal((await supervisor.inspect('web', await marker()))?.pid, await pid());
 });
 
+t.test('a survey from before a start does not end that run', async (t) => {
+  const { supervisor, marker, pid, runner } = await setUp(t);
+  const inspect = await supervisor.survey();
+  await supervisor.start('web', runner, cause(0));
+  t.equal((await inspect('web', await marker()))?.pid, await pid());
+});
+
 t.test('a guest that obeys is stopped before systemd restarts it', async (t) => {
   const { layout, supervisor, marker, pid, runner, directory, log } = await setUp(t);
   await supervisor.start('web', runner, cause(3));

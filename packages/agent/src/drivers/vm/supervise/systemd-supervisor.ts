@@ -33,7 +33,7 @@ import { type Exit, noteEnd } from './run-end.ts';
 import { requestShutdown, whyHard } from './shutdown-request.ts';
 import { freezable, type RunningProcess, type Supervisor, type SupervisorKind, type UnitRules } from './supervisor.ts';
 import { changeUnit, restoreUnit } from './unit-drop-in.ts';
-import { exitOf, isOver, type UnitState } from './unit-state.ts';
+import { exitOf, isOver, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
 /** Helper units that prepare something on the host for a VM. While one is active, its script does not run again. */
@@ -218,6 +218,21 @@ export class SystemdSupervisor implements Supervisor {
       await this.#over(name, isLost ? undefined : exitOf(unit));
     }
     return undefined;
+  }
+
+  /** The list may be older than a marker. So it only shows which VMs are unchanged, and never ends a run. */
+  async survey(): Promise<Supervisor['inspect']> {
+    // A pattern finds only loaded units. The others have no process.
+    const listed = (await this.#properties('*', 'Id,MainPID,InvocationID')).split('\n\n').map(parseUnit);
+    const units = new Map(listed.filter(({ mainPid }) => mainPid > 0).map((unit) => [unit.id, unit]));
+    return async (name, marker) => {
+      const [unit, { run }] = [units.get(unitOf(name)), marker];
+      if (this.#starting.has(name) || (unit === undefined && run === null)) return undefined;
+      const isSame = unit !== undefined && run?.id === unit.invocation && run.pid === unit.mainPid;
+      if (isSame && (await readProcess(unit.mainPid))?.startTicks === run.startTicks)
+        return { pid: unit.mainPid, startedAtMs: run.startedAtMs };
+      return await this.inspect(name, marker);
+    };
   }
 
   async consoleText(name: string, marker: Marker): Promise<string> {
@@ -459,24 +474,14 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   async #show(name: string): Promise<UnitState> {
-    const properties =
-      'Type,ActiveState,MainPID,ExecMainCode,ExecMainStatus,InvocationID,Result,ConditionResult,ConditionTimestampMonotonic,Job';
+    return parseUnit(await this.#properties(name));
+  }
+
+  async #properties(name: string, properties = UNIT_PROPERTIES): Promise<string> {
     const result = await this.#systemctl(['show', `--property=${properties}`, unitOf(name)]);
     if (result.code !== 0)
       throw new Error(`systemctl show ${unitOf(name)}: ${result.spawnError ?? result.stderr.trim()}`);
-    const values = new Map(result.stdout.split('\n').map((line) => splitOnce(line)));
-    return {
-      type: values.get('Type') ?? '',
-      active: values.get('ActiveState') ?? 'inactive',
-      exitCode: Number(values.get('ExecMainCode') ?? '0'),
-      exitStatus: Number(values.get('ExecMainStatus') ?? '0'),
-      mainPid: Number(values.get('MainPID') ?? '0'),
-      invocation: values.get('InvocationID') ?? '',
-      result: values.get('Result') ?? '',
-      conditionAt: values.get('ConditionTimestampMonotonic') ?? '0',
-      conditionMet: values.get('ConditionResult') !== 'no',
-      hasJob: (values.get('Job') ?? '') !== '',
-    };
+    return result.stdout;
   }
 
   #systemctl(args: readonly string[]): Promise<RunResult> {
@@ -486,9 +491,4 @@ export class SystemdSupervisor implements Supervisor {
 
 function unitOf(name: string): string {
   return `microvm@${name}.service`;
-}
-
-function splitOnce(line: string): [string, string] {
-  const at = line.indexOf('=');
-  return at < 0 ? [line, ''] : [line.slice(0, at), line.slice(at + 1)];
 }

@@ -4,6 +4,7 @@ import type { Exit } from './run-end.ts';
 
 /** Properties from `systemctl show`. */
 export interface UnitState {
+  readonly id: string;
   readonly type: string;
   readonly active: string;
   /**
@@ -20,6 +21,33 @@ export interface UnitState {
   readonly conditionMet: boolean;
   /** Whether a start or stop is queued or running. */
   readonly hasJob: boolean;
+}
+
+/** The properties that describe one unit. */
+export const UNIT_PROPERTIES =
+  'Type,ActiveState,MainPID,ExecMainCode,ExecMainStatus,InvocationID,Result,ConditionResult,ConditionTimestampMonotonic,Job';
+
+function splitOnce(line: string): [string, string] {
+  const at = line.indexOf('=');
+  return at < 0 ? [line, ''] : [line.slice(0, at), line.slice(at + 1)];
+}
+
+/** Reads the lines of one unit. Missing properties get the values of an inactive one. */
+export function parseUnit(text: string): UnitState {
+  const values = new Map(text.split('\n').map((line) => splitOnce(line)));
+  return {
+    id: values.get('Id') ?? '',
+    type: values.get('Type') ?? '',
+    active: values.get('ActiveState') ?? 'inactive',
+    exitCode: Number(values.get('ExecMainCode') ?? '0'),
+    exitStatus: Number(values.get('ExecMainStatus') ?? '0'),
+    mainPid: Number(values.get('MainPID') ?? '0'),
+    invocation: values.get('InvocationID') ?? '',
+    result: values.get('Result') ?? '',
+    conditionAt: values.get('ConditionTimestampMonotonic') ?? '0',
+    conditionMet: values.get('ConditionResult') !== 'no',
+    hasJob: (values.get('Job') ?? '') !== '',
+  };
 }
 
 /** Whether the unit has stopped, and has no main process. */
