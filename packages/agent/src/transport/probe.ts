@@ -190,11 +190,12 @@ export class Prober {
     if (back === undefined) return { port, hello, aheadMs };
     Object.assign(soFar, { back });
     // This is last, because nothing passes a connection after a lost large packet.
-    const passes = async (bytes: number) =>
-      (await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(bytes) }, largeMs))?.padding?.length === bytes;
-    const [passesPacket, passesLarge] = await Promise.all([passes(PACKET_BYTES), passes(LARGE_BYTES)]);
-    if (passesPacket && !passesLarge) return { port, hello, aheadMs, back, isCutShort: true };
-    return { port, hello, aheadMs, back, passesLarge };
+    const passes = async (bytes: number, limitMs: number) =>
+      (await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(bytes) }, limitMs))?.padding?.length === bytes;
+    const found = { port, hello, aheadMs, back };
+    // The probes of several hosts may share a thin link.
+    if (!(await passes(PACKET_BYTES, Math.max(largeMs, EXCHANGE_MS)))) return { ...found, passesLarge: false };
+    return (await passes(LARGE_BYTES, largeMs)) ? { ...found, passesLarge: true } : { ...found, isCutShort: true };
   }
 
   async #connect(address: string): Promise<Connection | undefined> {

@@ -89,7 +89,7 @@ void t.test('the probe of a distant host ends with what it has found', async (t)
 });
 
 void t.test('a probe tells a thin link from one that loses large packets', async (t) => {
-  const thin = await probe(t, THIN);
+  const thin = await probe(t, { ...THIN, bytesPerMs: 8 });
   t.equal(thin.back, 'open');
   t.not(thin.passesLarge, false);
   t.match(await probe(t, NARROW), { passesLarge: false });

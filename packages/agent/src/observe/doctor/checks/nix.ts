@@ -40,7 +40,7 @@ async function buildUsersFault(survey: Survey): Promise<Verdict | undefined> {
     `Nix's build-users-group ${group} ${isEmpty ? 'has no members' : 'does not exist'}, so every build fails: create its users, or change that setting`,
     survey.change(
       '/etc/nix/nix.conf',
-      `groupadd -rf ${name} && seq 32 | xargs -I {} useradd -r -g ${name} -G ${name} -d /var/empty -s /bin/false nixbld{}`,
+      `groupadd -rf ${name} && for n in $(seq 32); do useradd -r -g ${name} -d /var/empty -s /bin/false nixbld$n; usermod -aG ${name} nixbld$n; done`,
     ),
   );
 }
