@@ -83,6 +83,7 @@ export class Alone {
     }
     this.#fromMs ??= nowMs + ALONE_MS.afterStart + (isRelayed ? this.#replica.state.hostCount * CROWD_MS.last : 0);
     this.#mayAct = nowMs >= this.#fromMs && this.#hasAllOrders();
+    if (this.#mayAct && !this.#isOrdered) this.exclusion.warn(this.#replica.state);
   }
 
   #hasAllOrders(): boolean {

@@ -1,6 +1,8 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
-import { Exclusion } from './exclusion.ts';
+import type { Host } from '../model/host.ts';
+import { renew } from '../recovery/renew.ts';
+import { Exclusion, joinedLater } from './exclusion.ts';
 
 const CONF = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
@@ -13,7 +15,7 @@ function made() {
     exclusion.refused(id, state, CONF, nowMs);
     return lines.pop() === 'cluster.takenOut';
   };
-  return { exclusion, refuse };
+  return { exclusion, refuse, lines, state };
 }
 
 t.test('a host is out when nobody has known it for a while', async (t) => {
@@ -58,4 +60,32 @@ t.test('refusals from before a current state do not count later', async (t) => {
   t.notOk(exclusion.isSuspected || exclusion.forbids);
   refuse(2, 60_000);
   t.notOk(exclusion.isCertain);
+});
+
+t.test('a refusal that holds back VMs is logged once for each loss of the quorum', async (t) => {
+  const { exclusion, refuse, lines, state } = made();
+  for (const nowMs of [0, 60_000]) {
+    exclusion.warn(state);
+    t.same(lines, []);
+    refuse(2, nowMs);
+    exclusion.warn(state);
+    exclusion.warn(state);
+    t.same(lines.splice(0), ['cluster.refused']);
+    exclusion.clear();
+  }
+});
+
+t.test('a lost host that knows the recovered cluster has joined again, unless that join has expired', async (t) => {
+  const cluster = new SampleCluster();
+  const { state } = cluster;
+  cluster.join('n2');
+  const successor = { type: 'member', hostId: 1 } as const;
+  renew(state, { clusterId: 'fe'.repeat(16), cause: 'recovered', atMs: 1, lastIndex: state.index, term: 2, successor });
+  t.same(
+    [1, 2, 3].map((id) => joinedLater(state, id)),
+    [false, true, true],
+  );
+  state.put({ ...(state.host(2) as Host), membership: 'joining', generation: 2 });
+  cluster.apply({ type: 'hostJoinExpired', hostId: 2 });
+  t.same([state.host(2)?.membership, joinedLater(state, 2)], ['lost', false]);
 });

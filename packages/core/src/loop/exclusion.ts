@@ -15,9 +15,18 @@ const CERTAIN_MS = 3_000;
 export const TAKEN_OUT =
   'this host was removed from its cluster and no longer starts or stops VMs: run "n3xctl cluster leave" on it to make it forget the cluster, then join again with a new token';
 
-/** Whether a host has joined after this state, which then cannot tell whether it was removed. Ids only grow. */
+const HELD_BACK =
+  'a member says that this host was removed, so it starts no VM without a quorum: bring the other hosts back, or run "n3xctl host run-alone" if they are all off';
+
+/**
+ * Whether a host that speaks for this cluster has joined after this state, which then cannot tell whether it was removed. Ids
+ * only grow, but a host that was lost in a recovery keeps its own. One whose return has expired is lost since a later time.
+ */
 export function joinedLater(state: ClusterState, id: NodeId): boolean {
-  return id >= (state.cluster?.nextHostId ?? 0);
+  const { nextHostId = 0, recoveries = [] } = state.cluster ?? {};
+  const host = state.host(id);
+  if (host?.membership !== 'lost' || host.removed !== undefined) return id >= nextHostId;
+  return recoveries.some(({ atMs }) => atMs === host.reachableSinceMs);
 }
 
 /** The members' answers about this host since its state was last current. Times are monotonic. */
@@ -33,6 +42,7 @@ export class Exclusion {
   #isCertain = false;
   #wasCertain = false;
   #isSuperseded = false;
+  #hasWarned = false;
 
   constructor(journal: JournalPort) {
     this.#journal = journal;
@@ -79,6 +89,14 @@ export class Exclusion {
     this.#journal.log('error', 'cluster.takenOut', { cluster: state.cluster?.id, message: TAKEN_OUT });
   }
 
+  /** Call this while the host would act alone. Says once why it does not. */
+  warn(state: ClusterState): void {
+    if (this.#hasWarned || this.forbids || !this.isSuspected) return;
+    this.#hasWarned = true;
+    const refusedBy = [...this.#refusals.keys()].map((id) => state.host(id)?.name ?? id).join(', ');
+    this.#journal.log('warn', 'cluster.refused', { refusedBy, message: HELD_BACK });
+  }
+
   /** The cluster was recovered without this host. A quorum of the former cluster does not change that. */
   superseded(): void {
     this.#isSuperseded = true;
@@ -87,6 +105,7 @@ export class Exclusion {
   /** Call this while the state is current. A majority has then confirmed a read, so the members that refused were wrong. */
   clear(): void {
     this.#wasCertain = false;
+    this.#hasWarned = false;
     if (this.#refusals.size === 0) return;
     this.#refusals.clear();
     this.#trusted.clear();
