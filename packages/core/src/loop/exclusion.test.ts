@@ -80,7 +80,7 @@ t.test('a lost host that knows the recovered cluster has joined again, unless th
   const { state } = cluster;
   cluster.join('n2');
   const successor = { type: 'member', hostId: 1 } as const;
-  renew(state, { clusterId: 'fe'.repeat(16), cause: 'recovered', atMs: 1, lastIndex: state.index, term: 2, successor });
+  renew(state, { clusterId: 'fe'.repeat(16), cause: 'restored', atMs: 1, lastIndex: state.index, term: 2, successor });
   t.same(
     [1, 2, 3].map((id) => joinedLater(state, id)),
     [false, true, true],

@@ -124,6 +124,6 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
       summary: 'a host that has missed a join calls the new host removed',
       ...REMOVALS,
     },
-    rewrites: [{ find: 'return id >= (state.cluster?.nextHostId ?? 0);', replace: 'return false;' }],
+    rewrites: [{ find: 'return id >= nextHostId;', replace: 'return false;' }],
   },
 ];
