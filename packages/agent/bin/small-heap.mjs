@@ -16,6 +16,8 @@ const LOOK_MS = 1_000;
 const BUSY = 0.2;
 /** The start does not count as work. It ends with the first quiet look, or after so many. */
 const START_LOOKS = 5;
+/** So many of the first busy looks do not count, unless n3xd works flat out. Forming a cluster runs much code for the first time. */
+const COLD_LOOKS = 3;
 /** Looks in a row that find it busy before each compiler is used. */
 const LOOKS = { maglev: 2, turbofan: 4 };
 
@@ -74,6 +76,7 @@ export function keepHeapSmallWhileIdle() {
   const saving = isCurrent ? flag('--memory-saver-mode', '--no-memory-saver-mode') : undefined;
   let before;
   let startLooks = START_LOOKS;
+  let coldLooks = COLD_LOOKS;
   let busyLooks = 0;
   let mostLooks = 0;
   let quietLooks = 0;
@@ -83,15 +86,16 @@ export function keepHeapSmallWhileIdle() {
     const isBusy = works && startLooks === 0;
     startLooks = works ? Math.max(0, startLooks - 1) : 0;
     before = process.cpuUsage();
-    busyLooks = isBusy ? busyLooks + 1 : 0;
+    const isFlatOut = user + system > FLAT_OUT * LOOK_MS * 1_000;
+    if (isBusy && !isFlatOut && coldLooks > 0) coldLooks -= 1;
+    else busyLooks = isBusy ? busyLooks + 1 : 0;
     mostLooks = Math.max(mostLooks, busyLooks);
     quietLooks = works ? 0 : quietLooks + 1;
-    const isSmall = mostLooks > 0 && getHeapStatistics().used_heap_size < SAVING.heapBytes;
+    const hasWorked = mostLooks > 0 || coldLooks < COLD_LOOKS;
+    const isSmall = hasWorked && getHeapStatistics().used_heap_size < SAVING.heapBytes;
     const saves = isSmall && quietLooks >= SAVING.looks;
     saving?.(saves);
-    collectAfter(
-      saves ? GROWTH.saving : isSmall && user + system > FLAT_OUT * LOOK_MS * 1_000 ? GROWTH.flatOut : GROWTH.usual,
-    );
+    collectAfter(saves ? GROWTH.saving : isSmall && isFlatOut ? GROWTH.flatOut : GROWTH.usual);
     growth(isBusy && youngBytes() < YOUNG_BYTES);
     maglev(mostLooks >= LOOKS.maglev);
     turbofan(mostLooks >= LOOKS.turbofan);
