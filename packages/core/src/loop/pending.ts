@@ -13,8 +13,8 @@ export interface PendingCommand {
   readonly id: number;
   readonly requestId: string;
   readonly command: Command;
-  readonly principal?: string;
-  readonly permit?: Permit;
+  readonly principal?: string | undefined;
+  readonly permit?: Permit | undefined;
   readonly deadlineMs: number;
   readonly receivedAtMs: number;
   /** When it was last passed to Raft; null before the first time. */
@@ -65,7 +65,18 @@ export class PendingCommands {
       this.#client.commandDone(request.id, { type: 'failure', failure: { code: 'overloaded', outcome: 'none' } });
       return;
     }
-    const pending: PendingCommand = { proposedAtMs: null, queued: false, ...request };
+    const { id, requestId, command, principal, permit, deadlineMs, receivedAtMs } = request;
+    const pending: PendingCommand = {
+      id,
+      requestId,
+      command,
+      principal,
+      permit,
+      deadlineMs,
+      receivedAtMs,
+      proposedAtMs: null,
+      queued: false,
+    };
     this.#byId.set(pending.id, pending);
     const waiting = this.#byRequest.get(pending.requestId);
     if (waiting !== undefined) {

@@ -95,8 +95,9 @@ export class Replica {
     }
     this.#parts.trace?.applying();
     const { commandFormats } = this.#parts.options;
-    const decoded = this.#checked.get(entry.data) ?? this.#parts.codec.proposal(entry.data, commandFormats);
-    this.#checked.delete(entry.data);
+    const checked = this.#checked.get(entry.data);
+    if (checked !== undefined) this.#checked.delete(entry.data);
+    const decoded = checked ?? this.#parts.codec.proposal(entry.data, commandFormats);
     if (!decoded.ok) {
       if (decoded.reason === 'unsupportedFormat') stop(index, decoded.format);
       // Commands are checked before they are proposed, so this is a bug. All hosts skip the entry in the same way.

@@ -7,30 +7,29 @@ import type { Project } from '../model/project.ts';
 import type { Vm } from '../model/vm.ts';
 import type { ClusterCommand } from './cluster/commands.ts';
 import { findProject } from './project/find.ts';
+import { copyOf } from './state/in-order.ts';
 import type { Transaction } from './state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from './verdict.ts';
 
 /** Most characters of all keys and values of one object together, in UTF-16 units. */
 export const ANNOTATIONS_TOTAL_MAX = 65_536;
 
-/** Applies the changes to `before`; undefined when nothing changes. Keys are sorted by code unit. */
+/** Applies the changes to `before`; undefined when nothing changes. */
 function merged(before: Annotations, set: AnnotationChanges): Annotations | undefined {
-  const after = new Map(Object.entries(before));
-  let changed = false;
-  for (const [key, value] of Object.entries(set)) {
-    if (value === null) changed = after.delete(key) || changed;
-    else if (after.get(key) !== value) {
-      after.set(key, value);
-      changed = true;
-    }
+  let after: Annotations | undefined;
+  for (const key in set) {
+    const value = set[key] ?? undefined;
+    if (value === (Object.hasOwn(before, key) ? before[key] : undefined)) continue;
+    after ??= copyOf(before);
+    if (value === undefined) delete after[key];
+    else after[key] = value;
   }
-  if (!changed) return undefined;
-  return Object.fromEntries([...after].sort(([a], [b]) => (a < b ? -1 : 1)));
+  return after;
 }
 
 function sizeOf(annotations: Annotations): number {
   let size = 0;
-  for (const [key, value] of Object.entries(annotations)) size += key.length + value.length;
+  for (const key in annotations) size += key.length + (annotations[key]?.length ?? 0);
   return size;
 }
 
@@ -63,10 +62,8 @@ export function applyAnnotate(tx: Transaction, command: ClusterCommand<'annotate
       { name, count },
     );
   }
-  const { annotations: _, ...rest } = object;
-  const next = count === 0 ? rest : { ...rest, annotations };
-  if (next.kind === 'vm') tx.put(next);
-  else if (next.kind === 'project') tx.put(next);
-  else tx.put(next);
+  const next = copyOf(object);
+  next.annotations = count === 0 ? undefined : annotations;
+  tx.put(next);
   return done();
 }

@@ -104,7 +104,8 @@ export function applyProposal(
     const kind = 'request';
     tx.request(digest === undefined ? { kind, requestId, result } : { digest, kind, requestId, result });
   }
-  return { type: 'applied', result, ...tx.finish() };
+  const { changes, objectChanges } = tx.finish();
+  return { type: 'applied', result, changes, objectChanges };
 }
 
 /** Applies a command of a host to a copy of the state, by the same rules, as a {@link Rehearsal}. Its result is not kept. */

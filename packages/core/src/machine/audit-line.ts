@@ -45,7 +45,9 @@ function fieldsOf(state: ClusterState, command: Command): string[] {
     return [`to:${command.to}`, ...(command.snapshot ? [`snapshot:${command.snapshot}`] : [])];
   if (command.type === 'vmRename') return [`to:${command.to}`, ...(command.force ? ['force'] : [])];
   if (command.type === 'clusterSet') return differing('settings', command.settings);
-  return Object.keys(command).filter((field) => !NAMING.has(field) && Reflect.get(command, field) !== undefined);
+  const fields: string[] = [];
+  for (const field in command) if (!NAMING.has(field) && Reflect.get(command, field) !== undefined) fields.push(field);
+  return fields;
 }
 
 function objectOf(command: Command): string | undefined {
@@ -75,7 +77,8 @@ export function auditLineFor(
   const principal = principalOf(proposal);
   if (principal === undefined || state.request(requestId) !== undefined) return undefined;
   const isJoin = command.type === 'hostJoin';
-  const fields = isJoin ? [] : fieldsOf(state, command).sort();
+  const fields = isJoin ? [] : fieldsOf(state, command);
+  if (fields.length > 1) fields.sort();
   const project = by?.project ?? projectIn(state, command);
   const grant = 'grant' in command ? command.grant : undefined;
   return ({ result, objectChanges }) => {

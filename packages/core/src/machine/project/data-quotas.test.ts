@@ -39,7 +39,7 @@ class Lab extends DataCluster {
     if (cluster === undefined) throw new Error('there is no cluster');
     const next = { ...cluster, commandFormat };
     this.state.put(next);
-    this.state.seal('cluster', next);
+    this.state.seal([['cluster', next]]);
   }
 }
 

@@ -9,6 +9,11 @@ export function hasParts(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === 'object' && value !== null;
 }
 
+/** A shallow copy. Where objects of many shapes pass, a spread takes five times as long. */
+export function copyOf<T extends object>(value: T): { -readonly [Key in keyof T]: T[Key] } {
+  return Object.assign({}, value);
+}
+
 /**
  * Use this in a for-in loop to read the loop's key from another object. With brackets, the V8 of Node 24 can compile and
  * discard the function over and over.
@@ -47,7 +52,7 @@ function canonical(value: Readonly<Record<string, unknown>>, before: unknown): o
     if (!hasParts(part)) continue;
     const ordered = canonical(part, partOf(past, key));
     if (ordered === part) continue;
-    copy ??= { ...value };
+    copy ??= copyOf(value);
     copy[key] = ordered;
   }
   return copy ?? value;

@@ -12,8 +12,11 @@ const TAG = { text: 1, whole: 2, fraction: 3, true: 4, false: 5, null: 6, list: 
 /** All tags are below this. Numbers from here on encode a length. */
 const TAGS = 16;
 
-/** V8 has so many kinds of strings that it would look this method up for each character. */
-const { charCodeAt } = String.prototype;
+/** One step of a lane. The two lanes differ in `shift`. */
+function mixed(lane: number, word: number, shift: number): number {
+  const product = Math.imul(lane ^ word, 0x01000193);
+  return product ^ (product >>> shift);
+}
 
 /**
  * Two 32-bit FNV-1a lanes over plain values. They start differently and mix as they go, so that they do not collide
@@ -53,9 +56,17 @@ class ValueHash {
   text(text: string): void {
     const { length } = text;
     this.#word(TAG.text + length * TAGS);
-    for (let at = 0; at + 1 < length; at += 2)
-      this.#word(charCodeAt.call(text, at) | (charCodeAt.call(text, at + 1) << 16));
-    if (length % 2 === 1) this.#word(charCodeAt.call(text, length - 1));
+    // V8 has so many kinds of strings that it would look this method up for each character.
+    const { charCodeAt } = String.prototype;
+    let high = this.#high;
+    let low = this.#low;
+    for (let at = 0; at < length; at += 2) {
+      const word = charCodeAt.call(text, at) | (at + 1 < length ? charCodeAt.call(text, at + 1) << 16 : 0);
+      high = mixed(high, word, 13);
+      low = mixed(low, word, 15);
+    }
+    this.#high = high;
+    this.#low = low;
   }
 
   #number(value: number): void {
@@ -90,10 +101,8 @@ class ValueHash {
   }
 
   #word(word: number): void {
-    const high = Math.imul(this.#high ^ word, 0x01000193);
-    const low = Math.imul(this.#low ^ word, 0x01000193);
-    this.#high = high ^ (high >>> 13);
-    this.#low = low ^ (low >>> 15);
+    this.#high = mixed(this.#high, word, 13);
+    this.#low = mixed(this.#low, word, 15);
   }
 }
 

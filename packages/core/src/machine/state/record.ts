@@ -30,7 +30,23 @@ export function hostKey(id: number): string {
   return `host/${String(id).padStart(DIGITS, '0')}`;
 }
 
+const REQUEST_PREFIX = 'request/';
+const ZERO = '0'.charCodeAt(0);
+
 /** Key of the result of the request that was applied at `index`. */
 export function requestKey(index: number): string {
-  return `request/${String(index).padStart(DIGITS, '0')}`;
+  return REQUEST_PREFIX + String(index).padStart(DIGITS, '0');
+}
+
+/** Whether a key belongs to the result of a request. */
+export function isRequestKey(key: string): boolean {
+  return key.length === REQUEST_PREFIX.length + DIGITS && key.startsWith(REQUEST_PREFIX);
+}
+
+/** The index in the key of a result. Undefined for other keys. */
+export function requestIndexOf(key: string): number | undefined {
+  if (!isRequestKey(key)) return undefined;
+  let index = 0;
+  for (let at = REQUEST_PREFIX.length; at < key.length; at++) index = index * 10 + (key.charCodeAt(at) - ZERO);
+  return index;
 }

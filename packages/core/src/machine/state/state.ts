@@ -17,6 +17,7 @@ import type { VmIndexes } from './indexes.ts';
 import type { Occupancy } from './occupancy.ts';
 import {
   encodeRecord,
+  type ObjectRecordChange,
   type RecordObject,
   type RecordReader,
   type RequestRecord,
@@ -249,11 +250,13 @@ export class ClusterState {
 
   // The methods below are only for `Transaction` and for loading.
 
-  /** Marks a changed record for the hash. It is hashed when the hash is next read. */
-  seal(key: string, object: RecordObject | null): void {
+  /** Marks changed records for the hash. They are hashed when the hash is next read. */
+  seal(changes: readonly ObjectRecordChange[]): void {
     if (this.#hash === undefined) return;
-    if (object === null && !this.#hash.has(key)) this.#unhashed.delete(key);
-    else this.#unhashed.set(key, object);
+    for (const [key, object] of changes) {
+      if (object === null && !this.#hash.has(key)) this.#unhashed.delete(key);
+      else this.#unhashed.set(key, object);
+    }
   }
 
   /** Like {@link StateTables.put}. */

@@ -1,6 +1,6 @@
 /**
  * The changes of one log entry. They are written to the state immediately, so that later steps of the same entry see
- * them. `finish` returns the changes for the store and for watchers, each object once.
+ * them. `finish` returns the changes for the store and for watchers.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -9,13 +9,13 @@ import type { ClusterEvent } from '../../model/event.ts';
 import type { ReleasedAddress } from '../../model/network.ts';
 import { type ClusterObject, nameOf, type ObjectChange, type Subject } from '../../model/object.ts';
 import type { Vm, VmStatus } from '../../model/vm.ts';
-import { inOrder } from './in-order.ts';
+import { copyOf, inOrder } from './in-order.ts';
 import { type ObjectRecordChange, type RecordObject, type RequestRecord, recordKey } from './record-codec.ts';
 import type { ClusterState } from './state.ts';
 
 /** The changes of an entry. */
 export interface Changes {
-  /** Records for the store. */
+  /** Records for the store. If a key occurs twice, the later change counts. */
   readonly changes: readonly ObjectRecordChange[];
   /** Objects for watchers: each object once, as it is after the entry, with events last. */
   readonly objectChanges: readonly ObjectChange[];
@@ -44,8 +44,10 @@ export class Transaction {
   newVolumes = 0;
   /** How many images this entry has added. */
   newImages = 0;
-  readonly #records = new Map<string, RecordObject | null>();
+  /** By the key of the record. */
   readonly #objects = new Map<string, ObjectChange>();
+  /** The changed records that watchers are not told about, in the order of their changes. */
+  #unwatched: ObjectRecordChange[] = [];
   #events = 0;
   #attempt: Attempt | undefined;
 
@@ -58,7 +60,9 @@ export class Transaction {
 
   /** Adds an object, or replaces the one with the same name. */
   put<T extends Subject>(next: T): T {
-    return this.#keep({ ...next, modifiedIndex: this.index });
+    const copy = copyOf(next);
+    copy.modifiedIndex = this.index;
+    return this.#keep<T>(copy);
   }
 
   /** Like {@link Transaction.put}, for an object that the caller just created. */
@@ -86,8 +90,8 @@ export class Transaction {
 
   #note(of: ClusterObject, name: string, object: ClusterObject | null, replaced?: Subject): void {
     const key = recordKey(of);
-    this.#records.set(key, object);
-    const { before = replaced ?? null } = this.#objects.get(key) ?? {};
+    const earlier = this.#objects.get(key);
+    const before = (earlier === undefined ? replaced : earlier.before) ?? null;
     this.#objects.set(key, { index: this.index, kind: of.kind, name, object, before });
   }
 
@@ -96,7 +100,8 @@ export class Transaction {
    * attempt. Its events reach the state at the end of the outermost one.
    */
   allOrNothing<Result extends { readonly ok: boolean }>(work: () => Result): Result {
-    assert(this.#records.size === 0 && this.#events === 0, 'an attempt is the first work of its entry');
+    const changes = this.#objects.size + this.#unwatched.length + this.#events;
+    assert(changes === 0, 'an attempt is the first work of its entry');
     const outer = this.#attempt;
     const attempt: Attempt = { steps: [], events: [] };
     this.#attempt = attempt;
@@ -111,7 +116,7 @@ export class Transaction {
       if (before !== undefined) this.state.put(before);
       else if (after !== undefined) this.state.delete(after);
     }
-    this.#records.clear();
+    this.#unwatched = [];
     this.#objects.clear();
     this.#events = 0;
     return result;
@@ -126,7 +131,9 @@ export class Transaction {
   putVmStatus(vm: Vm, status: Omit<VmStatus, 'sinceMs'>): Vm {
     const sinceMs = status.phase === vm.status.phase ? vm.status.sinceMs : this.atMs;
     const message = clip(status.message, 1024);
-    const next = { ...vm, modifiedIndex: this.index, status: { ...status, message, sinceMs } };
+    const next = copyOf(vm);
+    next.modifiedIndex = this.index;
+    next.status = Object.assign(copyOf(status), { message, sinceMs });
     return this.#keep(next);
   }
 
@@ -135,13 +142,13 @@ export class Transaction {
     const released = inOrder({ ...next, modifiedIndex: this.index });
     this.#attempt?.steps.push({ before: this.state.addresses.released(released.address), after: released });
     this.state.put(released);
-    this.#records.set(recordKey(released), released);
+    this.#unwatched.push([recordKey(released), released]);
   }
 
   deleteReleased(released: ReleasedAddress): void {
     this.#attempt?.steps.push({ before: released });
     this.state.delete(released);
-    this.#records.set(recordKey(released), null);
+    this.#unwatched.push([recordKey(released), null]);
   }
 
   /** Adds an event to the history. */
@@ -173,26 +180,31 @@ export class Transaction {
     if (evicted === undefined) return;
     // Watchers are not told about events that are dropped because of their age.
     const key = recordKey(evicted);
-    this.#records.set(key, null);
+    this.#unwatched.push([key, null]);
     this.#objects.delete(key);
   }
 
-  /** Stores the result of a request. */
+  /** Stores the result of a request. The keys of the record and of its result must be in order. */
   request(request: RequestRecord): void {
-    const kept = inOrder(request);
+    const { result } = request;
+    const kept = result.ok && result.values === undefined ? request : inOrder(request);
     const evicted = this.state.put(kept);
-    this.#records.set(recordKey(kept), kept);
-    if (evicted !== undefined) this.#records.set(recordKey(evicted), null);
+    this.#unwatched.push([recordKey(kept), kept]);
+    if (evicted !== undefined) this.#unwatched.push([recordKey(evicted), null]);
   }
 
   /** Ends the entry and returns its changes. */
   finish(): Changes {
-    const changes = [...this.#records];
-    for (const [key, object] of changes) this.state.seal(key, object);
+    const changes: ObjectRecordChange[] = [];
     const objectChanges: ObjectChange[] = [];
     const events: ObjectChange[] = [];
-    for (const change of this.#objects.values()) (change.kind === 'event' ? events : objectChanges).push(change);
+    this.#objects.forEach((change, key) => {
+      changes.push([key, change.object]);
+      (change.kind === 'event' ? events : objectChanges).push(change);
+    });
     for (const event of events) objectChanges.push(event);
+    for (const change of this.#unwatched) changes.push(change);
+    this.state.seal(changes);
     return { changes, objectChanges };
   }
 }
