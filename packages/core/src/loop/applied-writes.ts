@@ -3,18 +3,20 @@
  * and a record that changes often is encoded and written only once for many changes. Changes that are lost in a crash
  * are applied again from the log.
  */
-import type { RecordChange } from '../machine/state/record.ts';
+import { isRequestKey, type RecordChange } from '../machine/state/record.ts';
 import type { ObjectRecordChange, RecordObject } from '../machine/state/record-codec.ts';
 
-/** Longest time in ms that a change waits. */
-export const APPLIED_WAIT_MS = 1_000;
-/** Most records that wait. More would delay the round that writes them. */
-export const APPLIED_RECORDS = 4_096;
+/** Longest time in ms that a change waits. Under load, more of them replace each other meanwhile. */
+export const APPLIED_WAIT_MS = { usual: 1_000, underLoad: 5_000 };
+/** Most records that wait. More would delay the round that writes them. Results are small, and half of their changes delete. */
+export const APPLIED_RECORDS = { objects: 4_096, results: 12_000 };
 
 /** The waiting changes. */
 export class AppliedWrites {
   readonly #encode: (key: string, object: RecordObject) => Uint8Array;
   readonly #changed = new Map<string, RecordObject | null>();
+  /** The results of requests never replace each other, and must stay in their order. */
+  #results: ObjectRecordChange[] = [];
   #sinceMs: number | null = null;
 
   /** `encode` returns the bytes of a record. */
@@ -24,15 +26,18 @@ export class AppliedWrites {
 
   /** Adds the changes of the next applied entry. */
   add(changes: readonly ObjectRecordChange[], nowMs: number): void {
-    for (const [key, object] of changes) this.#changed.set(key, object);
+    for (const change of changes) {
+      if (isRequestKey(change[0])) this.#results.push(change);
+      else this.#changed.set(change[0], change[1]);
+    }
     this.#sinceMs ??= nowMs;
   }
 
   /** Whether it is time to write the changes. */
-  due(nowMs: number): boolean {
-    return (
-      this.#changed.size >= APPLIED_RECORDS || (this.#sinceMs !== null && nowMs - this.#sinceMs >= APPLIED_WAIT_MS)
-    );
+  due(nowMs: number, isUnderLoad = false): boolean {
+    if (this.#sinceMs === null) return false;
+    if (this.#changed.size >= APPLIED_RECORDS.objects || this.#results.length >= APPLIED_RECORDS.results) return true;
+    return nowMs - this.#sinceMs >= (isUnderLoad ? APPLIED_WAIT_MS.underLoad : APPLIED_WAIT_MS.usual);
   }
 
   /** Whether anything was applied since the last {@link take}. */
@@ -43,7 +48,11 @@ export class AppliedWrites {
   /** Returns the encoded changes and forgets them. */
   take(): RecordChange[] {
     const changes: RecordChange[] = [];
-    for (const [key, object] of this.#changed) changes.push([key, object === null ? null : this.#encode(key, object)]);
+    const add = (object: RecordObject | null, key: string): void => {
+      changes.push([key, object === null ? null : this.#encode(key, object)]);
+    };
+    this.#changed.forEach(add);
+    for (const [key, object] of this.#results) add(object, key);
     this.clear();
     return changes;
   }
@@ -51,6 +60,7 @@ export class AppliedWrites {
   /** Forgets the changes, because the state was replaced. */
   clear(): void {
     this.#changed.clear();
+    this.#results = [];
     this.#sinceMs = null;
   }
 }

@@ -203,7 +203,7 @@ export class Consensus {
     this.#apply();
     this.#quorumFirst.restart(this.#isLeader && this.load.isHigh ? this.#applied.confState : undefined);
     this.#node.tick();
-    if (this.#appliedWrites.due(nowMs)) this.#writeApplied();
+    if (this.#appliedWrites.due(nowMs, this.load.isHigh)) this.#writeApplied();
     this.#sender.tick(nowMs);
   }
 
@@ -412,7 +412,7 @@ export class Consensus {
       this.#appliedWrites.add(this.#host.applyEntry(entry, changed), this.#nowMs);
       this.#applied = { index: entry.index, term: entry.term, confState };
     }
-    if (this.#appliedWrites.due(this.#nowMs)) this.#writeApplied();
+    if (this.#appliedWrites.due(this.#nowMs, this.load.isHigh)) this.#writeApplied();
     this.#deliver(apply.responses);
   }
 
