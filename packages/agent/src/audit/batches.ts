@@ -16,7 +16,8 @@ const COMPLAINT_MS = 60_000;
 /** The text of a line. It is printable ASCII, whatever users have written. */
 export function lineText(line: AuditLine | AuditedChange): string {
   const text = JSON.stringify(line);
-  return !/[^ -~]/.test(text)
+  // JSON has escaped the characters below a space. These two checks are much faster than a pattern.
+  return Buffer.byteLength(text) === text.length && !text.includes('\x7f')
     ? text
     : text.replace(/[^ -~]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }

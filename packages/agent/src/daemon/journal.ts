@@ -40,10 +40,11 @@ export function createJournal(options: JournalOptions, onFatal: OnFatal): Journa
   return {
     log: (level, event, fields) => logger[level](fields, event),
     audit: (lines) => {
-      if (!logger.isLevelEnabled('info')) return;
+      if (lines.length === 0 || !logger.isLevelEnabled('info')) return;
       const head = JSON.stringify({ level: 'info', time: new Date(), host: options.host }).slice(0, -1);
-      const texts = lines.map((line) => `${head},"line":${line},"event":"audit"}\n`);
-      sink.write((options.format === 'json' ? texts : texts.map(prettyLine)).join(''));
+      const [before, after] = [`${head},"line":`, ',"event":"audit"}\n'];
+      if (options.format === 'json') sink.write(before + lines.join(after + before) + after);
+      else sink.write(lines.map((line) => prettyLine(before + line + after)).join(''));
     },
     fatal: (event, fields) => {
       logger.fatal(fields, event);
