@@ -10,12 +10,16 @@ import { type OpenedStore, type StorePlace, storageSuite } from './suite.ts';
 
 const CHILD = join(import.meta.dirname, 'level-child.ts');
 
-async function levelPlace(): Promise<StorePlace> {
+/** The store joins values from the opening with this number on. */
+async function levelPlace(joinsFrom: number): Promise<StorePlace> {
+  let openings = 0;
   const directory = await mkdtemp(join(tmpdir(), 'n3x-store-'));
   return {
-    open: () => openLevel(directory),
+    open: () => openLevel(directory, ++openings >= joinsFrom),
     crashInStream: async (count) => {
-      const child = spawn(process.execPath, [CHILD, directory], { stdio: ['ignore', 'pipe', 'inherit'] });
+      const child = spawn(process.execPath, [CHILD, directory, joinsFrom === 1 ? 'join' : ''], {
+        stdio: ['ignore', 'pipe', 'inherit'],
+      });
       const exited = once(child, 'exit');
       let [written, completed] = [0, 0];
       for await (const line of createInterface({ input: child.stdout })) {
@@ -32,7 +36,7 @@ async function levelPlace(): Promise<StorePlace> {
   };
 }
 
-async function openLevel(directory: string): Promise<OpenedStore> {
+async function openLevel(directory: string, joins: boolean): Promise<OpenedStore> {
   const completions: OpenedStore['completions'][number][] = [];
   let outstanding = 0;
   let settled: (() => void) | undefined;
@@ -43,6 +47,7 @@ async function openLevel(directory: string): Promise<OpenedStore> {
       if (outstanding === 0) settled?.();
     },
   });
+  if (joins) store.joinValues();
   return {
     state: await store.load(),
     completions,
@@ -61,9 +66,15 @@ async function openLevel(directory: string): Promise<OpenedStore> {
   };
 }
 
-storageSuite({
-  test: (name, body) => t.test(name, body),
-  factory: levelPlace,
-  supports: { keepsCompleted: true },
-  runs: { model: 40, crashes: 8 },
-});
+for (const [layout, joinsFrom] of [
+  ['single values', Number.POSITIVE_INFINITY],
+  ['runs', 1],
+  ['single values, then runs', 2],
+] as const) {
+  storageSuite({
+    test: (name, body) => t.test(`${layout}: ${name}`, body),
+    factory: () => levelPlace(joinsFrom),
+    supports: { keepsCompleted: true },
+    runs: { model: 40, crashes: joinsFrom === 2 ? 2 : 8 },
+  });
+}

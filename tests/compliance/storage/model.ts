@@ -1,4 +1,5 @@
 /** The contract of the storage port in the simplest form: the state after some writes. */
+import { isRequestKey } from '@n3x/core/machine/state/record';
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { Entry } from '@n3x/core/raft/types';
 
@@ -64,6 +65,11 @@ export class StorageModel {
   }
 }
 
+/** The keys of the results, in the order in which the state machine would load them. */
+export function resultsOf(state: StoredState): string[] {
+  return [...state.records.keys()].filter(isRequestKey);
+}
+
 /** A state in a form that compares by value and prints briefly: bytes in hex, and records by name. */
 export function describeState(state: StoredState): unknown {
   return {
@@ -72,6 +78,7 @@ export function describeState(state: StoredState): unknown {
     entries: state.entries.map(describeEntry),
     applied: { index: state.applied.index, term: state.applied.term, confState: { ...state.applied.confState } },
     records: [...state.records].map(([name, value]) => `${name}=${hex(value)}`).sort(),
+    results: resultsOf(state),
   };
 }
 

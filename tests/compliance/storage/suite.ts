@@ -3,11 +3,12 @@
  * contains its setup.
  */
 import { deepStrictEqual } from 'node:assert/strict';
+import { type RecordChange, requestKey } from '@n3x/core/machine/state/record';
 import type { StorageOutcome, StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { Entry, SnapshotMeta } from '@n3x/core/raft/types';
 import fc from 'fast-check';
 import type { Test } from 'tap';
-import { describeState, StorageModel } from './model.ts';
+import { describeState, resultsOf, StorageModel } from './model.ts';
 import { isSynced, stateAfter } from './stream.ts';
 
 /** A store opened by a process. */
@@ -199,6 +200,7 @@ export function storageSuite({ test, factory, supports, runs }: StorageSuiteOpti
       entries: [`5/11 ${Buffer.from('5/11').toString('hex')}`],
       applied: metaAt(10, 4),
       records: ['vm/b=6e6577', 'vm/y=79'],
+      results: [],
     };
     t.same(await afterReopen(t, ...groups), wanted);
   });
@@ -290,6 +292,10 @@ interface Step {
   readonly vote: number;
   readonly apply: number | undefined;
   readonly changes: readonly (readonly [string, Uint8Array | null])[];
+  /** Sizes of new results, and how many results are kept. */
+  readonly results: readonly number[];
+  readonly resultsKept: number;
+  readonly entryBytes: number;
   readonly compact: number | undefined;
   readonly afterwards: 'goOn' | 'settle' | 'reopen';
 }
@@ -297,6 +303,8 @@ interface Step {
 const nameArbitrary = fc.constantFrom('cluster', 'host/1', 'host/2', 'vm/a', 'vm/b', 'vm/é', 'event/0001.0');
 const maybe = fc.option(fc.nat(10), { nil: undefined });
 const rarely = fc.oneof({ weight: 6, arbitrary: fc.constant(undefined) }, { weight: 1, arbitrary: fc.nat(10) });
+/** A store may join small values, and a few large ones pass its limit for that. */
+const size = fc.constantFrom(0, 1, 20, 20, 20, 40_000);
 const stepArbitrary: fc.Arbitrary<Step> = fc.record({
   sync: fc.boolean(),
   snapshot: rarely,
@@ -307,9 +315,22 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.record({
   changes: fc.array(fc.tuple(nameArbitrary, fc.option(fc.uint8Array({ maxLength: 40 }), { nil: null })), {
     maxLength: 5,
   }),
+  results: fc.array(size, { maxLength: 6 }),
+  resultsKept: fc.nat(12),
+  entryBytes: size,
   compact: maybe,
   afterwards: fc.constantFrom('goOn', 'goOn', 'goOn', 'settle', 'reopen'),
 });
+
+/** Adds results to the `kept` ones, and drops the oldest after each. Their indexes rise with `turn`. */
+function resultChanges(kept: string[], turn: number, step: Step): RecordChange[] {
+  return step.results.flatMap((length, n): RecordChange[] => {
+    const key = requestKey(turn * 100 + 3 * n);
+    kept.push(key);
+    const dropped = kept.splice(0, kept.length - step.resultsKept);
+    return [[key, new Uint8Array(length).fill(turn + n)], ...dropped.map((old): RecordChange => [old, null])];
+  });
+}
 
 /**
  * A write that a Raft node in the model's state could request: it overwrites nothing applied and drops nothing
@@ -322,18 +343,22 @@ function writeOf(model: StorageModel, token: number, step: Step): StorageWrite {
       ? undefined
       : {
           meta: metaAt(model.lastIndex + step.snapshot, term),
-          records: step.changes.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])),
+          records: [...step.changes, ...resultChanges([], token, step)].flatMap(([name, value]) =>
+            value === null ? [] : [[name, value] as const],
+          ),
         };
   const draft = new StorageModel(model.state);
   if (snapshot !== undefined) draft.apply({ token: 0, sync: true, snapshot });
 
   const first = Math.max(draft.state.applied.index, draft.lastIndex - step.back) + 1;
-  const appended = Array.from({ length: step.entries }, (_, n) => normal(first + n, term, `${token}.${n}`));
+  const appended = Array.from({ length: step.entries }, (_, n) =>
+    normal(first + n, term, `${token}.${n}`.padEnd(step.entryBytes)),
+  );
   if (appended.length > 0) draft.apply({ token: 0, sync: true, entries: appended });
 
   const appliedTo = Math.min(draft.lastIndex, draft.state.applied.index + (step.apply ?? 0));
-  const change =
-    step.apply === undefined ? undefined : { meta: metaAt(appliedTo, draft.term(appliedTo)), changes: step.changes };
+  const changes = [...step.changes, ...resultChanges(resultsOf(draft.state), token + 0.5, step)];
+  const change = step.apply === undefined ? undefined : { meta: metaAt(appliedTo, draft.term(appliedTo)), changes };
   if (change !== undefined) draft.apply({ token: 0, sync: true, applied: change });
 
   const compactTo = Math.min(draft.state.applied.index, draft.state.compacted.index + (step.compact ?? 0));

@@ -56,6 +56,7 @@ import { Libp2pTransport } from '../transport/libp2p-transport.ts';
 import { MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL } from '../transport/member-streams.ts';
 import type { PeerNode } from '../transport/node.ts';
 import { Contacts } from './contacts.ts';
+import { followCommandFormat } from './data-format.ts';
 import { acceptJoin, hasSuperseded } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { LoopShell } from './loop-shell.ts';
@@ -298,6 +299,7 @@ export class Member {
     await member.#joins.start();
     member.tell(info);
     member.backups.start();
+    followCommandFormat(member.shell, components.data, journal);
     member.shell.start();
     member.#volumeStreams.prepare();
     member.#rekeying.start();

@@ -5,6 +5,9 @@
  *   value under the wrong key fails like one with a flipped bit;
  * - a log entry: format (1 byte, 1), type (1 byte, 0 normal, 1 conf change), term (8 bytes), then the data
  *   of a normal entry unchanged, or a conf change in MessagePack;
+ * - a run of several entries: format (1 byte, 2), then each entry with its length (4 bytes) before it;
+ * - a run of results: format (1 byte, 2), then for each result its length (4 bytes), which covers its index (8 bytes)
+ *   and its record;
  * - a record of the applied state: its value unchanged (the state machine has its own format);
  * - the store's own record: MessagePack, see {@link StoreMeta}.
  *
@@ -20,7 +23,13 @@ import { z } from 'zod';
 const CRC_BYTES = 4;
 const ENTRY_HEADER_BYTES = 10;
 const ENTRY_FORMAT = 1;
+const RUN_FORMAT = 2;
 const META_FORMAT = 1;
+const LENGTH_BYTES = 4;
+const NUMBER_BYTES = 8;
+
+/** A run ends when it has so many bytes. */
+export const RUN_BYTES = 64 * 1024;
 
 // Plain maps rather than msgpackr's record extension: each value must be readable on its own.
 const packr = new Packr({ useRecords: false });
@@ -68,23 +77,77 @@ const confChangeSchema = z.strictObject({
   context: z.instanceof(Uint8Array),
 });
 
-/** Encodes and seals a log entry. Its index is in the key only. */
-export function sealEntry(key: string, entry: Entry): Sealed {
-  const body = entry.type === 'normal' ? entry.data : packr.pack(entry.change);
-  const value = Buffer.allocUnsafe(CRC_BYTES + ENTRY_HEADER_BYTES + body.length);
-  value.writeUInt8(ENTRY_FORMAT, CRC_BYTES);
-  value.writeUInt8(entry.type === 'normal' ? 0 : 1, CRC_BYTES + 1);
-  value.writeBigUInt64BE(BigInt(entry.term), CRC_BYTES + 2);
-  value.set(body, CRC_BYTES + ENTRY_HEADER_BYTES);
+function writeNumber(value: Buffer, at: number, number: number): void {
+  value.writeUInt32BE(Math.floor(number / 0x1_0000_0000), at);
+  value.writeUInt32BE(number >>> 0, at + 4);
+}
+
+/** Undefined if it is no safe integer. */
+function readNumber(bytes: Uint8Array, at: number): number | undefined {
+  const number = Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(at));
+  return Number.isSafeInteger(number) ? number : undefined;
+}
+
+/** An empty value for a run. Each piece has a header and a body. */
+function newRun(bodies: readonly Uint8Array[], headerBytes: number): Buffer {
+  let bytes = CRC_BYTES + 1;
+  for (const body of bodies) bytes += LENGTH_BYTES + headerBytes + body.length;
+  const value = Buffer.allocUnsafe(bytes);
+  value[CRC_BYTES] = RUN_FORMAT;
+  return value;
+}
+
+/** The pieces of a run, each decoded. Undefined if the run or one of them is invalid. */
+function decodeRun<T>(
+  payload: Uint8Array,
+  decode: (piece: Uint8Array, number: number) => T | undefined,
+): T[] | undefined {
+  if (payload[0] !== RUN_FORMAT) return undefined;
+  const view = new DataView(payload.buffer, payload.byteOffset);
+  const pieces: T[] = [];
+  let at = 1;
+  do {
+    const start = at + LENGTH_BYTES;
+    if (start > payload.length) return undefined;
+    at = start + view.getUint32(at);
+    const piece = at > payload.length ? undefined : decode(payload.subarray(start, at), pieces.length);
+    if (piece === undefined) return undefined;
+    pieces.push(piece);
+  } while (at < payload.length);
+  return pieces;
+}
+
+/** Encodes and seals one or more entries in a row. The first index is in the key only. */
+export function sealEntries(key: string, entries: readonly Entry[]): Sealed {
+  const bodies = entries.map((entry) => (entry.type === 'normal' ? entry.data : packr.pack(entry.change)));
+  const isRun = entries.length > 1;
+  const value = isRun
+    ? newRun(bodies, ENTRY_HEADER_BYTES)
+    : Buffer.allocUnsafe(CRC_BYTES + ENTRY_HEADER_BYTES + (bodies[0]?.length ?? 0));
+  let at = CRC_BYTES + (isRun ? 1 : 0);
+  entries.forEach(({ type, term }, number) => {
+    const body = bodies[number] ?? [];
+    if (isRun) at = value.writeUInt32BE(ENTRY_HEADER_BYTES + body.length, at);
+    value[at] = ENTRY_FORMAT;
+    value[at + 1] = type === 'normal' ? 0 : 1;
+    writeNumber(value, at + 2, term);
+    value.set(body, at + ENTRY_HEADER_BYTES);
+    at += ENTRY_HEADER_BYTES + body.length;
+  });
   return sealInPlace(key, value);
 }
 
-/** Decodes the payload of a log entry. Undefined when it is invalid. */
-export function decodeEntry(index: LogIndex, payload: Uint8Array): Entry | undefined {
+/** Decodes the payload of one or more entries. Undefined when it is invalid. */
+export function decodeEntries(first: LogIndex, payload: Uint8Array): Entry[] | undefined {
+  if (payload[0] === RUN_FORMAT) return decodeRun(payload, (piece, number) => decodeEntry(first + number, piece));
+  const entry = decodeEntry(first, payload);
+  return entry && [entry];
+}
+
+function decodeEntry(index: LogIndex, payload: Uint8Array): Entry | undefined {
   if (payload.length < ENTRY_HEADER_BYTES || payload[0] !== ENTRY_FORMAT) return undefined;
-  const wideTerm = new DataView(payload.buffer, payload.byteOffset).getBigUint64(2);
-  if (wideTerm > BigInt(Number.MAX_SAFE_INTEGER)) return undefined;
-  const term = Number(wideTerm);
+  const term = readNumber(payload, 2);
+  if (term === undefined) return undefined;
   const body = plainBytes(payload.subarray(ENTRY_HEADER_BYTES));
   if (payload[1] === 0) return { type: 'normal', index, term, data: body };
   if (payload[1] !== 1) return undefined;
@@ -92,6 +155,36 @@ export function decodeEntry(index: LogIndex, payload: Uint8Array): Entry | undef
   if (!change.success) return undefined;
   const plain: ConfChange = { ...change.data, context: plainBytes(change.data.context) };
   return { type: 'confChange', index, term, change: plain };
+}
+
+/** The record of the request that was applied at `index`. */
+export interface Result {
+  readonly index: LogIndex;
+  readonly value: Uint8Array;
+}
+
+/** Encodes and seals a run of results. */
+export function sealResults(key: string, results: readonly Result[]): Sealed {
+  const run = newRun(
+    results.map(({ value }) => value),
+    NUMBER_BYTES,
+  );
+  let at = CRC_BYTES + 1;
+  for (const { index, value } of results) {
+    at = run.writeUInt32BE(NUMBER_BYTES + value.length, at);
+    writeNumber(run, at, index);
+    run.set(value, at + NUMBER_BYTES);
+    at += NUMBER_BYTES + value.length;
+  }
+  return sealInPlace(key, run);
+}
+
+/** Decodes the payload of a run of results. Undefined when it is invalid. */
+export function decodeResults(payload: Uint8Array): Result[] | undefined {
+  return decodeRun(payload, (piece) => {
+    const index = piece.length < NUMBER_BYTES ? undefined : readNumber(piece, 0);
+    return index === undefined ? undefined : { index, value: plainBytes(piece.subarray(NUMBER_BYTES)) };
+  });
 }
 
 const positionSchema = z.strictObject({ index: indexSchema, term: z.int().min(0) });
@@ -114,6 +207,8 @@ const storeMetaSchema = z.strictObject({
   }),
   log: tallySchema,
   records: tallySchema,
+  /** Results before this index are dropped, although their run still has them. */
+  firstResult: indexSchema.optional(),
 });
 
 /** The record under `m!store`. Its tallies reveal missing and surplus records; see `tally.ts`. */
@@ -134,8 +229,8 @@ export function sealMeta(key: string, meta: StoreMetaContent): Sealed {
 export function decodeMeta(payload: Uint8Array): StoreMetaContent | undefined {
   const parsed = storeMetaSchema.safeParse(unpack(payload));
   if (!parsed.success) return undefined;
-  const { hardState, compacted, applied, log, records } = parsed.data;
-  return { hardState, compacted, applied, log, records };
+  const { format: _, ...content } = parsed.data;
+  return content;
 }
 
 /** The same bytes as a plain Uint8Array. A Buffer compares and prints differently. */

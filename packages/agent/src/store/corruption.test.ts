@@ -1,12 +1,13 @@
 import { copyFile, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
+import { requestKey } from '@n3x/core/machine/state/record';
 import type { StoredState } from '@n3x/core/ports/storage';
 import { Level } from 'level';
 import t, { type Test } from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { open, seal } from './codec.ts';
-import { logKey, META_KEY } from './keys.ts';
+import { logKey, META_KEY, resultsKey } from './keys.ts';
 import { openStore } from './level-store.ts';
 
 const WRITES = 12;
@@ -98,6 +99,38 @@ t.test('a flipped bit in any stored value is refused by its key', async (t) => {
     await withLevel(directory, (db) => db.put(key, good));
   }
   t.notOk((await readStore(directory)) instanceof N3xError, 'mended, it opens');
+});
+
+t.test('a run that is damaged or lost is refused', async (t) => {
+  const directory = await scratch(t);
+  const store = await openStore(directory, { onStored: () => undefined });
+  await store.load();
+  store.joinValues();
+  // Each run replaces the last entry of the one before.
+  for (const first of [1, 3, 5]) {
+    const entries = [0, 1, 2].map(
+      (n) => ({ type: 'normal', index: first + n, term: first, data: Uint8Array.of(n) }) as const,
+    );
+    const changes = [first, first + 1].map((index) => [requestKey(index), Uint8Array.of(index)] as const);
+    const meta = { index: first + 1, term: first, confState: CONF_STATE };
+    store.write({ token: first, sync: true, entries, applied: { meta, changes } });
+  }
+  await store.close();
+  const runs = [1, 3, 5].flatMap((first) => [logKey(first), resultsKey(first)]);
+  for (const key of runs) {
+    let good: Uint8Array = new Uint8Array();
+    await withLevel(directory, async (db) => {
+      good = (await db.get(key)) ?? good;
+      await db.del(key);
+    });
+    refused(t, await readStore(directory), /is missing|not the last version/, `${key} lost`);
+    await withLevel(directory, (db) => db.put(key, good.subarray(0, -1)));
+    refused(t, await readStore(directory), /fails its checksum/, `${key} cut`);
+    await withLevel(directory, (db) => db.put(key, seal(key, good.subarray(4, -1)).bytes));
+    refused(t, await readStore(directory), /is not a (log entry|run of results)/, `${key} cut, with a good checksum`);
+    await withLevel(directory, (db) => db.put(key, good));
+  }
+  t.match(await readStore(directory), { entries: [1, 1, 3, 3, 5, 5, 5].map((term) => ({ term })) }, 'mended, it opens');
 });
 
 t.test('intact but wrong values are refused', async (t) => {

@@ -1,13 +1,15 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { N3xError } from '@n3x/core/base/errors';
+import { Level } from 'level';
 import t, { type Test } from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { type DataDirectory, openDataDirectory } from './data-directory.ts';
 import type { ClusterMembership } from './identity.ts';
+import { firstIndexOf, LOG_RANGE } from './keys.ts';
 import { openStore } from './level-store.ts';
 import { readSwitchName } from './switch-name.ts';
 
@@ -169,18 +171,46 @@ t.test('a damaged identity is refused without showing the key', async (t) => {
 t.test('a directory from a newer n3x, or with an invalid format, is refused', async (t) => {
   const path = await newPath(t);
   await (await open(path)).close();
-  await writeFile(join(path, 'FORMAT'), '2 n3x 3.4.5\n');
+  await writeFile(join(path, 'FORMAT'), '3 n3x 3.4.5\n');
   const before = await readFile(join(path, 'identity.json'), 'utf8');
   t.match(await refusal(path), {
     code: 'N3X_VERSION',
-    message: /written by n3x 3\.4\.5 in format 2.*install n3x 3\.4\.5 or newer/,
-    details: { format: 2, writtenBy: '3.4.5' },
+    message: /written by n3x 3\.4\.5 in format 3.*install n3x 3\.4\.5 or newer/,
+    details: { format: 3, writtenBy: '3.4.5' },
   });
   t.equal(await readFile(join(path, 'identity.json'), 'utf8'), before);
   await writeFile(join(path, 'FORMAT'), '0 n3x 0.0.1\n');
   t.match(await refusal(path), { code: 'N3X_CORRUPT', message: /unknown format 0/ });
   await writeFile(join(path, 'FORMAT'), 'hello\n');
   t.match(await refusal(path), { code: 'N3X_CORRUPT', message: /FORMAT in .* is not a format number/ });
+});
+
+t.test('the layout changes only with a command format that older builds cannot read', async (t) => {
+  const path = await newPath(t);
+  const data = await open(path);
+  const format = () => readFile(join(path, 'FORMAT'), 'utf8');
+  const append = (first: number) =>
+    data.store.write({
+      ...{ token: first, sync: true },
+      entries: [first, first + 1].map((index) => ({ type: 'normal', index, term: 1, data: new Uint8Array(1) })),
+    });
+  await data.raiseFormat(5);
+  append(1);
+  t.equal(await format(), '1 n3x 0.1.0\n');
+
+  await mkdir(join(path, '.FORMAT.tmp'));
+  await t.rejects(data.raiseFormat(6), { code: 'N3X_STORAGE' });
+  append(3);
+  t.equal(await format(), '1 n3x 0.1.0\n', 'a failure changes nothing');
+
+  await rm(join(path, '.FORMAT.tmp'), { recursive: true });
+  await data.raiseFormat(6);
+  append(5);
+  await data.close();
+  t.equal(await format(), '2 n3x 0.1.0\n');
+  const db = new Level(join(path, 'db'));
+  t.same((await db.keys(LOG_RANGE).all()).map(firstIndexOf), [1, 2, 3, 4, 5], 'only the last two entries are joined');
+  await db.close();
 });
 
 t.test('a second process is refused with the pid of the first, until the first is killed', async (t) => {

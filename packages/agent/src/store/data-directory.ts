@@ -43,16 +43,15 @@ import { type LevelStore, openStore, type StoreOptions } from './level-store.ts'
 import { corruptStore } from './storage-error.ts';
 import { nameSwitch } from './switch-name.ts';
 
-/** The layout that this build reads and writes. */
-export const DATA_FORMAT = 1;
+/** A directory begins in the first format, so that its host can go back to an older n3xd. The second has runs. */
+const FORMATS = { first: 1, runs: 2 };
+/** Every build that reads this command format also reads runs. */
+const RUNS_SINCE = 6;
 
 /** Name of the database of a host that never changed its cluster. */
 const DATABASE = 'db';
 const DIRECTORY_MODE = 0o700;
 const FILE_MODE = 0o600;
-
-/** Steps that migrate an older layout to the next one, by the format they start from. There are none yet. */
-const MIGRATIONS: ReadonlyMap<number, (directory: string) => Promise<void>> = new Map();
 
 /** How a data directory is opened. */
 export interface DataDirectoryOptions extends StoreOptions {
@@ -87,6 +86,11 @@ export interface DataDirectory {
    * archive, and `store` refers to the new one from then on. If it throws N3X_STORAGE, nothing has changed.
    */
   changeCluster(cluster: ClusterMembership, snapshot?: StorageWrite['snapshot']): Promise<StoredState>;
+  /**
+   * Changes to the newest layout that all builds for a command format read. Call it with the format in force. Throws
+   * N3X_STORAGE, and the directory then keeps working in its old layout.
+   */
+  raiseFormat(commandFormat: number): Promise<void>;
   /** Completes pending writes and releases the lock. */
   close(): Promise<void>;
 }
@@ -96,7 +100,7 @@ export interface DataDirectory {
  * newer n3x wrote it, N3X_CORRUPT when it is damaged, N3X_STORAGE on a disk error.
  */
 export async function openDataDirectory(path: string, options: DataDirectoryOptions): Promise<DataDirectory> {
-  const format = await prepare(path, options.n3xVersion);
+  await readFormat(path, options.n3xVersion);
   const identityPath = join(path, 'identity.json');
   const database = (await readIdentity(identityPath))?.database;
   const databasePath = join(path, database ?? DATABASE);
@@ -106,9 +110,9 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
   });
   const store = await openStore(databasePath, options);
   try {
-    await migrate(path, format, options.n3xVersion);
+    const format = await readFormat(path, options.n3xVersion);
     const known = await readIdentity(identityPath);
-    // Read it again: only with the lock held can nobody else change it.
+    // Read both again: only with the lock held can nobody else change them.
     if (known?.database !== database) {
       throw new N3xError('N3X_CONFIG', `another process is changing ${path} right now: try again`, {
         details: { mayPass: true },
@@ -124,7 +128,7 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
     }
     const stored = await store.load();
     if (identity.cluster !== undefined && !store.initialised) throw corruptStore(path, 'db', 'is empty');
-    return new OpenDataDirectory(path, store, stored, identity, options);
+    return new OpenDataDirectory(path, { store, stored, identity, format }, options);
   } catch (error) {
     await store.close();
     throw error;
@@ -138,14 +142,20 @@ export function databasePathOf({ path, identity }: DataDirectory): string {
 
 class OpenDataDirectory implements DataDirectory {
   readonly path: string;
-  readonly #options: StoreOptions;
+  readonly #options: DataDirectoryOptions;
+  #format: number;
   #store: LevelStore;
   #stored: StoredState;
   #identity: Identity;
 
-  constructor(path: string, store: LevelStore, stored: StoredState, identity: Identity, options: StoreOptions) {
+  constructor(
+    path: string,
+    { store, stored, identity, format }: Pick<DataDirectory, 'store' | 'stored' | 'identity'> & { format: number },
+    options: DataDirectoryOptions,
+  ) {
     this.path = path;
     this.#options = options;
+    this.#format = format;
     this.#store = store;
     this.#stored = stored;
     this.#identity = identity;
@@ -224,6 +234,15 @@ class OpenDataDirectory implements DataDirectory {
     return stored;
   }
 
+  async raiseFormat(commandFormat: number): Promise<void> {
+    if (this.#format < FORMATS.runs) {
+      if (commandFormat < RUNS_SINCE) return;
+      await asStorageError(this.path, () => writeFormat(this.path, FORMATS.runs, this.#options.n3xVersion));
+      this.#format = FORMATS.runs;
+    }
+    this.#store.joinValues();
+  }
+
   async close(): Promise<void> {
     await this.store.close();
   }
@@ -250,47 +269,37 @@ async function freeDatabaseName(path: string, clusterId: string): Promise<string
   }
 }
 
-/** Creates the directory if needed. Returns its format, which this build can read or migrate. */
-async function prepare(path: string, n3xVersion: string): Promise<number> {
-  const formatPath = join(path, 'FORMAT');
-  const current = formatLine(n3xVersion);
+/** Creates the directory if needed. Returns its format, which this build can read. */
+async function readFormat(path: string, n3xVersion: string): Promise<number> {
   const text = await asStorageError(path, async () => {
     await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
     try {
-      return await readFile(formatPath, 'utf8');
+      return await readFile(join(path, 'FORMAT'), 'utf8');
     } catch (error) {
       if (!hasCode(error, 'ENOENT')) throw error;
-      await writeFileAtomically(formatPath, current, FILE_MODE);
-      return current;
+      return await writeFormat(path, FORMATS.first, n3xVersion);
     }
   });
   const match = /^(\d+) n3x (\S+)\n$/.exec(text);
   if (match === null) throw corruptStore(path, 'FORMAT', 'is not a format number');
   const format = Number(match[1]);
-  if (format > DATA_FORMAT) {
+  if (format < FORMATS.first) throw corruptStore(path, 'FORMAT', `names the unknown format ${format}`);
+  if (format > FORMATS.runs) {
     throw new N3xError(
       'N3X_VERSION',
       `${path} was written by n3x ${match[2]} in format ${format}, but this n3x ${n3xVersion} reads formats up to ` +
-        `${DATA_FORMAT}; install n3x ${match[2]} or newer on this host`,
+        `${FORMATS.runs}; install n3x ${match[2]} or newer on this host`,
       { details: { directory: path, format, writtenBy: match[2] } },
     );
   }
   return format;
 }
 
-/** Migrates an older format to the current one. Call it with the lock held. */
-async function migrate(path: string, format: number, n3xVersion: string): Promise<void> {
-  for (let from = format; from < DATA_FORMAT; from++) {
-    const step = MIGRATIONS.get(from);
-    if (step === undefined) throw corruptStore(path, 'FORMAT', `names the unknown format ${from}`);
-    await step(path);
-  }
-  if (format === DATA_FORMAT) return;
-  await asStorageError(path, () => writeFileAtomically(join(path, 'FORMAT'), formatLine(n3xVersion), FILE_MODE));
-}
-
-function formatLine(n3xVersion: string): string {
-  return `${DATA_FORMAT} n3x ${n3xVersion}\n`;
+/** Returns the text of the file. */
+async function writeFormat(path: string, format: number, n3xVersion: string): Promise<string> {
+  const text = `${format} n3x ${n3xVersion}\n`;
+  await writeFileAtomically(join(path, 'FORMAT'), text, FILE_MODE);
+  return text;
 }
 
 async function asStorageError<T>(path: string, run: () => Promise<T>): Promise<T> {

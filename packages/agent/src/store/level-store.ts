@@ -13,15 +13,16 @@
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import type { StorageOutcome, StoragePort, StorageWrite, StoredState } from '@n3x/core/ports/storage';
-import type { Entry, LogIndex, SnapshotMeta } from '@n3x/core/raft/types';
+import type { LogIndex, SnapshotMeta } from '@n3x/core/raft/types';
 import { Level } from 'level';
-import { type StoreMetaContent, seal, sealEntry, sealMeta } from './codec.ts';
+import { type StoreMetaContent, sealMeta } from './codec.ts';
 import { checkDatabaseFiles } from './database-files.ts';
-import { logKey, META_KEY, recordKey } from './keys.ts';
+import { META_KEY } from './keys.ts';
 import { type LoadedStore, loadStore } from './load.ts';
 import { lockHolder } from './lock-holder.ts';
 import { databaseError, lockedDatabase, type StorageFailure, storageFailure } from './storage-error.ts';
-import { Tally } from './tally.ts';
+import { StoredLog } from './stored-log.ts';
+import { StoredRecords } from './stored-records.ts';
 
 /** How one write ended: the content of the loop's `stored` input. */
 export interface Stored {
@@ -48,6 +49,8 @@ const CACHE_BYTES = 1024 * 1024;
 
 type Database = Level<string, Uint8Array>;
 type Batch = ReturnType<Database['batch']>;
+
+type Positions = Pick<StoreMetaContent, 'hardState' | 'compacted' | 'applied'>;
 
 /** The writes that go to the disk together. */
 interface Collecting {
@@ -91,12 +94,10 @@ export class LevelStore implements StoragePort {
   readonly #onStored: StoreOptions['onStored'];
   readonly #lingerMs: number;
 
-  #meta: StoreMetaContent = emptyMeta();
-  /** Checksums of the entries, from `compacted.index + 1` on. */
-  #entryCrcs: number[] = [];
-  #recordCrcs = new Map<string, number>();
-  readonly #logTally = new Tally();
-  readonly #recordTally = new Tally();
+  #positions: Positions = emptyPositions();
+  #log = new StoredLog();
+  #records = new StoredRecords();
+  #mayJoin = false;
 
   #loaded = false;
   #closing = false;
@@ -131,7 +132,12 @@ export class LevelStore implements StoragePort {
 
   /** Index of the last log entry, whether written or still on its way. */
   get lastIndex(): LogIndex {
-    return this.#meta.compacted.index + this.#entryCrcs.length;
+    return this.#log.lastIndex;
+  }
+
+  /** From now on, several entries or results may share a value. Builds for data format 1 cannot read such a store. */
+  joinValues(): void {
+    this.#mayJoin = true;
   }
 
   /**
@@ -143,13 +149,7 @@ export class LevelStore implements StoragePort {
     const loaded = await loadStore(this.#db, this.#directory);
     this.#remember(loaded);
     this.#loaded = true;
-    return {
-      hardState: this.#meta.hardState,
-      compacted: this.#meta.compacted,
-      entries: loaded?.entries ?? [],
-      applied: this.#meta.applied,
-      records: loaded?.records ?? new Map(),
-    };
+    return { ...this.#positions, entries: loaded?.entries ?? [], records: loaded?.records ?? new Map() };
   }
 
   /** See the port. `write` encodes immediately, so the caller may change the content as soon as it returns. */
@@ -217,13 +217,10 @@ export class LevelStore implements StoragePort {
 
   #remember(loaded: LoadedStore | undefined): void {
     this.#initialised = loaded !== undefined;
-    this.#meta = loaded?.meta ?? emptyMeta();
-    this.#entryCrcs = [...(loaded?.entryCrcs ?? [])];
-    this.#recordCrcs = new Map(loaded?.recordCrcs);
-    this.#logTally.reset();
-    this.#recordTally.reset();
-    for (const crc of this.#entryCrcs) this.#logTally.add(crc);
-    for (const crc of this.#recordCrcs.values()) this.#recordTally.add(crc);
+    const { hardState, compacted, applied } = loaded?.meta ?? emptyPositions();
+    this.#positions = { hardState, compacted, applied };
+    this.#log = loaded?.log ?? new StoredLog();
+    this.#records = loaded?.applied ?? new StoredRecords();
   }
 
   #collect(): Collecting {
@@ -260,7 +257,17 @@ export class LevelStore implements StoragePort {
 
   async #run({ batch, tokens }: Collecting): Promise<void> {
     let outcome: StorageOutcome = this.#failure ?? { ok: true };
-    const meta = sealMeta(META_KEY, { ...this.#meta, log: this.#logTally.value(), records: this.#recordTally.value() });
+    const { hardState, compacted, applied } = this.#positions;
+    const { firstResult, tally } = this.#records;
+    const content: StoreMetaContent = {
+      hardState,
+      compacted,
+      applied,
+      log: this.#log.tally.value(),
+      records: tally.value(),
+    };
+    if (firstResult !== undefined) content.firstResult = firstResult;
+    const meta = sealMeta(META_KEY, content);
     try {
       if (this.#failure === undefined) {
         batch.put(META_KEY, meta.bytes);
@@ -284,85 +291,37 @@ export class LevelStore implements StoragePort {
     }
   }
 
-  #add(batch: Batch, write: StorageWrite): void {
-    if (write.snapshot !== undefined) this.#replaceAll(batch, write.snapshot.meta, write.snapshot.records);
-    if (write.entries !== undefined && write.entries.length > 0) this.#append(batch, write.entries);
-    if (write.hardState !== undefined) this.#meta = { ...this.#meta, hardState: { ...write.hardState } };
-    if (write.applied !== undefined) {
-      const { meta, changes } = write.applied;
-      assert(meta.index >= this.#meta.applied.index, `applied index moves back to ${meta.index}`);
-      for (const [name, value] of changes) {
-        if (value === null) this.#deleteRecord(batch, name);
-        else this.#putRecord(batch, name, value);
-      }
-      this.#meta = { ...this.#meta, applied: copyMeta(meta) };
+  #add(batch: Batch, { snapshot, entries, hardState, applied, compact }: StorageWrite): void {
+    const positions = this.#positions;
+    if (snapshot !== undefined) {
+      const { index, term } = snapshot.meta;
+      this.#log.reset(batch, index);
+      // Puts follow the deletes of the same batch, so deleting a record that stays is fine.
+      this.#records.clear(batch);
+      this.#records.change(batch, snapshot.records, this.#mayJoin);
+      positions.compacted = { index, term };
+      positions.applied = copyMeta(snapshot.meta);
     }
-    if (write.compact !== undefined) this.#compact(batch, write.compact);
-  }
-
-  #replaceAll(batch: Batch, meta: SnapshotMeta, records: Iterable<readonly [string, Uint8Array]>): void {
-    this.#truncate(batch, this.#meta.compacted.index + 1);
-    // Puts follow the deletes of the same batch, so deleting a record that stays is fine.
-    for (const name of [...this.#recordCrcs.keys()]) this.#deleteRecord(batch, name);
-    for (const [name, value] of records) this.#putRecord(batch, name, value);
-    const { index, term } = meta;
-    this.#meta = { ...this.#meta, compacted: { index, term }, applied: copyMeta(meta) };
-  }
-
-  #append(batch: Batch, entries: readonly Entry[]): void {
-    const first = entries[0]?.index ?? 0;
-    assert(
-      first > this.#meta.compacted.index && first <= this.lastIndex + 1,
-      `entry ${first} after ${this.lastIndex}, compacted to ${this.#meta.compacted.index}`,
-    );
-    this.#truncate(batch, first);
-    for (const entry of entries) {
-      assert(entry.index === this.lastIndex + 1, `entry ${entry.index} after ${this.lastIndex}`);
-      const key = logKey(entry.index);
-      const { bytes, crc } = sealEntry(key, entry);
-      batch.put(key, bytes);
-      this.#entryCrcs.push(crc);
-      this.#logTally.add(crc);
+    if (entries?.[0] !== undefined) {
+      assert(entries[0].index > positions.compacted.index, 'no entry replaces a compacted one');
+      this.#log.append(batch, entries, this.#mayJoin);
     }
-  }
-
-  /** Deletes the entries from `from` on. */
-  #truncate(batch: Batch, from: LogIndex): void {
-    while (this.lastIndex >= from) {
-      batch.del(logKey(this.lastIndex));
-      this.#logTally.remove(this.#entryCrcs.pop() ?? 0);
+    if (hardState !== undefined) positions.hardState = { ...hardState };
+    if (applied !== undefined) {
+      assert(applied.meta.index >= positions.applied.index, `applied index moves back to ${applied.meta.index}`);
+      this.#records.change(batch, applied.changes, this.#mayJoin);
+      positions.applied = copyMeta(applied.meta);
     }
-  }
-
-  #compact(batch: Batch, to: { readonly index: LogIndex; readonly term: number }): void {
-    const { compacted, applied } = this.#meta;
-    if (to.index <= compacted.index) return;
-    assert(to.index <= applied.index && to.index <= this.lastIndex, `compact to ${to.index} of ${this.lastIndex}`);
-    for (let index = compacted.index + 1; index <= to.index; index++) batch.del(logKey(index));
-    for (const crc of this.#entryCrcs.splice(0, to.index - compacted.index)) this.#logTally.remove(crc);
-    this.#meta = { ...this.#meta, compacted: { index: to.index, term: to.term } };
-  }
-
-  #putRecord(batch: Batch, name: string, value: Uint8Array): void {
-    const old = this.#recordCrcs.get(name);
-    if (old !== undefined) this.#recordTally.remove(old);
-    const key = recordKey(name);
-    const { bytes, crc } = seal(key, value);
-    batch.put(key, bytes);
-    this.#recordCrcs.set(name, crc);
-    this.#recordTally.add(crc);
-  }
-
-  #deleteRecord(batch: Batch, name: string): void {
-    const old = this.#recordCrcs.get(name);
-    if (old === undefined) return;
-    batch.del(recordKey(name));
-    this.#recordCrcs.delete(name);
-    this.#recordTally.remove(old);
+    if (compact !== undefined && compact.index > positions.compacted.index) {
+      const { index, term } = compact;
+      assert(index <= positions.applied.index && index <= this.lastIndex, `compact to ${index} of ${this.lastIndex}`);
+      this.#log.compact(batch, index);
+      positions.compacted = { index, term };
+    }
   }
 }
 
-function emptyMeta(): StoreMetaContent {
+function emptyPositions(): Positions {
   return {
     hardState: { term: 0, vote: 0, commit: 0 },
     compacted: { index: 0, term: 0 },
@@ -371,8 +330,6 @@ function emptyMeta(): StoreMetaContent {
       term: 0,
       confState: { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
     },
-    log: { count: 0, sum: 0 },
-    records: { count: 0, sum: 0 },
   };
 }
 

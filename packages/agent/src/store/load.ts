@@ -1,69 +1,98 @@
 /** Reads a whole store back and refuses anything that differs from what was written. */
-import type { Entry, LogIndex } from '@n3x/core/raft/types';
+import { requestKey } from '@n3x/core/machine/state/record';
+import type { Entry } from '@n3x/core/raft/types';
 import type { Level } from 'level';
-import { decodeEntry, decodeMeta, open, plainBytes, type StoreMetaContent } from './codec.ts';
-import { LOG_RANGE, logIndexOf, logKey, META_KEY, RECORD_RANGE, recordNameOf } from './keys.ts';
+import { decodeEntries, decodeMeta, decodeResults, open, plainBytes, type StoreMetaContent } from './codec.ts';
+import { firstIndexOf, LOG_RANGE, logKey, META_KEY, RECORD_RANGE, RESULTS_RANGE, recordNameOf } from './keys.ts';
 import { corruptStore, databaseError } from './storage-error.ts';
-import { Tally } from './tally.ts';
+import { type LogRun, StoredLog } from './stored-log.ts';
+import { type ResultRun, StoredRecords } from './stored-records.ts';
+
+type Database = Level<string, Uint8Array>;
 
 /** Values read in one call of the iterator. */
 const READ_BATCH = 512;
 
-/** The content of a store, with the checksum of each value. */
+/** The content of a store, and what is needed to change it. */
 export interface LoadedStore {
   readonly meta: StoreMetaContent;
   readonly entries: readonly Entry[];
-  /** Checksums of `entries`, in the same order. */
-  readonly entryCrcs: readonly number[];
+  readonly log: StoredLog;
+  /** Each kind in the order of its keys. */
   readonly records: ReadonlyMap<string, Uint8Array>;
-  readonly recordCrcs: ReadonlyMap<string, number>;
+  readonly applied: StoredRecords;
 }
 
 /**
  * Reads everything. Undefined when the store was never written. Throws N3X_CORRUPT naming the record, or N3X_STORAGE
  * when the disk cannot be read.
  */
-export async function loadStore(db: Level<string, Uint8Array>, directory: string): Promise<LoadedStore | undefined> {
+export async function loadStore(db: Database, directory: string): Promise<LoadedStore | undefined> {
   const meta = await loadMeta(db, directory);
-  if (meta === undefined) return undefined;
+  return meta && { meta, ...(await loadLog(db, directory, meta)), ...(await loadRecords(db, directory, meta)) };
+}
 
+async function loadLog(
+  db: Database,
+  directory: string,
+  { compacted, log: tally }: StoreMetaContent,
+): Promise<Pick<LoadedStore, 'entries' | 'log'>> {
   const entries: Entry[] = [];
-  const entryCrcs: number[] = [];
-  const logTally = new Tally();
-  let expected: LogIndex = meta.compacted.index + 1;
+  const runs: LogRun[] = [];
   for await (const [key, value] of readRange(db, directory, LOG_RANGE)) {
     const opened = open(key, value);
     if (opened === undefined) throw corruptStore(directory, key, 'fails its checksum');
-    const index = logIndexOf(key);
-    const entry = index === undefined ? undefined : decodeEntry(index, opened.payload);
-    if (entry === undefined) throw corruptStore(directory, key, 'is not a log entry');
-    if (entry.index !== expected) throw corruptStore(directory, logKey(expected), 'is missing');
-    const previousTerm = entries.at(-1)?.term ?? meta.compacted.term;
-    if (entry.term < previousTerm) throw corruptStore(directory, key, `has term ${entry.term} after ${previousTerm}`);
-    entries.push(entry);
-    entryCrcs.push(opened.crc);
-    logTally.add(opened.crc);
-    expected++;
+    const first = firstIndexOf(key);
+    const run = first === undefined ? undefined : decodeEntries(first, opened.payload);
+    if (first === undefined || run === undefined) throw corruptStore(directory, key, 'is not a log entry');
+    const expected = compacted.index + entries.length + 1;
+    if (first > expected) throw corruptStore(directory, logKey(expected), 'is missing');
+    entries.length = Math.max(0, first - compacted.index - 1);
+    for (const entry of run) if (entry.index > compacted.index) entries.push(entry);
+    runs.push({ first, crc: opened.crc });
   }
-  if (!logTally.equals(meta.log)) throw corruptStore(directory, 'the log', 'is not the last version written');
+  let before = compacted.term;
+  for (const { index, term } of entries) {
+    if (term < before) throw corruptStore(directory, logKey(index), `has term ${term} after ${before}`);
+    before = term;
+  }
+  const log = new StoredLog(runs, compacted.index + entries.length);
+  if (!log.tally.equals(tally)) throw corruptStore(directory, 'the log', 'is not the last version written');
+  return { entries, log };
+}
 
+async function loadRecords(
+  db: Database,
+  directory: string,
+  { firstResult = 0, records: tally }: StoreMetaContent,
+): Promise<Pick<LoadedStore, 'records' | 'applied'>> {
   const records = new Map<string, Uint8Array>();
-  const recordCrcs = new Map<string, number>();
-  const recordTally = new Tally();
+  const crcs = new Map<string, number>();
   for await (const [key, value] of readRange(db, directory, RECORD_RANGE)) {
     const opened = open(key, value);
     if (opened === undefined) throw corruptStore(directory, key, 'fails its checksum');
     records.set(recordNameOf(key), plainBytes(opened.payload));
-    recordCrcs.set(recordNameOf(key), opened.crc);
-    recordTally.add(opened.crc);
+    crcs.set(recordNameOf(key), opened.crc);
   }
-  if (!recordTally.equals(meta.records)) {
+  // Results in runs are newer than all others.
+  const runs: ResultRun[] = [];
+  for await (const [key, value] of readRange(db, directory, RESULTS_RANGE)) {
+    const opened = open(key, value);
+    if (opened === undefined) throw corruptStore(directory, key, 'fails its checksum');
+    const first = firstIndexOf(key);
+    const kept = decodeResults(opened.payload)?.filter(({ index }) => index >= firstResult);
+    if (first === undefined || kept === undefined) throw corruptStore(directory, key, 'is not a run of results');
+    for (const result of kept) records.set(requestKey(result.index), result.value);
+    runs.push({ first, crc: opened.crc, kept: kept.map(({ index }) => index) });
+  }
+  const applied = new StoredRecords(crcs, runs);
+  if (!applied.tally.equals(tally)) {
     throw corruptStore(directory, 'the applied state', 'is not the last version written');
   }
-  return { meta, entries, entryCrcs, records, recordCrcs };
+  return { records, applied };
 }
 
-async function loadMeta(db: Level<string, Uint8Array>, directory: string): Promise<StoreMetaContent | undefined> {
+async function loadMeta(db: Database, directory: string): Promise<StoreMetaContent | undefined> {
   let value: Uint8Array | undefined;
   try {
     value = await db.get(META_KEY);
@@ -87,7 +116,7 @@ async function loadMeta(db: Level<string, Uint8Array>, directory: string): Promi
 }
 
 async function* readRange(
-  db: Level<string, Uint8Array>,
+  db: Database,
   directory: string,
   range: { readonly gte?: string; readonly lt?: string },
 ): AsyncGenerator<[string, Uint8Array]> {

@@ -19,7 +19,10 @@ export interface StorageWrite {
   /** Appended to the log. Existing entries from the first new index on are deleted. */
   readonly entries?: readonly Entry[];
   readonly hardState?: HardState;
-  /** Changes of the applied state, up to and including the entry at `index`. */
+  /**
+   * Changes of the applied state, up to and including the entry at `index`, in their order. Results of requests are added
+   * and deleted in the order of their indexes, and never replaced.
+   */
   readonly applied?: { readonly meta: SnapshotMeta; readonly changes: readonly RecordChange[] };
   /** Deletes the entries up to and including `index`; `term` is the term of the entry at `index`. */
   readonly compact?: { readonly index: LogIndex; readonly term: number };

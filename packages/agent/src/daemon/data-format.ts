@@ -1,0 +1,24 @@
+/** Changes the layout of the data directory once no older n3xd can run in this cluster. */
+import { describeError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { DataDirectory } from '../store/data-directory.ts';
+import type { LoopShell } from './loop-shell.ts';
+
+/** Follows the command format in force until the shell stops. After a failure, the next start tries again. */
+export function followCommandFormat(
+  shell: Pick<LoopShell, 'state' | 'subscribe'>,
+  data: Pick<DataDirectory, 'raiseFormat'>,
+  journal: Pick<JournalPort, 'log'>,
+): void {
+  let known: number | undefined;
+  const look = (): void => {
+    const format = shell.state.cluster?.commandFormat;
+    if (format === undefined || format === known) return;
+    known = format;
+    data.raiseFormat(format).catch((error: unknown) => {
+      journal.log('warn', 'storage.formatKept', { message: describeError(error) });
+    });
+  };
+  shell.subscribe({ changed: look, reset: look });
+  look();
+}

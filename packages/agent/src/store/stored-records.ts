@@ -1,0 +1,115 @@
+/**
+ * The applied state in the database. Each record is a value, except the results of requests. Every entry adds one and
+ * drops the oldest, so they are stored in runs. A run stays until its last result is dropped.
+ */
+import { assert } from '@n3x/core/base/assert';
+import { type RecordChange, requestIndexOf } from '@n3x/core/machine/state/record';
+import type { LogIndex } from '@n3x/core/raft/types';
+import { type Result, RUN_BYTES, seal, sealResults } from './codec.ts';
+import { type Changes, recordKey, resultsKey } from './keys.ts';
+import { Tally } from './tally.ts';
+
+/** A stored run of results. */
+export interface ResultRun {
+  /** The index in its key. */
+  readonly first: LogIndex;
+  readonly crc: number;
+  /** The rising indexes of its results that are not dropped. Never empty. */
+  readonly kept: LogIndex[];
+}
+
+/** Knows which records the database has, or is about to get. */
+export class StoredRecords {
+  readonly tally = new Tally();
+  /** Checksums of the records that are not in a run, by name. */
+  readonly #crcs: Map<string, number>;
+  readonly #runs: ResultRun[];
+  /** The results for the next run. */
+  #joining: Result[] = [];
+  #joiningBytes = 0;
+
+  constructor(crcs: ReadonlyMap<string, number> = new Map(), runs: readonly ResultRun[] = []) {
+    this.#crcs = new Map(crcs);
+    this.#runs = [...runs];
+    for (const crc of crcs.values()) this.tally.add(crc);
+    for (const { crc } of runs) this.tally.add(crc);
+  }
+
+  /** The index of the oldest result in a run. Those before it are dropped. Undefined without runs. */
+  get firstResult(): LogIndex | undefined {
+    return this.#runs[0]?.kept[0];
+  }
+
+  /** Writes changes in their order. Without `mayJoin`, it starts no first run. */
+  change(batch: Changes, changes: Iterable<RecordChange>, mayJoin: boolean): void {
+    for (const [name, value] of changes) {
+      const index = requestIndexOf(name);
+      if (index !== undefined && this.#changeResult(batch, index, value, mayJoin)) continue;
+      if (value === null) this.#delete(batch, name);
+      else this.#put(batch, name, value);
+    }
+    this.#endRun(batch);
+  }
+
+  /** Deletes all records. */
+  clear(batch: Changes): void {
+    for (const name of this.#crcs.keys()) batch.del(recordKey(name));
+    for (const { first } of this.#runs.splice(0)) batch.del(resultsKey(first));
+    this.#crcs.clear();
+    this.tally.reset();
+  }
+
+  /** False if the result is not in a run, and does not get into one. */
+  #changeResult(batch: Changes, index: LogIndex, value: Uint8Array | null, mayJoin: boolean): boolean {
+    const newest = this.#joining.at(-1)?.index ?? this.#runs.at(-1)?.kept.at(-1) ?? 0;
+    if (value !== null) {
+      assert(index > newest, 'results are added in the order of their indexes');
+      // Results in runs must be the newest.
+      if (!mayJoin && newest === 0) return false;
+      this.#joining.push({ index, value });
+      this.#joiningBytes += value.length;
+      if (this.#joiningBytes >= RUN_BYTES) this.#endRun(batch);
+      return true;
+    }
+    if (index === this.#joining[0]?.index) this.#endRun(batch);
+    const [run] = this.#runs;
+    if (run === undefined || index < (run.kept[0] ?? 0)) return false;
+    assert(run.kept.shift() === index, 'results are dropped in the order of their indexes');
+    if (run.kept.length > 0) return true;
+    this.#runs.shift();
+    batch.del(resultsKey(run.first));
+    this.tally.remove(run.crc);
+    return true;
+  }
+
+  #endRun(batch: Changes): void {
+    const results = this.#joining;
+    const first = results[0]?.index;
+    if (first === undefined) return;
+    this.#joining = [];
+    this.#joiningBytes = 0;
+    const key = resultsKey(first);
+    const { bytes, crc } = sealResults(key, results);
+    batch.put(key, bytes);
+    this.#runs.push({ first, crc, kept: results.map(({ index }) => index) });
+    this.tally.add(crc);
+  }
+
+  #put(batch: Changes, name: string, value: Uint8Array): void {
+    const old = this.#crcs.get(name);
+    if (old !== undefined) this.tally.remove(old);
+    const key = recordKey(name);
+    const { bytes, crc } = seal(key, value);
+    batch.put(key, bytes);
+    this.#crcs.set(name, crc);
+    this.tally.add(crc);
+  }
+
+  #delete(batch: Changes, name: string): void {
+    const old = this.#crcs.get(name);
+    if (old === undefined) return;
+    batch.del(recordKey(name));
+    this.#crcs.delete(name);
+    this.tally.remove(old);
+  }
+}
