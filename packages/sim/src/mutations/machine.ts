@@ -134,9 +134,9 @@ export const MACHINE_MUTATIONS: readonly Mutation[] = [
     ...{ budget: 10, workload: 'vms' },
     rewrites: [
       {
-        find: 'return this.#keep({ ...next, modifiedIndex: this.index });',
+        find: 'copy.modifiedIndex = this.index;',
         replace:
-          "return this.#keep({ ...next, modifiedIndex: next.kind === 'vm' && this.state.vm(next.name)?.generation === next.generation ? next.modifiedIndex : this.index });",
+          "if (next.kind !== 'vm' || this.state.vm(next.name)?.generation !== next.generation) copy.modifiedIndex = this.index;",
       },
     ],
   },
