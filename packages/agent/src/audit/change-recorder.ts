@@ -44,7 +44,7 @@ export class ChangeRecorder implements AuditPort, StoragePort {
   /** Every entry up to this index is accounted for on the disk. */
   #written = 0;
   readonly #held = new Set<StorageWrite>();
-  readonly #unpublished: string[] = [];
+  readonly #unpublished: { readonly change: AuditedChange; readonly atMs: number }[] = [];
   #publishing: NodeJS.Timeout | undefined;
 
   constructor(parts: RecorderParts) {
@@ -53,26 +53,31 @@ export class ChangeRecorder implements AuditPort, StoragePort {
     this.batches = new Batches(() => this.#writeWaiting(), parts.journal);
   }
 
+  /** The line is written later, together with others, so that it does not delay the answer to the request. */
   applied(change: AuditedChange, atMs: number): void {
-    const { index } = change;
-    if (index <= this.#written) return;
-    const text = `{"v":1,"time":"${timeText(atMs)}","type":"change",${lineText(change).slice(1)}`;
+    if (change.index <= this.#written) return;
     this.#publishing ??= setTimeout(() => this.#publish(), UNPUBLISHED.ms);
-    if (this.#unpublished.push(text) >= UNPUBLISHED.lines) this.#publish();
-    // A host that catches up may apply more than the limit in one turn. Only a failing disk is a reason to drop lines.
-    if (this.#waiting.length < WAITING_MAX || this.batches.failure === undefined) {
-      this.#waiting.push({ index, text });
-    } else this.#jump({ after: index - 1, to: index, reason: 'unrecorded' });
+    if (this.#unpublished.push({ change, atMs }) >= UNPUBLISHED.lines) this.#publish();
     this.batches.soon();
   }
 
   #publish(): void {
     clearTimeout(this.#publishing);
     this.#publishing = undefined;
-    if (this.#unpublished.length > 0) this.#parts.publish(this.#unpublished.splice(0));
+    if (this.#unpublished.length === 0) return;
+    const lines = this.#unpublished.splice(0).map(({ change, atMs }) => {
+      const { index } = change;
+      const text = `{"v":1,"time":"${timeText(atMs)}","type":"change",${lineText(change).slice(1)}`;
+      // A host that catches up may apply more than the limit in one turn. Only a failing disk is a reason to drop lines.
+      if (this.#waiting.length < WAITING_MAX || this.batches.failure === undefined) this.#waiting.push({ index, text });
+      else this.#jump({ after: index - 1, to: index, reason: 'unrecorded' });
+      return text;
+    });
+    this.#parts.publish(lines);
   }
 
   skipped(after: number, to: number): void {
+    this.#publish();
     this.#jump({ after, to, reason: 'snapshot' });
     this.batches.soon();
   }
