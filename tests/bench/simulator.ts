@@ -5,10 +5,10 @@
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { tuneEngine } from '@n3x/sim/engine';
 import { PROFILES } from '@n3x/sim/profiles/profile';
 import { simulate } from '@n3x/sim/simulator';
 import { WORKLOADS } from '@n3x/sim/workloads/workloads';
-import { enlargeYoungGeneration } from '@n3x/sim/young-generation';
 import type { Figure } from './figure.ts';
 import { median, round } from './statistics.ts';
 
@@ -71,7 +71,7 @@ function spread(name: string, unit: string, values: readonly number[], aim?: str
 /** Virtual seconds per second, events per second, and the heap during a long run. */
 export async function benchSimulator(): Promise<Figure[]> {
   const collect = collector();
-  enlargeYoungGeneration();
+  tuneEngine();
   run(0, WARM_UP_MS);
   const runs = SEEDS.map((seed) => run(seed, RUN_MS));
   const heapMib: number[] = [];

@@ -1,8 +1,9 @@
 /** The program's entry point. Connects {@link run} to this process. */
-import { run } from './program.ts';
-import { enlargeYoungGeneration } from './young-generation.ts';
 
-enlargeYoungGeneration();
+import { tuneEngine } from './engine.ts';
+import { run } from './program.ts';
+
+tuneEngine();
 
 // A reader may close the pipe early, like `head`. That is not a failure.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
