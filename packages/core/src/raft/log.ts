@@ -2,9 +2,9 @@
  * The log as the protocol sees it: the entries in the storage, then the entries that are not durable yet, with the
  * commit and apply positions. Invariant: `applied <= applying <= committed <= lastIndex`.
  */
-import { assert } from '../base/assert.ts';
+import { assert, InvariantError } from '../base/assert.ts';
 import { entriesSize, entrySize } from './entry-size.ts';
-import type { Entry, LogIndex, RaftStorage, SnapshotMeta, Term } from './types.ts';
+import { type Entry, type LogIndex, NO_ENTRIES, type RaftStorage, type SnapshotMeta, type Term } from './types.ts';
 import { Unstable, type UnstableImage } from './unstable.ts';
 
 /** Log positions and entries that are not in the storage, as plain data. */
@@ -85,7 +85,8 @@ export class RaftLog {
   append(entries: readonly Entry[]): LogIndex {
     const first = entries[0];
     if (first === undefined) return this.lastIndex();
-    assert(first.index > this.committed, `entry ${first.index} would replace a committed one (${this.committed})`);
+    if (!(first.index > this.committed))
+      throw new InvariantError(`entry ${first.index} would replace a committed one (${this.committed})`);
     this.unstable.truncateAndAppend(entries);
     return this.lastIndex();
   }
@@ -140,7 +141,8 @@ export class RaftLog {
   /** Raises the commit index, which must be within the log. */
   commitTo(index: LogIndex): void {
     if (index <= this.committed) return;
-    assert(index <= this.lastIndex(), `commit ${index} is beyond the log's end ${this.lastIndex()}`);
+    if (!(index <= this.lastIndex()))
+      throw new InvariantError(`commit ${index} is beyond the log's end ${this.lastIndex()}`);
     this.committed = index;
   }
 
@@ -154,7 +156,7 @@ export class RaftLog {
   /** Entries from `low` on, with at most `maxBytes` after the first; undefined when `low` is compacted. */
   entriesFrom(low: LogIndex, maxBytes: number): readonly Entry[] | undefined {
     const last = this.lastIndex();
-    if (low > last) return [];
+    if (low > last) return NO_ENTRIES;
     if (low < this.firstIndex()) return undefined;
     return this.slice(low, last + 1, maxBytes);
   }
@@ -198,14 +200,14 @@ export class RaftLog {
 
   /** Committed entries to hand out, limited by the payload already being applied. */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
-    if (!this.hasNextCommitted(allowUnstable)) return [];
+    if (!this.hasNextCommitted(allowUnstable)) return NO_ENTRIES;
     const budget = this.#maxApplyingBytes - this.#applyingBytes;
     return this.slice(this.applying + 1, this.maxAppliable(allowUnstable) + 1, budget);
   }
 
   /** Records that entries up to `index`, with `bytes` of payload, were handed out. */
   acceptApplying(index: LogIndex, bytes: number, allowUnstable: boolean): void {
-    assert(index <= this.committed, `applying ${index} beyond commit ${this.committed}`);
+    if (!(index <= this.committed)) throw new InvariantError(`applying ${index} beyond commit ${this.committed}`);
     this.applying = index;
     this.#applyingBytes += bytes;
     // If this stopped before the last appliable entry, the next one did not fit.
@@ -214,10 +216,8 @@ export class RaftLog {
 
   /** Records that the state machine has applied everything up to `index`, which frees `bytes` of payload. */
   appliedTo(index: LogIndex, bytes: number): void {
-    assert(
-      index >= this.applied && index <= this.committed,
-      `applied ${index} is not in [${this.applied}, ${this.committed}]`,
-    );
+    if (!(index >= this.applied && index <= this.committed))
+      throw new InvariantError(`applied ${index} is not in [${this.applied}, ${this.committed}]`);
     this.applied = index;
     this.applying = Math.max(this.applying, index);
     this.#applyingBytes = Math.max(this.#applyingBytes - bytes, 0);

@@ -1,5 +1,5 @@
 /** A storage in memory. Used in tests and the simulator, and as a read cache in front of a durable storage. */
-import { assert } from '../base/assert.ts';
+import { InvariantError } from '../base/assert.ts';
 import { fittingCount } from './entry-size.ts';
 import {
   type ConfState,
@@ -105,8 +105,9 @@ export class MemoryStorage implements RaftStorage {
     if (first === undefined || last === undefined || last.index <= this.#beforeIndex) return;
     const fresh = first.index > this.#beforeIndex ? entries : entries.slice(this.firstIndex() - first.index);
     const start = fresh[0]?.index ?? this.firstIndex();
-    assert(start <= this.lastIndex() + 1, `a gap in the stored log: ${start} after ${this.lastIndex()}`);
-    this.#entries.length = this.#head + start - this.firstIndex();
+    if (!(start <= this.lastIndex() + 1))
+      throw new InvariantError(`a gap in the stored log: ${start} after ${this.lastIndex()}`);
+    if (start <= this.lastIndex()) this.#entries.length = this.#head + start - this.firstIndex();
     for (const entry of fresh) this.#entries.push(entry);
   }
 

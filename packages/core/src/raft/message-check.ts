@@ -10,8 +10,8 @@ import {
   type SnapshotMeta,
 } from './types.ts';
 
-/** Why the node `self` must ignore `m`; undefined when it may process it. `isPeer` tells whether a node is a member. */
-export function findFault(m: Message, self: NodeId, isPeer: (id: NodeId) => boolean): IgnoreReason | undefined {
+/** Why the node `self` must ignore `m`; undefined when it may process it. */
+export function findFault(m: Message, self: NodeId, members: ReadonlyMap<NodeId, unknown>): IgnoreReason | undefined {
   if (m.to !== self) return 'misaddressed';
   if (!isCount(m.term)) return 'malformed';
   const fromStorage = m.from === LOCAL_APPEND || m.from === LOCAL_APPLY;
@@ -35,7 +35,7 @@ export function findFault(m: Message, self: NodeId, isPeer: (id: NodeId) => bool
   }
   if (fromStorage || (m.from === self && !mayComeFromItself(m))) return 'malformed';
   if (!isWellFormed(m)) return 'malformed';
-  return isAnswer(m) && !isPeer(m.from) ? 'unknownPeer' : undefined;
+  return isAnswer(m) && !members.has(m.from) ? 'unknownPeer' : undefined;
 }
 
 /**

@@ -2,7 +2,7 @@
  * The state of a node, and the operations that all parts share: sending, changing roles and appending own entries. The
  * rules of the protocol are in the modules next to this one, as functions on this state, with one topic each.
  */
-import { assert } from '../base/assert.ts';
+import { assert, InvariantError } from '../base/assert.ts';
 import type { RaftConfig } from './config.ts';
 import { entriesSize } from './entry-size.ts';
 import type { IgnoreReason, RaftEvent } from './events.ts';
@@ -87,7 +87,7 @@ export class NodeState {
 
   /** Queues a message that may be sent before anything is written. */
   send(message: Message): void {
-    assert(message.to !== this.id, `${message.type} to oneself`);
+    if (message.to === this.id) throw new InvariantError(`${message.type} to oneself`);
     this.messages.push(message);
   }
 
@@ -219,12 +219,16 @@ export class NodeState {
     this.uncommittedBytes += size;
     const { term } = this;
     const first = this.log.lastIndex() + 1;
-    const entries = proposed.map(
-      (entry, i): Entry =>
+    // Optimized code gives the result of `map` another shape, and V8 would then compile all readers of entries again.
+    const entries: Entry[] = [];
+    for (const entry of proposed) {
+      const index = first + entries.length;
+      entries.push(
         entry.type === 'normal'
-          ? { type: 'normal', term, index: first + i, data: entry.data }
-          : { type: 'confChange', term, index: first + i, change: entry.change },
-    );
+          ? { type: 'normal', term, index, data: entry.data }
+          : { type: 'confChange', term, index, change: entry.change },
+      );
+    }
     const last = this.log.append(entries);
     this.acknowledge(this.id, last);
     return true;

@@ -82,6 +82,16 @@ export class RawNode {
     return this.#state.role;
   }
 
+  /** The target of the current leadership transfer; zero when there is none. */
+  get leadTransferee(): NodeId {
+    return this.#state.leadTransferee;
+  }
+
+  /** Like `progress` in {@link status}, without a copy. It is valid until the next input. */
+  get matches(): ReadonlyMap<NodeId, { readonly match: LogIndex }> {
+    return this.#state.role === 'leader' ? this.#state.tracker.direct : new Map();
+  }
+
   /** The commit index. */
   get committed(): LogIndex {
     return this.#state.log.committed;
@@ -177,7 +187,7 @@ export class RawNode {
   /** Processes a message from another node or the storage. An unexpected message has no effect. */
   step(message: Message): StepResult {
     const r = this.#state;
-    const reason = findFault(message, r.id, (id) => r.tracker.progress.has(id));
+    const reason = findFault(message, r.id, r.tracker.progress);
     if (reason !== undefined) {
       r.ignore(message, reason);
       return { status: 'ignored', reason };
@@ -287,8 +297,7 @@ export class RawNode {
   ready(): Ready {
     assert(!this.#awaitsAdvance, 'ready() before advance()');
     startReadRound(this.#state);
-    const { ready, localSteps } = takeReady(this.#state, this.#handed);
-    this.#localSteps = localSteps;
+    const ready = takeReady(this.#state, this.#handed, this.#localSteps);
     this.#awaitsAdvance = !this.#state.config.asyncStorageWrites;
     return ready;
   }

@@ -18,6 +18,8 @@ import {
 /** A type under construction. Optional fields are set one by one, because that is faster than spreading. */
 type Fillable<T> = { -readonly [K in keyof T]: T[K] };
 
+const NO_READS: Ready['readStates'] = [];
+
 /** The state that was handed out last, for detecting changes. */
 export interface Handed {
   soft: SoftState;
@@ -40,8 +42,8 @@ export function hasReady(r: NodeState, handed: Handed): boolean {
   );
 }
 
-/** Hands out all work. In sync mode, `advance` steps the messages in `localSteps`. */
-export function takeReady(r: NodeState, handed: Handed): { readonly ready: Ready; readonly localSteps: Message[] } {
+/** Hands out all work. In sync mode, it adds the messages that `advance` must step to `localSteps`. */
+export function takeReady(r: NodeState, handed: Handed, localSteps: Message[]): Ready {
   const async = r.config.asyncStorageWrites;
   const soft = sameSoftState(r, handed.soft) ? handed.soft : r.softState();
   const hard = sameHardState(r, handed.hard) ? handed.hard : r.hardState();
@@ -55,9 +57,9 @@ export function takeReady(r: NodeState, handed: Handed): { readonly ready: Ready
   const responses = r.messagesAfterAppend;
   const appended = appendResponse(r, snapshot);
   const applied = applyResponse(r, committedEntries);
-  const localSteps: Message[] = [];
   if (async) {
     if (entries.length > 0 || changedHard !== undefined || snapshot !== undefined || responses.length > 0) {
+      r.messagesAfterAppend = [];
       // The node's own acknowledgements go first, because the entries are still in memory.
       if (appended !== undefined) responses.push(appended);
       const term = changedHard?.term ?? 0;
@@ -80,23 +82,24 @@ export function takeReady(r: NodeState, handed: Handed): { readonly ready: Ready
   } else {
     // The driver writes before it sends, so these messages can go along. Messages to this node wait for `advance`.
     for (const message of responses) (message.to === r.id ? localSteps : messages).push(message);
+    r.messagesAfterAppend = [];
     if (appended !== undefined) localSteps.push(appended);
     if (applied !== undefined) localSteps.push(applied);
   }
 
-  const ready: Fillable<Ready> = { readStates: r.readStates, entries, committedEntries, messages, mustSync };
+  const readStates = r.readStates.length === 0 ? NO_READS : r.readStates;
+  const ready: Fillable<Ready> = { readStates, entries, committedEntries, messages, mustSync };
   if (soft !== handed.soft) ready.softState = soft;
   if (changedHard !== undefined) ready.hardState = changedHard;
   if (snapshot !== undefined) ready.snapshot = snapshot;
   handed.soft = soft;
   handed.hard = hard;
-  r.readStates = [];
+  if (readStates.length > 0) r.readStates = [];
   r.messages = [];
-  r.messagesAfterAppend = [];
   r.log.unstable.acceptInProgress();
   const last = committedEntries.at(-1);
   if (last !== undefined) r.log.acceptApplying(last.index, entriesSize(committedEntries), !async);
-  return { ready, localSteps };
+  return ready;
 }
 
 /**

@@ -2,7 +2,7 @@
 import { entriesSize } from './entry-size.ts';
 import type { NodeState } from './node-state.ts';
 import type { Progress } from './tracker/progress.ts';
-import { type Entry, type NodeId, RaftStorageError, type SnapshotMeta } from './types.ts';
+import { type Entry, NO_ENTRIES, type NodeId, RaftStorageError, type SnapshotMeta } from './types.ts';
 
 /**
  * Sends `to` the next entries and the commit index, if flow control allows it. `evenIfEmpty` also allows a message
@@ -37,8 +37,6 @@ export function sendAppend(r: NodeState, to: NodeId, evenIfEmpty: boolean): bool
   progress.sentCommit(r.log.committed);
   return true;
 }
-
-const NO_ENTRIES: readonly Entry[] = [];
 
 /**
  * Offers a snapshot to a follower that needs compacted entries. Silent followers get none, because they could not

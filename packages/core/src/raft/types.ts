@@ -65,6 +65,9 @@ export interface ConfChangeEntry extends EntryPosition {
 /** An entry of the log. */
 export type Entry = NormalEntry | ConfChangeEntry;
 
+/** An empty list that everyone shares. */
+export const NO_ENTRIES: readonly Entry[] = [];
+
 /** State that must be durable before a message that depends on it is sent (thesis figure 3.1, persistent state). */
 export interface HardState {
   readonly term: Term;

@@ -2,9 +2,9 @@
  * The part of the log that is not durable yet: a snapshot to install, entries to append, and how much of it was handed
  * out for writing. Entries stay here until the storage confirms exactly them, and not an earlier version.
  */
-import { assert } from '../base/assert.ts';
+import { InvariantError } from '../base/assert.ts';
 import { fittingCount } from './entry-size.ts';
-import type { Entry, LogIndex, SnapshotMeta, Term } from './types.ts';
+import { type Entry, type LogIndex, NO_ENTRIES, type SnapshotMeta, type Term } from './types.ts';
 
 /** Minimum length at which the consumed front of the array is removed, once it is half of the array. Amortised O(1). */
 const TRIM_AT = 1024;
@@ -64,7 +64,7 @@ export class Unstable {
 
   /** Entries that have not been handed out for writing. */
   nextEntries(): readonly Entry[] {
-    return this.hasNextEntries() ? this.#entries.slice(this.#head + this.#offsetInProgress - this.#offset) : [];
+    return this.hasNextEntries() ? this.#entries.slice(this.#head + this.#offsetInProgress - this.#offset) : NO_ENTRIES;
   }
 
   /** Whether there are entries that have not been handed out. */
@@ -142,7 +142,7 @@ export class Unstable {
       this.#offsetInProgress = first.index;
       return;
     }
-    assert(first.index <= end, `a gap in the log: ${first.index} after ${end - 1}`);
+    if (!(first.index <= end)) throw new InvariantError(`a gap in the log: ${first.index} after ${end - 1}`);
     if (first.index < end) {
       // Entries from here on must be written again, even if they were already handed out.
       this.#entries.length = this.#head + first.index - this.#offset;
@@ -153,7 +153,8 @@ export class Unstable {
 
   /** Entries in `[low, high)`: at least one if the range is not empty, and at most `maxBytes` after the first. */
   slice(low: LogIndex, high: LogIndex, maxBytes: number): readonly Entry[] {
-    assert(low >= this.#offset && high <= this.#offset + this.length, `[${low}, ${high}) is not in the unstable log`);
+    if (!(low >= this.#offset && high <= this.#offset + this.length))
+      throw new InvariantError(`[${low}, ${high}) is not in the unstable log`);
     const start = this.#head + low - this.#offset;
     const count = fittingCount(this.#entries, start, start + (high - low), maxBytes);
     return this.#entries.slice(start, start + count);
