@@ -44,6 +44,8 @@ const POLL_TICKS = 10;
 
 /** When a worker runs, apart from news of its driver. */
 export interface Schedule {
+  /** A port that not every host has. Without it, the worker gets no inputs and never runs. */
+  readonly needs?: keyof Ports;
   /** Ticks between two runs without news: a report may be lost, and a delay may be over. Default: 10. */
   readonly pollTicks?: number;
   /** Fewest ticks between two runs. Default: 0. */
@@ -77,6 +79,11 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
 
   constructor(host: WorkerHost<Port>) {
     this.host = host;
+  }
+
+  /** The port without which it has no work, if not every host has that port. */
+  get needs(): keyof Ports | undefined {
+    return this.schedule.needs;
   }
 
   /** Gets every input from the drivers, also the inputs for other workers. */
@@ -147,6 +154,8 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
 
   /** The actions in progress, by lane. Of two in one lane, the later one counts. */
   protected lanes(laneOf: (action: Action) => string): Map<string, Action> {
-    return new Map([...this.running.values()].map((action) => [laneOf(action), action]));
+    const lanes = new Map<string, Action>();
+    for (const action of this.running.values()) lanes.set(laneOf(action), action);
+    return lanes;
   }
 }

@@ -177,16 +177,22 @@ export class HostLease {
    */
   wantsArmed(appliedIndex: number, nowMs: number, isRestarting = false): number | undefined {
     const isSteady = this.#judgeRenewals(nowMs);
-    const isUsable = ({ index }: Granted): boolean => index <= appliedIndex;
-    const granted =
-      this.#granted === null || isUsable(this.#granted) ? this.#granted : this.#earlier.findLast(isUsable);
-    if (granted == null || this.#arming !== null) return undefined;
+    const granted = this.#usable(appliedIndex);
+    if (granted === null || this.#arming !== null) return undefined;
     if (granted.deadlineMs <= nowMs) return undefined;
     const staysFormer = isRestarting && !isSteady && this.#formerMs > granted.deadlineMs;
     const deadlineMs = staysFormer ? this.#formerMs : granted.deadlineMs;
     if (deadlineMs === this.#armedMs || (deadlineMs < this.#armedMs && !this.isFormer)) return undefined;
     this.#arming = deadlineMs;
     return deadlineMs;
+  }
+
+  /** The latest grant for which the state is new enough. */
+  #usable(appliedIndex: number): Granted | null {
+    if (this.#granted === null || this.#granted.index <= appliedIndex) return this.#granted;
+    let usable: Granted | null = null;
+    for (const granted of this.#earlier) if (granted.index <= appliedIndex) usable = granted;
+    return usable;
   }
 
   /** Whether this run has renewed its own lease in time, with a renewal to spare, for as long as a lease lasts. */

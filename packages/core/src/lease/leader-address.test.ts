@@ -7,14 +7,13 @@ const ADDRESS = '192.0.2.254';
 class Host {
   readonly holds: [string, number][] = [];
   readonly questions: ((isProven: boolean) => void)[] = [];
-  readonly #address = new LeaderAddress();
+  readonly #address = new LeaderAddress({
+    prove: (done) => void this.questions.push(done),
+    hold: (one, untilMs) => void this.holds.push([one, untilMs]),
+  });
 
   at(nowMs: number, isLeader = true, address: string | undefined = ADDRESS): this {
-    this.#address.run({
-      ...{ address, isLeader, nowMs },
-      prove: (done) => void this.questions.push(done),
-      hold: (one, untilMs) => void this.holds.push([one, untilMs]),
-    });
+    this.#address.run(address, isLeader, nowMs);
     return this;
   }
 }

@@ -12,13 +12,8 @@ const LATE_MS = 1_000;
 /** A new leader waits this long, in ms. */
 export const WAIT_MS = Math.ceil(leaderLimitMs(HOLD_MS) + LATE_MS);
 
-/** Input of a run. */
-export interface AddressRun {
-  /** The address; undefined when the cluster has none. */
-  readonly address: string | undefined;
-  readonly isLeader: boolean;
-  /** The clock of leases. */
-  readonly nowMs: number;
+/** What the address needs from its host. */
+export interface AddressParts {
   /** Asks a majority whether this host still leads. Tells once, or never. */
   readonly prove: (done: (isProven: boolean) => void) => void;
   /** Gives the host the address until this time. At 0 it loses the address. */
@@ -27,27 +22,39 @@ export interface AddressRun {
 
 /** This host's part in the address of the cluster. */
 export class LeaderAddress {
+  readonly #parts: AddressParts;
   #officeMs: number | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
   #held: string | undefined;
 
-  /** Asks for proof when it is due, and gives up the address without one. */
-  run({ address, isLeader, nowMs, prove, hold }: AddressRun): void {
+  constructor(parts: AddressParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Asks for proof when it is due, and gives up the address without one. `address` is undefined when the cluster has
+   * none. `nowMs` is the clock of leases.
+   */
+  run(address: string | undefined, isLeader: boolean, nowMs: number): void {
     if (!isLeader) this.#officeMs = undefined;
     else this.#officeMs ??= nowMs;
     if (this.#held !== undefined && (!isLeader || this.#held !== address)) {
-      hold(this.#held, 0);
+      this.#parts.hold(this.#held, 0);
       this.#held = undefined;
     }
     if (address === undefined || this.#officeMs === undefined) return;
     if (nowMs - this.#officeMs < WAIT_MS || nowMs - this.#askedMs < RENEW_MS) return;
-    const [askedMs, officeMs] = [nowMs, this.#officeMs];
+    this.#ask(address, nowMs);
+  }
+
+  #ask(address: string, askedMs: number): void {
+    const officeMs = this.#officeMs;
     this.#askedMs = askedMs;
-    prove((isProven) => {
+    this.#parts.prove((isProven) => {
       // It may have lost its office meanwhile, and got it again.
       if (!isProven || this.#officeMs !== officeMs) return;
       this.#held = address;
-      hold(address, askedMs + HOLD_MS);
+      this.#parts.hold(address, askedMs + HOLD_MS);
     });
   }
 }

@@ -88,6 +88,7 @@ export class LeaseKeeper {
   clock(nowMs: number): void {
     this.#nowMs = nowMs;
     if (this.#inOffice) this.#officeSinceMs ??= nowMs;
+    if (this.#restarts.size === 0) return;
     for (const [index, sinceMs] of this.#restarts) if (sinceMs === null) this.#restarts.set(index, nowMs);
   }
 

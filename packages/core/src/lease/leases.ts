@@ -18,6 +18,7 @@ import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { FROZEN } from '../model/frozen.ts';
+import type { Host } from '../model/host.ts';
 import { holderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
 import type { RestartCause } from '../model/restarting.ts';
 import { isFenced } from '../model/vm.ts';
@@ -30,8 +31,6 @@ import { type LeaseDecision, LeaseKeeper } from './lease-keeper.ts';
 import { needsLease, plannedWork } from './planned-work.ts';
 import { RestartLease, type RestartLeaseState } from './restart-lease.ts';
 
-type LeasePorts = Pick<Ports, 'fence' | 'journal'> & { readonly transport: Pick<Ports['transport'], 'send'> };
-
 /** What leases need to know of this host's part in the Raft group. */
 export interface Leadership {
   readonly isLeader: boolean;
@@ -41,26 +40,27 @@ export interface Leadership {
   readonly node: { readonly role: string; readonly term: Term; readonly lastIndex: LogIndex };
 }
 
-/** Input of a run. */
-export interface LeaseRun {
-  readonly state: ClusterState;
+/** What leases need from their host. */
+export interface LeaseParts extends Pick<Ports, 'fence' | 'journal'> {
   readonly leadership: Leadership;
-  /** The leader that this host hears from. */
-  readonly leader: NodeId;
+  readonly send: Ports['transport']['send'];
   /** Asks a majority whether this host is still leader. A call of `proved` or `notProved` follows. */
   readonly proveLeadership: () => void;
-  /** Whether the state was confirmed to be current. */
-  readonly current: boolean;
-  /** Whether an operator has said that all other hosts are off. */
-  readonly runsAlone: boolean;
   /** Proposes a command unless one with the same key is in progress. */
   readonly propose: (key: string, command: Command) => void;
+}
+
+/** The options of the same names in `LoopOptions`. */
+interface LeaseOptions {
+  readonly hostId: NodeId;
+  readonly bootId: string;
+  readonly fencedUntilMs?: number;
 }
 
 /** The leases of one run of a host's daemon. */
 export class Leases {
   readonly #hostId: NodeId;
-  readonly #ports: LeasePorts;
+  readonly #parts: LeaseParts;
   readonly #own: HostLease;
   readonly #keeper = new LeaseKeeper();
   readonly #restart: RestartLease;
@@ -70,20 +70,26 @@ export class Leases {
   #isNeeded = false;
   #lateGrants = 0;
   #work: RestartCause | undefined;
+  /** This host in the state of the last run. */
+  #self: Host | undefined;
 
-  /** `fencedUntilMs` is the option of the same name in `LoopOptions`. */
-  constructor(hostId: NodeId, bootId: string, ports: LeasePorts, fencedUntilMs?: number) {
+  constructor({ hostId, bootId, fencedUntilMs }: LeaseOptions, parts: LeaseParts) {
     this.#hostId = hostId;
-    this.#ports = ports;
+    this.#parts = parts;
     this.#own = new HostLease(bootId, fencedUntilMs);
     this.#restart = new RestartLease(hostId, bootId);
   }
 
-  /** The lease as workers need it. For `runsAlone`, see {@link LeaseRun}. */
+  /** The lease as workers need it. For `runsAlone`, see {@link run}. */
   view(state: ClusterState, runsAlone: boolean): LeaseState {
     const isShutDown = state.host(this.#hostId)?.shutdownIndex !== undefined && !runsAlone;
     const { untilMs, problem } = this.#own;
     return { nowMs: this.#nowMs, untilMs, problem, isShutDown, isBroken: this.#own.isBroken(this.#nowMs) };
+  }
+
+  /** The time of the last {@link clock}. */
+  get nowMs(): number {
+    return this.#nowMs;
   }
 
   /** Whether this host had fenced VMs at the last run. */
@@ -148,13 +154,17 @@ export class Leases {
   /** Handles the answer of the dead-man's switch. True when it changes which VMs may run. */
   armed(deadlineMs: number, outcome: FenceOutcome): boolean {
     const held = this.#own.untilMs > this.#nowMs;
-    if (!outcome.ok) this.#ports.journal.log('warn', 'fence.failed', { message: outcome.message });
+    if (!outcome.ok) this.#parts.journal.log('warn', 'fence.failed', { message: outcome.message });
     this.#own.armed(deadlineMs, outcome.ok ? null : outcome.message);
     return !held || !outcome.ok;
   }
 
-  /** Sends a renewal, arms the switch and asks for proof of leadership, whichever is due. */
-  run({ state, leadership, leader, proveLeadership, current, runsAlone, propose }: LeaseRun): void {
+  /**
+   * Sends a renewal, arms the switch and asks for proof of leadership, whichever is due. This host hears from `leader`.
+   * `current`: the state was confirmed to be current. `runsAlone`: an operator has said that all other hosts are off.
+   */
+  run(state: ClusterState, leader: NodeId, current: boolean, runsAlone: boolean): void {
+    const { leadership, proveLeadership, propose } = this.#parts;
     if (leader !== this.#leader) {
       this.#leader = leader;
       this.#lateGrants = 0;
@@ -165,25 +175,27 @@ export class Leases {
     if (request !== undefined && leader === this.#hostId) this.#keeper.renewal(leader, request);
     else if (request !== undefined) {
       const tellsDisk = leadership.isDiskSlow && inForce(state, 6);
-      this.#ports.transport.send(leader, tellsDisk ? { ...request, isDiskSlow: true } : request);
+      this.#parts.send(leader, tellsDisk ? { ...request, isDiskSlow: true } : request);
     }
     if (leadership.isLeader && this.#keeper.wantsProof(leadership.node.term)) proveLeadership();
     const { voters } = leadership.applied.confState;
     this.#readState(state, voters);
-    const [isNeeded, work] = [this.#isNeeded, this.#work];
-    this.#restart.run({ state, lease: this.#own, voters, isNeeded, work, nowMs: this.#nowMs, current, propose });
+    const isNeeded = this.#isNeeded;
+    const work = this.#work;
+    if (work !== undefined || this.#restart.isInUse(this.#self))
+      this.#restart.run({ state, lease: this.#own, voters, isNeeded, work, nowMs: this.#nowMs, current, propose });
     // Only an attempt shows that a broken switch works again.
     if (!isNeeded && !this.#own.isFormer && !this.#own.isBroken(this.#nowMs)) return;
-    const isRestarting = state.host(this.#hostId)?.restarting !== undefined;
+    const isRestarting = this.#self?.restarting !== undefined;
     const deadlineMs = this.#own.wantsArmed(leadership.applied.index, this.#nowMs, isRestarting);
-    if (deadlineMs !== undefined) this.#ports.fence.arm(deadlineMs);
+    if (deadlineMs !== undefined) this.#parts.fence.arm(deadlineMs);
   }
 
   /**
    * Confirms that this host was leader at some time after the proof was requested. The waiting hosts get their leases.
    */
-  proved(state: ClusterState, leadership: Leadership, inFlight: ReadonlySet<string>): void {
-    const { node } = leadership;
+  proved(state: ClusterState, inFlight: ReadonlySet<string>): void {
+    const { node } = this.#parts.leadership;
     if (node.role !== 'leader') {
       this.#keeper.notProved();
       return;
@@ -199,8 +211,8 @@ export class Leases {
   }
 
   /** The leader's decisions about expired leases. An awaited host keeps its VMs. */
-  plan(state: ClusterState, leadership: Leadership, isAwaited?: (id: NodeId) => boolean): LeaseDecision[] {
-    return this.#keeper.plan(state, leadership.node.term, isAwaited);
+  plan(state: ClusterState, isAwaited?: (id: NodeId) => boolean): LeaseDecision[] {
+    return this.#keeper.plan(state, this.#parts.leadership.node.term, isAwaited);
   }
 
   /**
@@ -230,7 +242,7 @@ export class Leases {
 
   #grant(to: NodeId, message: LeaseGrantMessage): void {
     if (to === this.#hostId) this.#own.granted(message);
-    else this.#ports.transport.send(to, message);
+    else this.#parts.send(to, message);
   }
 
   /** Only a host with fenced VMs needs the switch. */
@@ -238,6 +250,7 @@ export class Leases {
     if (!this.#isStateNew) return;
     this.#isStateNew = false;
     this.#keeper.learn(state);
+    this.#self = state.host(this.#hostId);
     this.#isNeeded = needsLease(state, this.#hostId);
     this.#work = this.#isNeeded ? plannedWork(state, this.#hostId, voters) : undefined;
   }

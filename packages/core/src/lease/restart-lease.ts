@@ -8,6 +8,7 @@
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import type { Host } from '../model/host.ts';
 import { restartLimits } from '../model/restart-lease.ts';
 import type { RestartCause } from '../model/restarting.ts';
 import type { NodeId } from '../raft/types.ts';
@@ -65,6 +66,8 @@ export class RestartLease {
   /** The request with which this run ends, and the latest one for work that it outlasts. */
   #last: Request | null = null;
   #meanwhile: Request | null = null;
+  /** From the first request for such work until its promise is given up. */
+  #isStaying = false;
   #state: RestartLeaseState = 'none';
   /** Since when the other hosts have their promises; null while some lack them. */
   #coveredMs: number | null = null;
@@ -94,6 +97,13 @@ export class RestartLease {
   guestsOff(): void {
     this.#areGuestsOff = this.#last?.cause === 'shutdown';
     this.#holdsQuorum = this.#areGuestsOff;
+  }
+
+  /** Whether a run may have something to do although no work is planned. `self` is this host in the state. */
+  isInUse(self: Host | undefined): boolean {
+    return (
+      this.#last !== null || this.#isStaying || self?.restarting !== undefined || self?.shutdownIndex !== undefined
+    );
   }
 
   /** Asks for the lease, accepts it, or ends the restart, whichever is due. */
@@ -168,9 +178,11 @@ export class RestartLease {
     let request = this.#meanwhile;
     if (work === undefined) {
       this.#meanwhile = null;
-      if (lease.standDown()) this.#return(look);
+      this.#isStaying = !lease.standDown();
+      if (!this.#isStaying) this.#return(look);
       return;
     }
+    this.#isStaying = true;
     // Work may last longer than one promise.
     const isHalfOver = request?.deadlineMs != null && 2 * nowMs > request.askedMs + request.deadlineMs;
     if (request === null || request.cause !== work || isHalfOver) {

@@ -69,7 +69,10 @@ export class HostLoop {
   readonly #control: LeaderControl;
   readonly #succession: Succession;
   readonly #leases: Leases;
-  readonly #address = new LeaderAddress();
+  readonly #address = new LeaderAddress({
+    prove: (done) => this.#askMajority(done),
+    hold: (address, untilMs) => this.#ports.networks.hold(address, untilMs),
+  });
   readonly #introductions: Introductions;
   readonly #screening: Screening;
   readonly #alone: Alone;
@@ -100,9 +103,6 @@ export class HostLoop {
     this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
     const offer = (key: string, command: Command): void => this.#own.offer(key, command, this.#nowMs);
     this.#workers = new Workers({ id: options.hostId, ports, offer });
-    const send: Ports['transport']['send'] = (to, message) => this.#relays.send(to, message);
-    this.#leases = new Leases(options.hostId, options.bootId, { ...ports, transport: { send } }, options.fencedUntilMs);
-    this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
     this.#succession = new Succession(options, ports);
     this.#consensus = new Consensus(options, ports, stored, {
@@ -119,6 +119,12 @@ export class HostLoop {
         this.#nowMs - (this.#heard.at(peer) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs,
     });
     const [replica, consensus, introductions] = [this.#replica, this.#consensus, this.#introductions];
+    this.#leases = new Leases(options, {
+      ...{ fence: ports.fence, journal, leadership: consensus, propose: offer },
+      send: (to, message) => this.#relays.send(to, message),
+      proveLeadership: () => this.#proveLeadership(),
+    });
+    this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
     this.#screening = new Screening({ replica, consensus, introductions, journal });
     this.#alone = new Alone(consensus, replica, journal);
     this.#relays = new Relays(
@@ -261,7 +267,7 @@ export class HostLoop {
         this.#asked(input);
         return;
       case 'read':
-        this.#read(input.deadlineMs, (outcome) => this.#ports.client.readDone(input.id, outcome), input.id);
+        this.#readFor(input.id, input.deadlineMs);
         return;
       case 'cancel':
         this.#commands.cancel(input.id);
@@ -291,39 +297,21 @@ export class HostLoop {
 
   /** Does everything that follows from the inputs so far: proposals, writes, messages, answers and actions. */
   flush(): void {
+    const { state } = this;
+    const { isLeader } = this.#consensus;
     this.#relays.run(this.#leader);
-    if (this.#consensus.isLeader)
-      this.#control.run(this.state, this.#consensus, { nowMs: this.#nowMs, wallMs: this.#wallMs });
+    if (isLeader) this.#control.run(state, this.#consensus, this.#nowMs, this.#wallMs);
     const current = this.#current === 'yes';
     if (this.#quorum.isThere) this.#alone.led();
     const alone = !current && this.#alone.mayAct;
-    const turn = {
-      state: this.state,
-      current,
-      alone,
-      isLeader: this.#consensus.isLeader,
-      nowMs: this.#nowMs,
-      wallMs: this.#wallMs,
-      lease: this.#leases.view(this.state, this.#alone.isOrdered),
-    };
-    this.#workers.run(turn);
-    this.#leases.run({
-      state: this.state,
-      leadership: this.#consensus,
-      leader: this.#relays.following?.lastLeader ?? this.#leader,
-      proveLeadership: () => this.#proveLeadership(),
-      current,
-      runsAlone: this.#alone.isOrdered,
-      propose: (key, command) => this.#own.offer(key, command, this.#nowMs),
-    });
-    this.#address.run({
-      address: this.state.cluster?.settings.address || undefined,
-      isLeader: this.#consensus.isLeader,
-      nowMs: turn.lease.nowMs,
-      prove: (done) => this.#askMajority(done),
-      hold: (address, untilMs) => this.#ports.networks.hold(address, untilMs),
-    });
-    this.#propose();
+    const runsAlone = this.#alone.isOrdered;
+    if (this.#workers.needsRun(alone)) {
+      const lease = this.#leases.view(state, runsAlone);
+      this.#workers.run({ state, current, alone, isLeader, nowMs: this.#nowMs, wallMs: this.#wallMs, lease });
+    }
+    this.#leases.run(state, this.#relays.following?.lastLeader ?? this.#leader, current, runsAlone);
+    this.#address.run(state.cluster?.settings.address || undefined, isLeader, this.#leases.nowMs);
+    if (this.#quorum.isThere && (this.#own.hasQueued || this.#commands.hasUnproposed)) this.#propose();
     this.#askReads();
     this.#consensus.flush();
     this.#relays.flush();
@@ -403,18 +391,26 @@ export class HostLoop {
   #judgeQuorum(): void {
     this.#quorum.judge(this.#consensus, this.#leader, this.#nowMs);
     if (!this.#quorum.isThere) this.#current = 'no';
-    else if (this.#current === 'no') {
-      this.#current = 'asked';
-      this.#read(Number.POSITIVE_INFINITY, (outcome) => {
-        this.#current = outcome.type === 'ready' && this.#quorum.isThere ? 'yes' : 'no';
-        this.#workers.stateChanged();
-      });
-    }
+    else if (this.#current === 'no') this.#askCurrent();
   }
 
-  /** Reads what is committed now. Clients give the id by which they may cancel. */
-  #read(deadlineMs: number, done: (outcome: ReadOutcome) => void, id?: number): void {
-    this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done, ...(id === undefined ? {} : { id }) });
+  #askCurrent(): void {
+    this.#current = 'asked';
+    this.#read(Number.POSITIVE_INFINITY, (outcome) => {
+      this.#current = outcome.type === 'ready' && this.#quorum.isThere ? 'yes' : 'no';
+      this.#workers.stateChanged();
+    });
+  }
+
+  /** Reads what is committed now. */
+  #read(deadlineMs: number, done: (outcome: ReadOutcome) => void): void {
+    this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done });
+  }
+
+  /** The same for a client, which may cancel it by its id. */
+  #readFor(id: number, deadlineMs: number): void {
+    const done = (outcome: ReadOutcome): void => this.#ports.client.readDone(id, outcome);
+    this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done, id });
   }
 
   #prove(done: (outcome: ReadOutcome) => void): void {
@@ -432,13 +428,12 @@ export class HostLoop {
 
   #proveLeadership(): void {
     this.#prove((outcome) => {
-      if (outcome.type === 'ready') this.#leases.proved(this.state, this.#consensus, this.#own.keys());
+      if (outcome.type === 'ready') this.#leases.proved(this.state, this.#own.keys());
       else this.#leases.notProved();
     });
   }
 
   #propose(): void {
-    if (!this.#quorum.isThere || !(this.#own.hasQueued || this.#commands.hasUnproposed)) return;
     propose({
       consensus: this.#relays.following ?? this.#relays.intake ?? this.#consensus,
       state: this.state,

@@ -17,7 +17,6 @@ import { Rollouts } from '../control/rollouts.ts';
 import { SnapshotControl } from '../control/snapshots.ts';
 import { StandbyControl } from '../control/standby.ts';
 import { UnreachableSince } from '../control/unreachable-since.ts';
-import type { Clocks } from '../host/vm/want.ts';
 import type { Leases } from '../lease/leases.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type ConfState, type LogIndex, NONE, type NodeId } from '../raft/types.ts';
@@ -124,7 +123,7 @@ export class LeaderControl {
    * Decides and proposes. Waits until everything that earlier leaders committed is applied, so that it decides on the
    * latest state.
    */
-  run(state: ClusterState, consensus: Consensus, { nowMs, wallMs }: Pick<Clocks, 'nowMs' | 'wallMs'>): void {
+  run(state: ClusterState, consensus: Consensus, nowMs: number, wallMs: number): void {
     if (!this.#dirty || consensus.applied.term !== consensus.node.term) return;
     // Most controllers look at every host. In a large cluster or under load, that must not happen for every change.
     if (this.#ticks === 0 && (state.hostCount > this.#options.directHosts || consensus.load.isHigh)) return;
@@ -140,21 +139,20 @@ export class LeaderControl {
     this.relayed.look(state, nowMs);
     const view = this.#view(state, consensus, this.#leaderSinceMs, nowMs, wallMs);
     const isAwaited = (id: NodeId): boolean => this.relayed.isAwaited(state, id, nowMs);
-    for (const decision of this.#leases.plan(state, consensus, isAwaited))
-      this.#carryOut(decision, state, consensus, nowMs);
+    for (const decision of this.#leases.plan(state, isAwaited)) this.#carryOut(decision, state, consensus, nowMs);
     for (const controller of this.#controllers) {
       for (const decision of controller.plan(state, nowMs, view)) this.#carryOut(decision, state, consensus, nowMs);
     }
   }
 
   #view(state: ClusterState, consensus: Consensus, leaderSinceMs: number, nowMs: number, wallMs: number): LeaderView {
-    const { progress, committed, leadTransferee } = consensus.node.status();
+    const { matches: progress, committed, leadTransferee } = consensus.node;
     const peers = new Map<NodeId, PeerView>();
     const { confState } = consensus.applied;
     for (const id of [...progress.keys(), ...confState.learners.filter((one) => !progress.has(one))]) {
       if (id === this.#options.hostId) continue;
       const match = progress.get(id)?.match ?? this.relayed.applied.get(id) ?? 0;
-      const [lastHeardMs, heardSinceMs] = [this.#heard.at(id), this.#heard.since(id)];
+      const lastHeardMs = this.#heard.at(id);
       const isHeard = lastHeardMs !== null && nowMs - lastHeardMs <= CONTROL_OPTIONS.lostAfterMs;
       const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs);
       const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
@@ -165,7 +163,7 @@ export class LeaderControl {
         match,
         isRelayed,
         lastHeardMs,
-        heardSinceMs,
+        heardSinceMs: this.#heard.since(id),
         behind,
         unreachableSinceMs: this.#reachability.of(id),
       });

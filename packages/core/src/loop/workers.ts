@@ -18,7 +18,7 @@ import type { FindWorker, Ticks, WholeTurn, Worker, WorkerHost } from '../host/w
 import type { DriverInput } from '../ports/driver-input.ts';
 
 /** What the loop needs of a worker. */
-type AnyWorker = Pick<Worker<never, never, WholeTurn>, 'handle' | 'stateChanged' | 'ticks' | 'run'>;
+type AnyWorker = Pick<Worker<never, never, WholeTurn>, 'needs' | 'handle' | 'stateChanged' | 'ticks' | 'run'>;
 
 /** They run in this order. VMs come last, because they wait for what the others have found in the same turn. */
 const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[] = [
@@ -42,6 +42,8 @@ const REST = { vmsPerTick: 200, ticksMax: 10 };
 
 /** All workers of a host. Most inputs concern none of them, and then a flush does not ask each one. */
 export class Workers {
+  readonly #made: AnyWorker[] = [];
+  /** Those that have their driver on this host. */
   readonly #all: { readonly worker: AnyWorker; readonly ticks: Ticks }[] = [];
   /** Whether an input or the state may have made any of them due. */
   #hasNews = true;
@@ -55,12 +57,14 @@ export class Workers {
     this.#hostId = host.id;
     for (const Kind of WORKERS) {
       const worker = new Kind(host, this.find);
-      this.#all.push({ worker, ticks: worker.ticks });
+      const { needs, ticks } = worker;
+      this.#made.push(worker);
+      if (needs === undefined || host.ports[needs] !== undefined) this.#all.push({ worker, ticks });
     }
   }
 
   readonly find: FindWorker = (kind) => {
-    for (const { worker } of this.#all) if (worker instanceof kind) return worker;
+    for (const worker of this.#made) if (worker instanceof kind) return worker;
     assert(false, `${kind.name} comes earlier in the list of workers`);
   };
 
@@ -92,8 +96,13 @@ export class Workers {
     }
   }
 
+  /** Whether any of them may be due. `alone` is as in a turn. */
+  needsRun(alone: boolean): boolean {
+    return this.#restTicks === 0 && (this.#mayBeDue || alone !== this.#isAlone);
+  }
+
+  /** Runs those that are due. Call it only if {@link needsRun} says so. */
   run(turn: WholeTurn): void {
-    if (this.#restTicks > 0 || (!this.#mayBeDue && turn.alone === this.#isAlone)) return;
     this.#restTicks = Math.min(
       REST.ticksMax,
       Math.floor(turn.state.indexes.onHost(this.#hostId).size / REST.vmsPerTick),

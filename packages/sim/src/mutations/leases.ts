@@ -31,7 +31,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
       TIGHT_LEASES,
       {
         find: 'this.#keeper.wantsProof(leadership.node.term)) proveLeadership();',
-        replace: 'this.#keeper.wantsProof(leadership.node.term)) this.proved(state, leadership, new Set());',
+        replace: 'this.#keeper.wantsProof(leadership.node.term)) this.proved(state, new Set());',
       },
     ],
   },
@@ -81,8 +81,8 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'fence-armed-too-late', summary: 'the switch is armed for later than the lease ends', ...COMMON },
     rewrites: [
       {
-        find: 'this.#ports.fence.arm(deadlineMs);',
-        replace: 'this.#ports.fence.arm(deadlineMs + 4_000);',
+        find: 'this.#parts.fence.arm(deadlineMs);',
+        replace: 'this.#parts.fence.arm(deadlineMs + 4_000);',
       },
       { find: 'this.#own.armed(deadlineMs,', replace: 'this.#own.armed(deadlineMs - 4_000,' },
     ],

@@ -57,7 +57,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   readonly #slots = new WeakMap<BackupSchedule, ReturnType<typeof slotsAround>>();
   /** Only a running job waits for other objects than jobs. */
   protected override readonly schedule: Schedule = {
-    ...{ pollTicks: 20, restTicks: 1 },
+    ...{ needs: 'backups', pollTicks: 20, restTicks: 1 },
     revision: (state) => (this.#tasks.size > 0 ? -state.index : state.table('backup').version),
   };
 
@@ -72,10 +72,6 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     task.token = undefined;
     if (input.outcome.ok) task.results.push(input.outcome);
     else task.end ??= { ...input.outcome, type: 'end' };
-  }
-
-  protected override isReady(state: ClusterState): boolean {
-    return this.host.ports.backups !== undefined && state.cluster !== undefined;
   }
 
   protected override isSettled(state: ClusterState): boolean {

@@ -10,7 +10,10 @@ import { type Schedule, type Turn, Worker } from '../worker.ts';
 export class ChannelWorker extends Worker<'notify', NotifyAction> {
   /** The attempts that it has begun, by index, with the result once they have ended. */
   readonly #attempts = new Map<number, { readonly failure?: string } | undefined>();
-  protected override readonly schedule: Schedule = { revision: (state) => state.table('channel').version };
+  protected override readonly schedule: Schedule = {
+    needs: 'notify',
+    revision: (state) => state.table('channel').version,
+  };
 
   override handle(input: DriverInput): void {
     if (input.type !== 'notifyDone') return;

@@ -21,7 +21,10 @@ export class ImageWorker extends Worker<'images', ImageAction> {
   readonly #moved = new Map<string, { bytes: number; readonly told: ImageProgress; readonly atMs: number }>();
   /** Everything on the disks, whoever left it; null before the first look. */
   #found: readonly ObservedImage[] | null = null;
-  protected override readonly schedule: Schedule = { revision: (state) => state.table('image').version };
+  protected override readonly schedule: Schedule = {
+    needs: 'images',
+    revision: (state) => state.table('image').version,
+  };
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'imageDone') this.#done(input.token, input.outcome, nowMs);

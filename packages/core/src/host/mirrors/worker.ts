@@ -27,7 +27,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction> {
   #storageAddress: FoundMirrors['storageAddress'];
   /** Whether the last run left work that only time can bring about. */
   #isWaiting = false;
-  protected override readonly schedule: Schedule = { pollTicks: 1, revision: (state) => state.index };
+  protected override readonly schedule: Schedule = { needs: 'mirrors', pollTicks: 1, revision: (state) => state.index };
 
   /** The mirrors as last found, by name; undefined before the first look, and on a host without mirrored pools. */
   get observed(): ReadonlyMap<string, ObservedMirror> | undefined {

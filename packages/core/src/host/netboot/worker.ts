@@ -32,6 +32,7 @@ function purposeOf(one: BootImage | Install): string {
 /** It serves on any state, because netboot hosts may be the missing part of a quorum. */
 export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
   protected override readonly schedule: Schedule = {
+    needs: 'netboot',
     runsAlways: true,
     revision: (state) => state.table('bootimage').version + state.table('install').version,
   };
@@ -41,10 +42,6 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
   #served: { readonly action: NetbootAction; readonly outcome: NetbootOutcome; readonly atMs: number } | undefined;
   /** When each accepted installer was last heard, by its key. */
   #heard = new Map<string, number>();
-
-  override run(turn: WholeTurn): boolean {
-    return this.host.ports.netboot !== undefined && super.run(turn);
-  }
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'installerHeard' && this.#heard.has(input.peerId)) this.#heard.set(input.peerId, nowMs);

@@ -44,6 +44,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
   /** The state in which the last run found nothing to do. A snapshot replaces it, and its versions begin again. */
   #settledIn: ClusterState | undefined;
   protected override readonly schedule = {
+    needs: 'secrets' as const,
     runsAlways: true as const,
     pollTicks: 4,
     restTicks: 0,
@@ -104,7 +105,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     const { state, current, nowMs } = turn;
     const [host, found, wish] = [state.host(this.host.id), this.#found, this.#wish];
     const isUsed = state.table('secret').size > 0 || host?.sealKeys !== undefined || wish !== undefined;
-    const isIdle = this.host.ports.secrets === undefined || (!isUsed && found === undefined);
+    const isIdle = !isUsed && found === undefined;
     this.#settledIn = isIdle ? state : undefined;
     if (isIdle || host === undefined) return;
     this.schedule.restTicks = REST_TICKS;

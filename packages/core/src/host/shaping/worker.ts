@@ -33,7 +33,7 @@ function peersOf(state: ClusterState, hostId: number): string[] {
 
 /** The shaping of one host. */
 export class ShapingWorker extends Worker<'shaping', ShapingAction> {
-  protected override readonly schedule: Schedule = { pollTicks: 2 };
+  protected override readonly schedule: Schedule = { needs: 'shaping', pollTicks: 2 };
   /** When it last saw a current state. */
   #ranMs: number | undefined;
   #order: Order | undefined;
@@ -51,10 +51,6 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
       if (order.stage === 'new' && !order.wasConfirmed) order.failure ??= MISSED;
       order.stage = 'over';
     }
-  }
-
-  protected override isReady(state: ClusterState): boolean {
-    return this.host.ports.shaping !== undefined && state.cluster !== undefined;
   }
 
   protected reconcile({ state, nowMs }: Turn): void {

@@ -16,7 +16,10 @@ export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
   /** Everything on the disks, whoever left it; null before the first look. */
   #found: readonly ObservedSnapshot[] | null = null;
   #observed: ReadonlyMap<string, ObservedSnapshot> = new Map();
-  protected override readonly schedule: Schedule = { revision: (state) => state.table('snapshot').version };
+  protected override readonly schedule: Schedule = {
+    needs: 'snapshots',
+    revision: (state) => state.table('snapshot').version,
+  };
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'snapshotDone') this.#done(input.token, input.outcome, nowMs);

@@ -25,7 +25,10 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
   /** Index of the state in which nothing was left to do; -1 while there is work. */
   #settledAt = -1;
   /** It polls, so log entries in between cost nothing here. Only a change of the VM that it copies cannot wait. */
-  protected override readonly schedule: Schedule = { revision: (state) => this.#copied(state)?.modifiedIndex ?? 0 };
+  protected override readonly schedule: Schedule = {
+    needs: 'standby',
+    revision: (state) => this.#copied(state)?.modifiedIndex ?? 0,
+  };
 
   /** The VM whose copy is in progress. After a rollback, the copy would replace the runner that the VM needs. */
   #copied(state: ClusterState): Vm | undefined {
