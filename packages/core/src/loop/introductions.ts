@@ -21,6 +21,14 @@ const INTRODUCTION_MS = 600_000;
 /** Least time in ms between two rounds of {@link Introductions.askAround}. */
 const ASK_MS = 1_000;
 
+/** Peers that were found to be allowed to lead, and by which state. Every message asks for that. */
+interface Allowed {
+  readonly state: ClusterState;
+  readonly version: number;
+  readonly conf: ConfState;
+  readonly ids: Set<NodeId>;
+}
+
 /** The peers of one host. */
 export class Introductions {
   readonly #options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers' | 'directHosts'>;
@@ -36,6 +44,7 @@ export class Introductions {
   /** Members introduced by another host, as of an index that this host may not have reached. */
   #introduced: Introduced | null = null;
   #introducedAtMs = 0;
+  #allowed: Allowed | undefined;
 
   constructor(
     options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers' | 'directHosts'>,
@@ -86,7 +95,15 @@ export class Introductions {
   /** Whether a peer may act as leader or candidate, by the state or by a later introduction. */
   mayLead(state: ClusterState, id: NodeId): boolean {
     const introduced = this.#ahead(state);
-    return introduced === null ? mayLead(state, this.#conf(), id) : (introduced.leaders?.includes(id) ?? true);
+    if (introduced !== null) return introduced.leaders?.includes(id) ?? true;
+    const conf = this.#conf();
+    if (this.#allowed?.state !== state || this.#allowed.version !== state.version || this.#allowed.conf !== conf)
+      this.#allowed = { state, version: state.version, conf, ids: new Set() };
+    const { ids } = this.#allowed;
+    if (ids.has(id)) return true;
+    if (!mayLead(state, conf, id)) return false;
+    ids.add(id);
+    return true;
   }
 
   /**

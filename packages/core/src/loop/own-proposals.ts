@@ -71,6 +71,7 @@ export class OwnProposals {
    * Forgets commands that were proposed before `beforeMs` and never seen applied, so that they can be decided again.
    */
   expire(beforeMs: number): void {
+    if (this.#underWay.size === 0) return;
     for (const [key, { requestId, sinceMs }] of this.#underWay) {
       if (sinceMs > beforeMs) continue;
       this.#underWay.delete(key);

@@ -69,12 +69,16 @@ export function peersOf(
   return [...peers.values()];
 }
 
+/** What is known of the messages from one peer. */
+interface Heard {
+  atMs: number;
+  sinceMs: number;
+  isBroken: boolean;
+}
+
 /** When each peer was last heard from, in monotonic ms. */
 export class LastHeard {
-  readonly #at = new Map<NodeId, number>();
-  readonly #since = new Map<NodeId, number>();
-  readonly #broken = new Set<NodeId>();
-
+  readonly #peers = new Map<NodeId, Heard>();
   readonly #gapMs: number;
 
   /** Silence of more than `gapMs` counts as a gap. */
@@ -84,33 +88,43 @@ export class LastHeard {
 
   /** Records a message from `peer`. */
   heard(peer: NodeId, nowMs: number): void {
-    const last = this.#at.get(peer);
-    if (last === undefined || nowMs - last > this.#gapMs) this.#since.set(peer, nowMs);
-    this.#at.set(peer, nowMs);
-    this.#broken.delete(peer);
+    const known = this.#peers.get(peer);
+    if (known === undefined) {
+      this.#peers.set(peer, { atMs: nowMs, sinceMs: nowMs, isBroken: false });
+      return;
+    }
+    if (nowMs - known.atMs > this.#gapMs) known.sinceMs = nowMs;
+    known.atMs = nowMs;
+    known.isBroken = false;
   }
 
   /** Records that the stream to `peer` has broken. The peer counts for no quorum until its next message. */
   lost(peer: NodeId): void {
-    this.#broken.add(peer);
+    const known = this.#peers.get(peer);
+    if (known !== undefined) known.isBroken = true;
   }
 
   /** When `peer` was last heard from; null if never. */
   at(peer: NodeId): number | null {
-    return this.#at.get(peer) ?? null;
+    return this.#peers.get(peer)?.atMs ?? null;
   }
 
   /** Since when messages from `peer` have come without a gap; null if there was none. */
   since(peer: NodeId): number | null {
-    return this.#since.get(peer) ?? null;
+    return this.#peers.get(peer)?.sinceMs ?? null;
   }
 
   /** Whether a quorum of every half of the configuration, including `self`, was heard from since `sinceMs`. */
   quorum(conf: ConfState, self: NodeId, sinceMs: number): boolean {
-    const alive = (id: NodeId): boolean =>
-      id === self || (!this.#broken.has(id) && (this.#at.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs);
-    const half = (voters: readonly NodeId[]): boolean =>
-      voters.length === 0 || voters.filter(alive).length * 2 > voters.length;
-    return half(conf.voters) && half(conf.votersOutgoing);
+    return this.#hasMajority(conf.voters, self, sinceMs) && this.#hasMajority(conf.votersOutgoing, self, sinceMs);
+  }
+
+  #hasMajority(voters: readonly NodeId[], self: NodeId, sinceMs: number): boolean {
+    let alive = 0;
+    for (const id of voters) {
+      const known = this.#peers.get(id);
+      if (id === self || (known !== undefined && !known.isBroken && known.atMs >= sinceMs)) alive++;
+    }
+    return voters.length === 0 || alive * 2 > voters.length;
   }
 }

@@ -32,7 +32,8 @@ export class Succession {
     const step = this.loss.due(leader, nowMs);
     if (step !== undefined) consensus.leaderLost(step);
     this.handOver.tick(consensus, nowMs);
-    const [term, isLate] = [node.term, hasLateGrants && !consensus.isDiskSlow && inForce(state, 6)];
+    const { term } = node;
+    const isLate = hasLateGrants && !consensus.isDiskSlow && inForce(state, 6);
     // This host has refused its vote, because it got further entries meanwhile. Leases cannot wait for a timeout.
     if (this.slow.term === term - 1 && leader === NONE && node.status().vote === NONE) node.campaign();
     if (!this.slow.tick({ leader, term, confState: applied.confState, isLate, nowMs })) return;

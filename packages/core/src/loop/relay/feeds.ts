@@ -119,6 +119,7 @@ export class Feeds {
 
   /** Sends the entries for which somebody waits. */
   flush(): void {
+    if (this.#urgent.size === 0) return;
     for (const id of this.#urgent) {
       const feed = this.#feeds.get(id);
       const waits = feed !== undefined && (feed.sent < feed.awaited || this.#nowMs < feed.awaitedUntilMs);
