@@ -25,8 +25,9 @@ export function ownMarks(state: ClusterState, hostId: number): OwnMarks | undefi
   const { cluster } = state;
   const host = state.host(hostId);
   if (cluster === undefined || host === undefined) return undefined;
-  const former = (cluster.recoveries ?? []).map(({ fromClusterId }) => fromClusterId);
-  return { mark: { cluster: cluster.id, host: host.name }, clusters: [cluster.id, ...former] };
+  const clusters = [cluster.id];
+  for (const { fromClusterId } of cluster.recoveries ?? []) clusters.push(fromClusterId);
+  return { mark: { cluster: cluster.id, host: host.name }, clusters };
 }
 
 /** Whether this host left a mark, in this cluster or in one that this cluster was recovered from. */
@@ -70,6 +71,8 @@ export function withoutOthers(
   });
 }
 
+const NO_VOLUMES: ReadonlyMap<string, never> = new Map<string, never>();
+
 /**
  * This host's volumes or copies, by uid. Unmarked ones are left out, because a driver marks everything that it knows to
  * be its host's.
@@ -79,6 +82,7 @@ export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
   hostId: number,
   found: readonly T[],
 ): ReadonlyMap<string, T> {
+  if (found.length === 0) return NO_VOLUMES;
   const own = ownMarks(state, hostId);
   const isOurs = ({ uid, epoch, mark }: T): boolean => {
     if (own === undefined || mark === undefined || !isOwnMark(own, mark)) return false;

@@ -1,6 +1,6 @@
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
-import { allNetworks, type NetworkFacts, type ObservedNetwork } from '../../ports/networks.ts';
+import { allNetworks, type NetworkFacts, NO_NETWORKS, type ObservedNetwork } from '../../ports/networks.ts';
 import { type Turn, Worker } from '../worker.ts';
 import { AddressReports } from './address-reports.ts';
 import { hostNetworks } from './host-networks.ts';
@@ -72,7 +72,7 @@ export class NetworkWorker extends Worker<'networks'> {
       this.host.offer(`vmAddressesSeen/${report.uid}`, report);
     this.schedule.restTicks = restTicks(state, this.host.id);
     const networks = hostNetworks(state, this.host.id);
-    const text = JSON.stringify(networks);
+    const text = networks === NO_NETWORKS ? '' : JSON.stringify(networks);
     this.#toldIndex = state.index;
     if (text === this.#told) return;
     this.#told = text;

@@ -103,23 +103,25 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
   const halt = seen.halt ?? (own?.process === undefined && isHalted(vm) ? vm.status.halt : undefined);
   const built = builtOf(vm, own);
   const startedAgain = own === undefined ? 0 : recentRestarts(own, restartOf(vm.spec), bootMs);
-  return {
+  const status: { -readonly [Field in keyof VmStatus]: VmStatus[Field] } = {
     phase: seen.phase,
     reason: seen.reason.slice(0, 64),
     message: seen.message.slice(0, 1024),
     sinceMs: seen.phase === vm.status.phase ? vm.status.sinceMs : wallMs,
     observedGeneration: vm.generation,
     observedRestarts: own?.managed?.restarts ?? 0,
-    ...(own?.process === undefined ? {} : { pid: own.process.pid }),
-    ...(own?.currentRunner === undefined ? {} : { currentRunner: own.currentRunner }),
-    ...(own?.bootedRunner === undefined ? {} : { bootedRunner: own.bootedRunner }),
-    ...(evaluated === undefined ? {} : { evaluated }),
-    ...(built === undefined ? {} : { built }),
-    ...(startedAgain === 0 ? {} : { startedAgain }),
-    ...(halt === undefined ? {} : { halt }),
-    ...(own?.killed === undefined ? {} : { killed: own.killed }),
-    ...(own?.bootState === undefined ? {} : { bootState: own.bootState }),
   };
+  // Every run does this for every VM, and spreads would take several times as long.
+  if (own?.process !== undefined) status.pid = own.process.pid;
+  if (own?.currentRunner !== undefined) status.currentRunner = own.currentRunner;
+  if (own?.bootedRunner !== undefined) status.bootedRunner = own.bootedRunner;
+  if (evaluated !== undefined) status.evaluated = evaluated;
+  if (built !== undefined) status.built = built;
+  if (startedAgain !== 0) status.startedAgain = startedAgain;
+  if (halt !== undefined) status.halt = halt;
+  if (own?.killed !== undefined) status.killed = own.killed;
+  if (own?.bootState !== undefined) status.bootState = own.bootState;
+  return status;
 }
 
 /** Inputs of the VM's build, as found on the host or as known before. */
@@ -205,10 +207,11 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     if (next?.type === 'vmSourcesFound' || next?.type === 'vmSourcesAsk') sources.push(next);
     else if (next !== undefined) actions.push(withBootState(input, vm, withDevices(input, next)));
   };
-  const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
+  const observed = new Map<string, ObservedVm>();
   const misnamed = new Map<string, ObservedVm>();
   for (const found of input.observed) {
     const { name, managed, process } = found;
+    observed.set(name, found);
     if (managed === undefined || state.vm(name)?.uid === managed.uid) continue;
     if (process !== undefined || !isFromLostFuture(state, managed.epoch)) misnamed.set(managed.uid, found);
   }
@@ -224,8 +227,9 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const report = (vm: Vm, epoch: number, seen: Seen, gate?: Gate): void => {
     // While a VM is leaving, its status keeps the reason. Reporting anything else would have no effect and be repeated
     // forever.
-    const why = isLeaving(vm) && !vm.deleting ? { reason: vm.status.reason, message: vm.status.message } : {};
-    const status = statusOf(vm, { ...seen, ...why }, observed.get(vm.name), input);
+    const told =
+      isLeaving(vm) && !vm.deleting ? { ...seen, reason: vm.status.reason, message: vm.status.message } : seen;
+    const status = statusOf(vm, told, observed.get(vm.name), input);
     const report = { name: vm.name, uid: vm.uid, epoch, status };
     if (gate !== undefined) reports.push({ ...report, gate });
     else if (!same(vm.status, asRecorded(state, vm, hostId, statusIn(state, hostId, report)))) reports.push(report);

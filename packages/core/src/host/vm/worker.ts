@@ -48,10 +48,15 @@ interface Watched {
   readonly graceMs: number | undefined;
 }
 
+function leasesOf({ seenAddresses }: Vm): string | undefined {
+  return seenAddresses?.map(({ leased }) => leased).join();
+}
+
 function isWatchedAlike({ vm, epoch, graceMs }: Watched, other: Watched | undefined): boolean {
-  const facts = ({ uid, generation, power, seenAddresses }: Vm): string =>
-    `${uid}.${generation}.${power}.${seenAddresses?.map(({ leased }) => leased)}`;
-  return epoch === other?.epoch && graceMs === other.graceMs && (vm === other.vm || facts(vm) === facts(other.vm));
+  if (epoch !== other?.epoch || graceMs !== other.graceMs) return false;
+  if (vm === other.vm) return true;
+  const { uid, generation, power } = other.vm;
+  return vm.uid === uid && vm.generation === generation && vm.power === power && leasesOf(vm) === leasesOf(other.vm);
 }
 
 /** One action at a time for each VM. */
@@ -134,15 +139,16 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   protected reconcile({ state, current, isLeader = false, nowMs, wallMs, lease }: WholeTurn): void {
-    if (current) this.#reportHost(state, lease, wallMs);
+    const observed = this.#observed && withoutOthers(state, this.host.id, this.#observed);
+    if (current) this.#reportHost(state, observed, lease, wallMs);
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
     if (current) this.#lookUp(state, isLeader, nowMs);
-    if (this.#observed === null) return;
+    if (this.#observed === null || observed === null) return;
     const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = reconcile({
       state,
       hostId: this.host.id,
-      observed: withoutOthers(state, this.host.id, this.#observed),
+      observed,
       configured: this.#info?.facts.sources,
       inFlight: this.#inFlight(),
       backoff: this.#backoff,
@@ -176,7 +182,9 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
 
   /** The actions on this host's own VMs, by name. */
   #inFlight(): Map<string, DriverAction> {
-    return new Map([...this.running.values()].filter((one) => !isLookup(one)).map((one) => [actionName(one), one]));
+    const byName = new Map<string, DriverAction>();
+    for (const action of this.running.values()) if (!isLookup(action)) byName.set(actionName(action), action);
+    return byName;
   }
 
   #lookUp(state: ClusterState, isLeader: boolean, nowMs: number): void {
@@ -224,13 +232,19 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.wake();
   }
 
-  #reportHost(state: ClusterState, { isBroken, problem }: LeaseState, wallMs: number): void {
+  #reportHost(
+    state: ClusterState,
+    observed: readonly ObservedVm[] | null,
+    { isBroken, problem }: LeaseState,
+    wallMs: number,
+  ): void {
     const host = state.host(this.host.id);
     if (host === undefined || this.#info === null || state.cluster === undefined) return;
-    const others = this.#others(state) ?? host.facts?.others;
+    const others = this.#others(observed) ?? host.facts?.others;
     const { commandFormat } = state.cluster;
     const pools = this.#info.facts.pools && this.#volumes.poolFacts(this.#info.facts.pools, host, wallMs);
-    const found = JSON.stringify([others, pools]);
+    const isPlain = pools === undefined && typeof others !== 'object';
+    const found = isPlain ? others : JSON.stringify([others, pools]);
     const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, found];
     if (from.every((part, at) => part === this.#agreed[at])) return;
     // A restart of n3xd must not make the host lose its trunk, its bridges or its switch for a moment.
@@ -250,12 +264,11 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   /** Leftovers of other clusters and hosts on this host's disks; undefined until everything was examined. */
-  #others(state: ClusterState): HostFacts['others'] | 'none' {
+  #others(observed: readonly ObservedVm[] | null): HostFacts['others'] | 'none' {
     const volumes = this.#volumes.others;
-    if (this.#observed === null || volumes === null) return undefined;
-    const found = withoutOthers(state, this.host.id, this.#observed);
-    const vms = found.flatMap(({ name, leftBy }) => (leftBy === undefined ? [] : [name.slice(0, 64)])).sort();
-    return vms.length === 0 && volumes === 0 ? 'none' : { vms: vms.slice(0, OTHERS_MAX), volumes };
+    if (observed === null || volumes === null) return undefined;
+    const vms = observed.filter(({ leftBy }) => leftBy !== undefined).map(({ name }) => name.slice(0, 64));
+    return vms.length === 0 && volumes === 0 ? 'none' : { vms: vms.sort().slice(0, OTHERS_MAX), volumes };
   }
 
   #keepSources(state: ClusterState, nowMs: number): void {
