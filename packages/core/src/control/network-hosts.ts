@@ -5,6 +5,7 @@ import type { Decision } from './decision.ts';
 
 /** One decision per network whose hosts have changed. */
 export function planNetworkHosts(state: ClusterState): Decision[] {
+  if (state.table('network').size === 0) return [];
   return [...state.table('network').all()]
     .filter((network) => wantsHosts(state, network))
     .map(({ name, createdIndex }) => ({

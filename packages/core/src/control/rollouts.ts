@@ -207,6 +207,7 @@ export class Rollouts {
 
   /** The next steps of all rollouts. */
   plan(state: ClusterState, nowMs: number, view: LeaderView): Decision[] {
+    if (state.table('rollout').size + this.#sinceMs.size === 0) return [];
     const before = this.#sinceMs;
     this.#sinceMs = new Map();
     const timers: Timers = {

@@ -143,6 +143,7 @@ export function bestExchange(
   voters: readonly Contender[],
   spare: readonly Contender[],
 ): { readonly out: Contender; readonly in: Contender } | undefined {
+  if (spare.length === 0) return undefined;
   let best: { out: Contender; in: Contender } | undefined;
   let bestSet = voters;
   // With this order, the first of equally good exchanges is the right one.
