@@ -209,6 +209,7 @@ class Run {
         this.#trace.network(event);
         this.#rules.network(event);
       },
+      omitsSent: onEvent === undefined,
       onViolation: (violation) => {
         this.#violation ??= violation;
       },

@@ -68,11 +68,10 @@ export class SeededRandom implements Random {
     // Rejection sampling keeps the result uniform: values in the last, incomplete run of `bound` are drawn again.
     if (bound > 0xffff_ffff) return this.#next();
     const size = bound >>> 0;
-    // 2^32 modulo the bound, computed on 32-bit words: floating-point division of such large numbers is slow.
-    const rest = (-size >>> 0) % size;
     for (;;) {
       const value = this.#next();
-      if (rest === 0 || value < 0x1_0000_0000 - rest) return value % size;
+      const rest = value % size;
+      if (value - rest + size <= 0x1_0000_0000) return rest;
     }
   }
 

@@ -1,7 +1,12 @@
 /** A running digest of a trace. Two runs with equal digests are almost certainly equal. */
 
-/** V8 has so many kinds of strings that it would look this method up for each character. */
-const { charCodeAt } = String.prototype;
+const PRIME = 0x01000193;
+
+/** One step of the second lane. */
+function stirred(lane: number, word: number): number {
+  const product = Math.imul(lane ^ word, PRIME);
+  return product ^ (product >>> 15);
+}
 
 /** Two 32-bit FNV-1a lanes over numbers and texts. */
 export class Digest {
@@ -34,7 +39,17 @@ export class Digest {
   text(value: string): void {
     this.#count++;
     const { length } = value;
-    for (let at = 0; at < length; at++) this.#word(charCodeAt.call(value, at));
+    // V8 has so many kinds of strings that it would look this method up for each character.
+    const { charCodeAt } = String.prototype;
+    let high = this.#high;
+    let low = this.#low;
+    for (let at = 0; at < length; at++) {
+      const word = charCodeAt.call(value, at);
+      high = Math.imul(high ^ word, PRIME);
+      low = stirred(low, word);
+    }
+    this.#high = high;
+    this.#low = low;
     this.#word(0x1_0000);
   }
 
@@ -45,8 +60,7 @@ export class Digest {
   }
 
   #word(word: number): void {
-    this.#high = Math.imul(this.#high ^ word, 0x01000193);
-    this.#low = Math.imul(this.#low ^ word, 0x01000193);
-    this.#low ^= this.#low >>> 15;
+    this.#high = Math.imul(this.#high ^ word, PRIME);
+    this.#low = stirred(this.#low, word);
   }
 }

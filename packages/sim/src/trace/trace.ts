@@ -40,7 +40,8 @@ export class Trace implements WorldObserver {
     const now = this.#now();
     this.#digest.number(now);
     this.#digest.text(event.type);
-    mix(this.#digest, event);
+    if (event.type === 'message') mixMessage(this.#digest, event.event);
+    else mixFields(this.#digest, event);
     this.#line?.(formatEvent(now, event));
     this.#event?.(now, event);
   }
@@ -84,18 +85,19 @@ export class Trace implements WorldObserver {
   }
 }
 
-function mix(digest: Digest, event: TraceEvent): void {
-  if (event.type === 'message') {
-    const { type, from, to, message } = event.event;
-    digest.text(type);
-    digest.number(from * 4096 + to);
-    if (message?.type !== 'raft') return;
-    digest.text(message.message.type);
-    digest.number(message.message.term);
-    if ('index' in message.message) digest.number(message.message.index);
-    return;
-  }
-  for (const value of Object.values(event)) {
+function mixMessage(digest: Digest, { type, from, to, message }: NetworkEvent): void {
+  digest.text(type);
+  digest.number(from * 4096 + to);
+  if (message?.type !== 'raft') return;
+  digest.text(message.message.type);
+  digest.number(message.message.term);
+  if ('index' in message.message) digest.number(message.message.index);
+}
+
+function mixFields(digest: Digest, fields: Readonly<Record<string, string | number>>): void {
+  // For such objects, `Object.values` takes several times as long.
+  for (const key in fields) {
+    const value = fields[key] ?? '';
     if (typeof value === 'number') digest.number(value);
     else digest.text(value);
   }

@@ -3,7 +3,7 @@
  * delay. A crash loses all unsynced writes, except for some prefix of them. Faults can be switched on. The injected
  * randomness and clock determine everything.
  */
-import { assert } from '@n3x/core/base/assert';
+import { assert, InvariantError } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
 import type { StorageOutcome, StoragePort, StorageWrite, StoredState } from '@n3x/core/ports/storage';
@@ -60,6 +60,9 @@ interface Image {
   records: Map<string, Uint8Array>;
 }
 
+/** A write with all fields, so that all writes have one shape. */
+type Write = { readonly [Part in keyof Required<StorageWrite>]: StorageWrite[Part] };
+
 /** A corrupted value. It can be noticed as long as exactly this value is on the disk. */
 interface Rot {
   readonly key: string;
@@ -81,10 +84,10 @@ export class SimulatedDisk {
   /** The part that certainly survives a power cut. */
   #synced: Image = emptyImage();
   /** Completed but unsynced writes, in order. */
-  #completed: StorageWrite[] = [];
+  #completed: Write[] = [];
   /** Pending writes, in order. All complete together. */
-  #inFlight: StorageWrite[] = [];
-  #queued: StorageWrite[] = [];
+  #inFlight: Write[] = [];
+  #queued: Write[] = [];
   #rot: Rot[] = [];
   /** Whether the database has found a corrupted value on its own. Then it accepts no writes until it is reopened. */
   #rotFound = false;
@@ -217,7 +220,7 @@ export class SimulatedDisk {
     this.#rotFound = false;
     if (snapshot === undefined) return;
     const { index, term } = snapshot.meta;
-    applyWrite(this.#synced, { token: 0, sync: true, snapshot, hardState: { term, vote: 0, commit: index } });
+    applyWrite(this.#synced, frozen({ token: 0, sync: true, snapshot, hardState: { term, vote: 0, commit: index } }));
   }
 
   /** Number of unfinished writes. */
@@ -297,17 +300,19 @@ function copyImage(image: Image): Image {
 }
 
 /** A copy of the write in its current state, since its parts may change after `write` has returned. */
-function frozen(write: StorageWrite): StorageWrite {
-  const { entries, applied, snapshot } = write;
+function frozen({ token, sync, snapshot, entries, hardState, applied, compact }: StorageWrite): Write {
   return {
-    ...write,
-    ...(entries === undefined ? {} : { entries: [...entries] }),
-    ...(applied === undefined ? {} : { applied: { meta: applied.meta, changes: [...applied.changes] } }),
-    ...(snapshot === undefined ? {} : { snapshot: { meta: snapshot.meta, records: [...snapshot.records] } }),
+    token,
+    sync,
+    snapshot: snapshot && { meta: snapshot.meta, records: [...snapshot.records] },
+    entries: entries?.slice(),
+    hardState,
+    applied: applied && { meta: applied.meta, changes: [...applied.changes] },
+    compact,
   };
 }
 
-function applyWrite(image: Image, { snapshot, entries, hardState, applied, compact }: StorageWrite): void {
+function applyWrite(image: Image, { snapshot, entries, hardState, applied, compact }: Write): void {
   if (snapshot !== undefined) {
     image.entries = [];
     image.compacted = { index: snapshot.meta.index, term: snapshot.meta.term };
@@ -317,9 +322,10 @@ function applyWrite(image: Image, { snapshot, entries, hardState, applied, compa
   const first = entries?.[0];
   if (entries !== undefined && first !== undefined) {
     const kept = first.index - image.compacted.index - 1;
-    assert(kept >= 0 && kept <= image.entries.length, `entry ${first.index} does not follow the log`);
+    if (!(kept >= 0 && kept <= image.entries.length))
+      throw new InvariantError(`entry ${first.index} does not follow the log`);
     // In place, since every image has its own list, and most writes add one entry to thousands.
-    image.entries.length = kept;
+    if (kept < image.entries.length) image.entries.length = kept;
     for (const entry of entries) image.entries.push(entry);
   }
   if (hardState !== undefined) image.hardState = hardState;

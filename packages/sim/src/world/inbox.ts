@@ -55,7 +55,10 @@ export class Inbox {
     if (this.#isBusy) return;
     this.#isBusy = true;
     if (inputs === undefined) this.#take(input);
-    for (let one = this.#next.shift(); one !== undefined; one = this.#next.shift()) this.#take(one);
+    while (this.#next.length > 0) {
+      const next = this.#next.shift();
+      if (next !== undefined) this.#take(next);
+    }
     this.#isBusy = false;
   }
 }

@@ -19,8 +19,10 @@ export interface NetworkHandlers {
 export interface Incarnation {
   readonly id: NodeId;
   readonly handlers: NetworkHandlers;
+  /** False once this run has ended. */
+  isAttached: boolean;
   peers: ReadonlySet<NodeId>;
-  dialling?: Dialling | undefined;
+  dialling: Dialling | undefined;
 }
 
 /** A message in flight. */

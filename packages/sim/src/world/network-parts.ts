@@ -24,6 +24,8 @@ export interface SimNetworkOptions {
   readonly codec?: 'wire' | 'reference';
   /** Receives all events in order. */
   readonly onEvent?: (event: NetworkEvent) => void;
+  /** Leaves out the events `sent`, which are half of all. */
+  readonly omitsSent?: boolean;
 }
 
 /** An event on the link from one host to another. */

@@ -53,6 +53,7 @@ export class SimNetwork {
   readonly #random: Random;
   readonly #codec: 'wire' | 'reference';
   readonly #onEvent: ((event: NetworkEvent) => void) | undefined;
+  readonly #omitsSent: boolean;
   readonly #hosts = new Map<NodeId, Incarnation>();
   readonly #links = new Map<number, Link>();
   readonly #narrow = new Set<NodeId>();
@@ -66,6 +67,7 @@ export class SimNetwork {
     this.#profile = options.profile ?? LINK_PROFILES.default;
     this.#codec = options.codec ?? 'reference';
     this.#onEvent = options.onEvent;
+    this.#omitsSent = options.omitsSent === true;
   }
 
   /** The address of the simulated host `id`. */
@@ -76,7 +78,7 @@ export class SimNetwork {
   /** Begins a run of host `id`, without peers. The returned port has no effect after the end of that run. */
   attach(id: NodeId, handlers: NetworkHandlers): TransportPort {
     assert(!this.#hosts.has(id), `host ${id} is attached already`);
-    const host: Incarnation = { id, handlers, peers: new Set() };
+    const host: Incarnation = { id, handlers, isAttached: true, peers: new Set(), dialling: undefined };
     this.#hosts.set(id, host);
     // A returning host answers for sessions of its former run, which it does not know.
     for (const link of this.#links.values()) {
@@ -84,10 +86,10 @@ export class SimNetwork {
     }
     return {
       send: (to, message) => {
-        if (this.#hosts.get(id) === host) this.#send(host, to, message);
+        if (host.isAttached) this.#send(host, to, message);
       },
       setPeers: (peers, dialling) => {
-        if (this.#hosts.get(id) === host) this.#setPeers(host, peers, dialling);
+        if (host.isAttached) this.#setPeers(host, peers, dialling);
       },
     };
   }
@@ -97,6 +99,7 @@ export class SimNetwork {
     const host = this.#hosts.get(id);
     if (host === undefined) return;
     this.#hosts.delete(id);
+    host.isAttached = false;
     for (const peer of host.peers) {
       this.#reset(this.#link(id, peer));
       const back = this.#link(peer, id);
@@ -291,7 +294,7 @@ export class SimNetwork {
   #arrive(link: Link, flight: Flight): void {
     link.underWay--;
     const { receiver, message, bytes } = flight;
-    const there = this.#hosts.get(link.to) === receiver && receiver.peers.has(link.from);
+    const there = receiver.isAttached && receiver.peers.has(link.from);
     // Messages that had not left when their session ended were lost with the sender's queue.
     const left = flight.session === link.session || flight.leavesMs <= link.endedAtMs;
     if (!there || !left || !this.#reachability.open(link.from, link.to)) {
@@ -455,7 +458,11 @@ export class SimNetwork {
   }
 
   #count(type: keyof NetworkStats, link: Link, message: PeerMessage | undefined): void {
-    this.#counts[type]++;
+    // Nearly all are of these two types, and a field with a fixed name is faster.
+    if (type === 'sent') this.#counts.sent++;
+    else if (type === 'delivered') this.#counts.delivered++;
+    else this.#counts[type]++;
+    if (type === 'sent' && this.#omitsSent) return;
     const { from, to } = link;
     this.#onEvent?.(message === undefined ? { type, from, to } : { type, from, to, message });
   }

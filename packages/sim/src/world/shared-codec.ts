@@ -8,6 +8,7 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { type FormatRange, reads } from '@n3x/core/machine/format-range';
 import type { DecodedProposal } from '@n3x/core/machine/proposal-codec';
 import { same } from '@n3x/core/machine/state/difference';
+import { hasParts } from '@n3x/core/machine/state/in-order';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
 import { recordHash } from '@n3x/core/machine/state/record-hash';
 import { STATE_CODEC, type StateCodec } from '@n3x/core/machine/state-codec';
@@ -83,6 +84,13 @@ export class SharedCodec implements StateCodec {
 function frozen<T extends object>(value: T): T {
   if (Object.isFrozen(value)) return value;
   Object.freeze(value);
-  for (const part of Object.values(value)) if (part !== null && typeof part === 'object') frozen(part);
+  if (Array.isArray(value)) {
+    for (const part of value) if (hasParts(part)) frozen(part);
+    return value;
+  }
+  for (const key in value) {
+    const part = value[key];
+    if (hasParts(part)) frozen(part);
+  }
   return value;
 }

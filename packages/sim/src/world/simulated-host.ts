@@ -289,9 +289,13 @@ export class SimulatedHost implements ObservedHost {
       bootstrapPeers: this.#bootstrapPeers,
       commandFormats: this.#formats,
     };
-    this.#guarded(() => {
+    try {
       this.#loop = new HostLoop(tampering.options?.(options) ?? options, ports, stored, stateCodec);
-    });
+    } catch (error) {
+      this.#threw(error);
+      return;
+    }
+    this.#exitIfFatal();
     if (this.#loop === undefined) return;
     const addresses = [`/memory/${this.name}`];
     deliver({ type: 'hostInfo', addresses, settings: this.#parts.settings, facts: this.facts });
@@ -419,9 +423,7 @@ export class SimulatedHost implements ObservedHost {
     if (this.#runs) this.#inbox.put(input);
   }
 
-  #armWake(loop: HostLoop): void {
-    const { wakeMs } = loop;
-    if (wakeMs === null || this.#wakes === loop) return;
+  #armWake(loop: HostLoop, wakeMs: number): void {
     this.#wakes = loop;
     this.#parts.timeline.after(this.clock.trueMs(wakeMs), () => {
       if (this.#wakes !== loop) return;
@@ -433,33 +435,37 @@ export class SimulatedHost implements ObservedHost {
   #take(input: LoopInput): void {
     const loop = this.#loop;
     if (loop === undefined) return;
-    this.#guarded(() => {
+    try {
       loop.clock(this.clock.nowMs);
       loop.handle(input);
       loop.flush();
       if (input.type === 'tick') this.#clients.checkDeadlines(input.nowMs);
-      this.#armWake(loop);
+      const { wakeMs } = loop;
+      if (wakeMs !== null && this.#wakes !== loop) this.#armWake(loop, wakeMs);
       if (this.#fatal === undefined) this.#parts.observer.settled?.(this, loop.status);
-    });
-  }
-
-  /** Runs the loop. A defect that it finds in itself is a violation. A process that exits is restarted. */
-  #guarded(work: () => void): void {
-    try {
-      work();
     } catch (error) {
-      if (error instanceof N3xError && error.code === ERROR_CODES.version) {
-        this.keepDown('process');
-        this.#parts.onRefused(this, error);
-        return;
-      }
-      this.#parts.onViolation(
-        error instanceof Violation
-          ? error
-          : new Violation('no-crash', `${this.name}: ${describeError(error)}`, { cause: error }),
-      );
+      this.#threw(error);
       return;
     }
+    this.#exitIfFatal();
+  }
+
+  /** A defect that the loop finds in itself is a violation. */
+  #threw(error: unknown): void {
+    if (error instanceof N3xError && error.code === ERROR_CODES.version) {
+      this.keepDown('process');
+      this.#parts.onRefused(this, error);
+      return;
+    }
+    this.#parts.onViolation(
+      error instanceof Violation
+        ? error
+        : new Violation('no-crash', `${this.name}: ${describeError(error)}`, { cause: error }),
+    );
+  }
+
+  /** A process that exits is restarted. */
+  #exitIfFatal(): void {
     if (this.#fatal === undefined) return;
     this.crash('process');
     this.#startLater();

@@ -3,34 +3,18 @@
  * the seed alone determines a run.
  */
 
-/** A planned event that can still be cancelled. */
-export interface Scheduled {
-  cancel(): void;
-}
-
-class Item implements Scheduled {
-  readonly atMs: number;
-  readonly sequence: number;
-  action: (() => void) | null;
-
-  constructor(atMs: number, sequence: number, action: () => void) {
-    this.atMs = atMs;
-    this.sequence = sequence;
-    this.action = action;
-  }
-
-  cancel(): void {
-    this.action = null;
-  }
-}
-
-function before(a: Item, b: Item): boolean {
-  return a.atMs < b.atMs || (a.atMs === b.atMs && a.sequence < b.sequence);
-}
-
-/** A queue of events in virtual time: a binary heap ordered by time, then by scheduling order. */
+/**
+ * A queue of events in virtual time: a binary heap ordered by time, then by scheduling order. The heap holds only
+ * numbers, because V8 moves those much faster than references. The rest of each event stays in a numbered slot.
+ */
 export class Timeline {
-  readonly #heap: Item[] = [];
+  /** The heap: the time and the slot of each event. */
+  readonly #times: number[] = [];
+  readonly #slots: number[] = [];
+  /** By slot. */
+  readonly #actions: ((() => void) | undefined)[] = [];
+  readonly #sequences: number[] = [];
+  readonly #freeSlots: number[] = [];
   #nowMs = 0;
   #sequence = 0;
   #executed = 0;
@@ -46,59 +30,75 @@ export class Timeline {
   }
 
   /** Runs `action` after `delayMs`. A negative delay counts as zero. */
-  after(delayMs: number, action: () => void): Scheduled {
-    return this.at(this.#nowMs + Math.max(0, delayMs), action);
+  after(delayMs: number, action: () => void): void {
+    this.at(this.#nowMs + Math.max(0, delayMs), action);
   }
 
   /** Runs `action` at a time. A past time means now. */
-  at(atMs: number, action: () => void): Scheduled {
-    const item = new Item(Math.max(this.#nowMs, atMs), this.#sequence++, action);
-    this.#push(item);
-    return item;
+  at(atMs: number, action: () => void): void {
+    const slot = this.#freeSlots.pop() ?? this.#actions.length;
+    this.#actions[slot] = action;
+    this.#sequences[slot] = this.#sequence++;
+    const time = Math.max(this.#nowMs, atMs);
+    let at = this.#times.length;
+    this.#times.push(time);
+    this.#slots.push(slot);
+    // It comes after all others of the same time.
+    while (at > 0 && time < this.#timeAt((at - 1) >> 1)) at = this.#fill(at, (at - 1) >> 1);
+    this.#times[at] = time;
+    this.#slots[at] = slot;
   }
 
   /** Runs all events due up to `untilMs` and advances the time. Calls `each` after every event. */
   run(untilMs: number, each: () => void): void {
-    for (;;) {
-      const next = this.#heap[0];
-      if (next === undefined || next.atMs > untilMs) break;
-      this.#pop();
-      this.#nowMs = next.atMs;
-      if (next.action === null) continue;
-      next.action();
+    while (this.#times.length > 0 && this.#timeAt(0) <= untilMs) {
+      this.#nowMs = this.#timeAt(0);
+      this.#takeFirst()?.();
       this.#executed++;
       each();
     }
     this.#nowMs = Math.max(this.#nowMs, untilMs);
   }
 
-  #push(item: Item): void {
-    const heap = this.#heap;
-    heap.push(item);
-    let at = heap.length - 1;
-    while (at > 0) {
-      const parent = (at - 1) >>> 1;
-      const above = heap[parent];
-      if (above === undefined || before(above, item)) break;
-      heap[at] = above;
-      at = parent;
+  #takeFirst(): (() => void) | undefined {
+    const slot = this.#slotAt(0);
+    const last = this.#times.length - 1;
+    let at = 0;
+    for (let child = 1; child < last; child = 2 * at + 1) {
+      if (child + 1 < last && this.#isBefore(child + 1, child)) child++;
+      if (this.#isBefore(last, child)) break;
+      at = this.#fill(at, child);
     }
-    heap[at] = item;
+    this.#fill(at, last);
+    this.#times.pop();
+    this.#slots.pop();
+    const action = this.#actions[slot];
+    this.#actions[slot] = undefined;
+    this.#freeSlots.push(slot);
+    return action;
   }
 
-  #pop(): void {
-    const heap = this.#heap;
-    const last = heap.pop();
-    if (last === undefined || heap.length === 0) return;
-    let at = 0;
-    for (;;) {
-      const left = heap[2 * at + 1];
-      const right = heap[2 * at + 2];
-      const child = right !== undefined && left !== undefined && before(right, left) ? right : left;
-      if (child === undefined || before(last, child)) break;
-      heap[at] = child;
-      at = child === left ? 2 * at + 1 : 2 * at + 2;
-    }
-    heap[at] = last;
+  /** Moves an event into a gap of the heap. Returns the new gap. */
+  #fill(gap: number, from: number): number {
+    this.#times[gap] = this.#timeAt(from);
+    this.#slots[gap] = this.#slotAt(from);
+    return from;
+  }
+
+  #isBefore(one: number, other: number): boolean {
+    const lead = this.#timeAt(other) - this.#timeAt(one);
+    return lead > 0 || (lead === 0 && this.#sequenceAt(one) < this.#sequenceAt(other));
+  }
+
+  #timeAt(at: number): number {
+    return this.#times[at] ?? 0;
+  }
+
+  #slotAt(at: number): number {
+    return this.#slots[at] ?? 0;
+  }
+
+  #sequenceAt(at: number): number {
+    return this.#sequences[this.#slotAt(at)] ?? 0;
   }
 }

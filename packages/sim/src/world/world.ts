@@ -53,6 +53,8 @@ export interface WorldOptions {
   readonly observer: WorldObserver;
   readonly tampering: Tampering;
   readonly onNetworkEvent: (event: NetworkEvent) => void;
+  /** See the network's option. */
+  readonly omitsSent?: boolean;
   readonly onViolation: (violation: Violation) => void;
   /** Called when a daemon cannot run until an operator has dealt with `error`. */
   readonly onRefused: (host: SimulatedHost, error: N3xError) => void;
@@ -91,6 +93,7 @@ export class World {
       profile: options.links,
       codec: options.codec,
       onEvent: options.onNetworkEvent,
+      omitsSent: options.omitsSent === true,
     });
   }
 
