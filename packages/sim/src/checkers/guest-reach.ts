@@ -119,6 +119,10 @@ export class GuestReach implements WorldObserver {
     if (machine === undefined || state === undefined) return;
     if (!hasQuorum) machine.wrong.clear();
     if (!hasQuorum || this.#nowMs() < machine.lookedAtMs + LOOK_MS) return;
+    this.#look(host, machine, state);
+  }
+
+  #look(host: ObservedHost, machine: Machine, state: ClusterState): void {
     machine.lookedAtMs = this.#nowMs();
     // This counts looks and not the clock, because a frozen daemon repairs nothing.
     const faults = machine.guests.flatMap((guest) => [...faultsOf(host, state, guest)]);

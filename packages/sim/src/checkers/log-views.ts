@@ -50,7 +50,7 @@ export class LogView {
       if (kept < 0 || kept > this.#entries.length) {
         throw new Violation('log-matching', `entry ${first.index} leaves a gap after ${this.lastIndex}`);
       }
-      this.#entries.length = kept;
+      if (kept < this.#entries.length) this.#entries.length = kept;
       for (const entry of entries) this.#entries.push(entry);
     }
     if (compact !== undefined && compact.index > this.#baseIndex) {

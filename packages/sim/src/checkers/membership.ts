@@ -33,7 +33,7 @@ export class MembershipRules implements WorldObserver {
   readonly #options: MembershipRulesOptions;
   readonly #hosts = new Map<NodeId, ObservedHost>();
   /** Time of the last message from each host to each other one, by direction. */
-  readonly #arrived = new Map<number, number>();
+  readonly #arrived = new Map<number, { atMs: number }>();
   readonly #judged = new Set<string>();
   #changes = 0;
 
@@ -57,7 +57,9 @@ export class MembershipRules implements WorldObserver {
 
   /** A message has reached a host, over a link or straight from a workload. */
   arrived(from: NodeId, to: NodeId): void {
-    this.#arrived.set(linkKey(from, to), this.#options.nowMs());
+    const last = this.#arrived.get(linkKey(from, to));
+    if (last === undefined) this.#arrived.set(linkKey(from, to), { atMs: this.#options.nowMs() });
+    else last.atMs = this.#options.nowMs();
   }
 
   writing(host: ObservedHost, { entries = [] }: StorageWrite): void {
@@ -92,7 +94,7 @@ export class MembershipRules implements WorldObserver {
   /** No program can notice a stall between reading its clock and writing. Its write counts as of the stall's start. */
   #silentMs(id: NodeId, leader: ObservedHost, nowMs = leader.stalledAtMs ?? this.#options.nowMs()): number {
     if (id === leader.id) return 0;
-    return nowMs - (this.#arrived.get(linkKey(id, leader.id)) ?? Number.NEGATIVE_INFINITY);
+    return nowMs - (this.#arrived.get(linkKey(id, leader.id))?.atMs ?? Number.NEGATIVE_INFINITY);
   }
 
   #needMajority(leader: ObservedHost, voters: readonly NodeId[], message: string): void {

@@ -22,10 +22,9 @@ export const VM_MODEL: ObjectModel<VmView | null> = {
   initial: null,
   key: (vm) => (vm === null ? '' : `${vm.uid} ${vm.vcpu} ${vm.power} ${vm.restarts} ${vm.deleting}`),
   step: (vm, recorded) => {
-    const from = vm?.deleting === true ? [vm, null] : [vm];
+    if (vm === null || !(vm.deleting || hasQuotas(recorded))) return stepVm(vm, recorded);
     // A VM that exceeds its project's quotas is stopped whenever this is detected.
-    if (vm !== null && !vm.deleting && hasQuotas(recorded)) from.push({ ...vm, power: 'stopped' });
-    return from.flatMap((state) => stepVm(state, recorded));
+    return [...stepVm(vm, recorded), ...stepVm(vm.deleting ? null : { ...vm, power: 'stopped' }, recorded)];
   },
 };
 

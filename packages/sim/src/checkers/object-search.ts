@@ -123,6 +123,7 @@ export class ObjectSearch<State> {
   }
 
   #key({ state, answered }: Configuration<State>): string {
+    if (answered.size === 0) return ` ${this.#model.key(state)}`;
     const taken = [...answered].map((recorded) => this.#numbers.get(recorded) ?? -1).sort((a, b) => a - b);
     return `${taken.join(',')} ${this.#model.key(state)}`;
   }
@@ -145,7 +146,12 @@ class Least<State> {
   /** Adds a configuration, unless an existing one has used no more operations. */
   add(configuration: Configuration<State>): boolean {
     const key = this.#key(configuration);
-    const alike = this.#byKey.get(key) ?? [];
+    const alike = this.#byKey.get(key);
+    if (alike === undefined) {
+      this.#byKey.set(key, [configuration]);
+      this.#size++;
+      return true;
+    }
     const { unanswered } = configuration;
     if (alike.some((other) => isWithin(other.unanswered, unanswered))) return false;
     const left = alike.filter((other) => !isWithin(unanswered, other.unanswered));
@@ -155,7 +161,9 @@ class Least<State> {
   }
 
   all(): Configuration<State>[] {
-    return [...this.#byKey.values()].flat().sort((a, b) => a.unanswered.size - b.unanswered.size);
+    const all: Configuration<State>[] = [];
+    for (const alike of this.#byKey.values()) for (const one of alike) all.push(one);
+    return all.sort((a, b) => a.unanswered.size - b.unanswered.size);
   }
 }
 

@@ -118,6 +118,7 @@ export class ReferenceMachine {
         `the state of ${host.name} at index ${appliedIndex} is ${actual}, not ${expected}`,
       );
     }
+    if (this.#acknowledged.length === 0) return;
     for (const acknowledged of this.#acknowledged.splice(0)) this.#judge(acknowledged);
   }
 

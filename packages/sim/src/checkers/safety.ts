@@ -75,12 +75,6 @@ export class SafetyCheckers implements WorldObserver {
     return this.#reference;
   }
 
-  /** The state of a host after its last input. Undefined while its daemon is down. */
-  status(host: ObservedHost): LoopStatus | undefined {
-    const seen = this.#seen.get(host.id);
-    return seen?.loop === host.loop ? seen?.status : undefined;
-  }
-
   started(host: ObservedHost, stored: StoredState): void {
     this.#promises.started(host, stored);
     this.views.started(host, stored);
@@ -138,8 +132,8 @@ export class SafetyCheckers implements WorldObserver {
     const { loop } = host;
     if (loop === undefined) return;
     const before = this.#seen.get(host.id);
+    if (before?.loop === loop && unmoved(before.status, status)) return;
     this.#seen.set(host.id, { loop, status });
-    if (before !== undefined && before.loop === loop && unmoved(before.status, status)) return;
     this.elections.settled(host, status);
     this.#quorums.settled(host, status, this.views.of(host), this.#committed?.lastIndex ?? 0);
     this.#committed?.settled(host, status, this.views.of(host));

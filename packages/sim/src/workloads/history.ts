@@ -62,9 +62,16 @@ export class History {
   /** Records a request. */
   invoke(client: number, operation: Operation, requestId: string, atMs: number): Recorded {
     const recorded: Recorded = {
-      ...{ client, operation, requestId, invokedAt: this.#clock++, invokedAtMs: atMs },
-      ...{ returnedAt: Number.POSITIVE_INFINITY, returnedAtMs: Number.POSITIVE_INFINITY, answer: undefined },
-      ...{ abandonedAt: Number.POSITIVE_INFINITY, abandonedAtMs: Number.POSITIVE_INFINITY },
+      client,
+      operation,
+      requestId,
+      invokedAt: this.#clock++,
+      invokedAtMs: atMs,
+      returnedAt: Number.POSITIVE_INFINITY,
+      returnedAtMs: Number.POSITIVE_INFINITY,
+      answer: undefined,
+      abandonedAt: Number.POSITIVE_INFINITY,
+      abandonedAtMs: Number.POSITIVE_INFINITY,
     };
     const list = this.#byObject.get(operation.object);
     if (list === undefined) this.#byObject.set(operation.object, [recorded]);
