@@ -159,8 +159,8 @@ export default {
       code('^packages/', '^packages/agent/src/(transport|store)/'),
       { path: 'node_modules/(@libp2p|@chainsafe|libp2p|@multiformats)/' },
     ),
-    rule('fastify-in-api', 'Only the API knows its HTTP server.', code('^packages/', '^packages/agent/src/api/'), {
-      path: 'node_modules/(fastify|@fastify)',
+    rule('router-in-api', 'Only the API knows its router.', code('^packages/', '^packages/agent/src/api/'), {
+      path: 'node_modules/find-my-way/',
     }),
   ],
   options: {

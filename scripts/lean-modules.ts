@@ -19,9 +19,6 @@ export function compareByCodeUnits(source: string): string {
  */
 const builtin = (name: string) => `(process.getBuiltinModule ?? require)(${JSON.stringify(name)})`;
 
-/** Modules that Fastify loads for options and plugins that n3x does not use. */
-const UNUSED = /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request|semver)$/;
-
 /**
  * Modules that are expensive to load and rarely used: they are loaded at their first use instead of their import. Two
  * compile WebAssembly, which takes about 7 MiB. The third compiles patterns of all emoji, which takes about 50 ms.
@@ -71,25 +68,16 @@ export const lean: Plugin = {
   name: 'lean',
   setup({ onLoad, onResolve }) {
     onResolve({ filter: /^(node:)?http$/ }, () => ({ path: 'node:http', namespace: 'builtin' }));
-    // Fastify loads these two at the start, but uses them only for servers with TLS.
-    onResolve({ filter: /^node:(https|http2)$/ }, ({ path, kind }) =>
-      kind === 'require-call' ? { path, namespace: 'lazy' } : undefined,
-    );
-    onResolve({ filter: UNUSED }, ({ path }) => ({ path, namespace: 'unused' }));
     onResolve({ filter: /^(@chainsafe\/as-.*|string-width)$/ }, ({ path, kind, resolveDir }) =>
       kind === 'import-statement' && path in LOADED_LATE
         ? { path, namespace: 'late', pluginData: resolveDir }
         : undefined,
     );
-    onLoad({ filter: /.*/, namespace: 'unused' }, () => ({ contents: 'module.exports = {};' }));
     onLoad({ filter: /.*/, namespace: 'late' }, ({ path, pluginData }) => ({
       contents: `const load = () => require(${JSON.stringify(path)});${LOADED_LATE[path]}`,
       resolveDir: pluginData,
     }));
     onLoad({ filter: /.*/, namespace: 'builtin' }, ({ path }) => ({ contents: `module.exports = ${builtin(path)};` }));
-    onLoad({ filter: /.*/, namespace: 'lazy' }, ({ path }) => ({
-      contents: `module.exports = new Proxy({}, { get: (_, name) => ${builtin(path)}[name] });`,
-    }));
     onLoad({ filter: /[\\/]@libp2p[\\/][^.]*\.js$/ }, async ({ path }) => ({
       contents: compareByCodeUnits(await readFile(path, 'utf8')),
     }));

@@ -76,9 +76,19 @@ export class Gate {
     this.#requests = new RateLimit(requestsPerSecond * BURST_SECONDS, BURST_SECONDS * 1000, 16_384);
   }
 
-  /** Identifies the caller, or rejects. `route` is undefined for an unknown path. */
-  async enter(request: Entered, entrance: Entrance, route: Route | undefined): Promise<Caller> {
-    const caller = new Caller(this.#host, this.#policies, await this.#identify(request, entrance, route));
+  /**
+   * Identifies the caller. Returns a promise only if that needs the cluster. Throws or rejects with the refusal. `route` is
+   * undefined for an unknown path.
+   */
+  enter(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Caller | Promise<Caller> {
+    const arrival = this.#identify(request, entrance, route);
+    return arrival instanceof Promise
+      ? arrival.then((known) => this.#letIn(request, known))
+      : this.#letIn(request, arrival);
+  }
+
+  #letIn(request: Entered, arrival: Arrival): Caller {
+    const caller = new Caller(this.#host, this.#policies, arrival);
     request[CALLER] = caller;
     return caller;
   }

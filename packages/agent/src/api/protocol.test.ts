@@ -45,6 +45,7 @@ t.test('every malformed request is answered in the same form', async (t) => {
     ],
     ['no DELETE', 'DELETE', '/v1/version', undefined, 405, /^DELETE is not allowed on \/v1\/version: use GET$/],
     ['percent', 'GET', '/v1/vms/%zz', undefined, 400, /percent signs/],
+    ['endless name', 'GET', `/v1/vms/${'a'.repeat(1_025)}`, undefined, 414, /max param length$/],
     ['bad name', 'GET', '/v1/vms/Web', undefined, 400, /^name: a name is .* \(got "Web"\)$/],
     ['long name', 'GET', `/v1/vms/${'a'.repeat(300)}`, undefined, 400, /^name: /],
     [
@@ -79,6 +80,20 @@ t.test('what is no HTTP is answered too', async (t) => {
   const wide = `GET /v1/version HTTP/1.1\r\nhost: x\r\na: ${'b'.repeat(20_000)}\r\n\r\n`;
   t.match(await raw(socket, wide), /^HTTP\/1\.1 431 [\s\S]*headers are larger than 16 KiB/);
   t.equal((await call(socket, 'GET', '/v1/version')).status, 200, 'and others are still served');
+});
+
+t.test('a body may be missing or come in chunks, and has the same limit then', async (t) => {
+  const { socket } = await serve(t);
+  const post = (rest: string, type = 'application/json') =>
+    raw(socket, `POST /v1/vms HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-type: ${type}\r\n${rest}`);
+  const chunked = (...parts: string[]) =>
+    `transfer-encoding: chunked\r\n\r\n${parts.map((part) => `${part.length.toString(16)}\r\n${part}\r\n`).join('')}`;
+  t.match(await post('\r\n'), /^HTTP\/1\.1 400 [\s\S]*name: is missing/, 'no length');
+  const body = JSON.stringify({ name: 'web', spec: FLAKE_SPEC });
+  const pieces = chunked(body.slice(0, 5), body.slice(5), '');
+  t.match(await post(pieces, 'Application/JSON; charset=utf-8'), /^HTTP\/1\.1 201 /);
+  t.match(await post(pieces, 'application/json5'), /^HTTP\/1\.1 415 /);
+  t.match(await post(chunked(' '.repeat(1_048_577))), /^HTTP\/1\.1 413 /);
 });
 
 t.test('HEAD is answered as GET is, without the body', async (t) => {

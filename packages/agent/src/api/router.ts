@@ -1,5 +1,6 @@
 /** Connects the route table with its handlers. */
 
+import { pipeline } from 'node:stream/promises';
 import type { Route } from '@n3x/core/api/route';
 import { type OperationId, ROUTES, type RouteBody, type RouteParams, type RouteQuery } from '@n3x/core/api/routes';
 import { CONSOLE_UPGRADE, SCREEN_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/schemas';
@@ -8,11 +9,11 @@ import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { callerOf } from '../access/gate.ts';
 import type { ApiBackend } from './calls/backend.ts';
 import { Call, type JsonHandler, type StreamHandler } from './calls/call.ts';
 import { splitDryRun } from './calls/dry-run.ts';
+import { type ApiRequest, JSON_TYPE, type Reply } from './calls/exchange.ts';
 import { isLargeList, listText } from './calls/large-list.ts';
 import { readInput } from './calls/problems.ts';
 import { ADOPTION_HANDLERS } from './handlers/adoption.ts';
@@ -129,42 +130,44 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...VOLUME_HANDLERS,
 };
 
-const BY_PATH = new Map<string | undefined, Route[]>();
-for (const route of Object.values<Route>(ROUTES)) BY_PATH.set(route.path, [...(BY_PATH.get(route.path) ?? []), route]);
-
-/** The route that is registered under this method and pattern. */
-export function routeAt(method: string, pattern: string | undefined): Route | undefined {
-  return BY_PATH.get(pattern)?.find((route) => route.method === (method === 'HEAD' ? 'GET' : method));
+/** A route with the function that answers it, also for HEAD if its method is GET. */
+export interface Endpoint {
+  readonly route: Route;
+  /** Answers a request that has passed the gate. Resolves when the answer is written, or rejects with its error. */
+  answer(request: ApiRequest, reply: Reply): Promise<void>;
 }
 
-/** Registers every route in the table. */
-export function registerRoutes(app: FastifyInstance, context: RouterContext): void {
+/** The endpoints of all routes in the table. */
+export function endpoints(context: RouterContext): Endpoint[] {
   const { backend } = context;
-  for (const id of Object.keys(JSON_HANDLERS) as JsonId[]) registerJson(app, backend, id);
-  registerStream(app, context, 'getAudit', (call) => ending(call, context, getAudit));
-  registerStream(app, context, 'getLocalAuditProof', (call) => ending(call, context, getLocalAuditProof));
-  registerStream(app, context, 'getBackup', (call) => ending(call, context, getBackup));
-  registerStream(app, context, 'getMetrics', (call) => ending(call, context, getMetrics));
-  registerStream(app, context, 'getRolloutLog', (call) => ending(call, context, getRolloutLog));
-  registerStream(app, context, 'getVmLogs', (call) => ending(call, context, getVmLogs));
-  registerStream(app, context, 'getVmExport', (call) => ending(call, context, getVmExport));
-  registerStream(app, context, 'openImageUpload', async () => refusePlain('an upload', UPLOAD_UPGRADE, 'image create'));
-  registerStream(app, context, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import'));
-  registerStream(app, context, 'watch', (call) => watch(call, context));
-  registerStream(app, context, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console'));
-  registerStream(app, context, 'openVmScreen', async () => refusePlain('a screen', SCREEN_UPGRADE, 'vm screen'));
-  registerStream(app, context, 'openVmTunnel', async () => refusePlain('a tunnel', TUNNEL_UPGRADE, 'vm tunnel'));
-  const { path } = ROUTES.getOpenApi;
+  return [
+    ...(Object.keys(JSON_HANDLERS) as JsonId[]).map((id) => json(backend, id)),
+    stream(backend, 'getAudit', (call) => ending(call, context, getAudit)),
+    stream(backend, 'getLocalAuditProof', (call) => ending(call, context, getLocalAuditProof)),
+    stream(backend, 'getBackup', (call) => ending(call, context, getBackup)),
+    stream(backend, 'getMetrics', (call) => ending(call, context, getMetrics)),
+    stream(backend, 'getRolloutLog', (call) => ending(call, context, getRolloutLog)),
+    stream(backend, 'getVmLogs', (call) => ending(call, context, getVmLogs)),
+    stream(backend, 'getVmExport', (call) => ending(call, context, getVmExport)),
+    stream(backend, 'openImageUpload', async () => refusePlain('an upload', UPLOAD_UPGRADE, 'image create')),
+    stream(backend, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import')),
+    stream(backend, 'watch', (call) => watch(call, context)),
+    stream(backend, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console')),
+    stream(backend, 'openVmScreen', async () => refusePlain('a screen', SCREEN_UPGRADE, 'vm screen')),
+    stream(backend, 'openVmTunnel', async () => refusePlain('a tunnel', TUNNEL_UPGRADE, 'vm tunnel')),
+    openApi(backend),
+  ];
+}
+
+function openApi(backend: ApiBackend): Endpoint {
+  const route = ROUTES.getOpenApi;
   let document: Promise<string> | null = null;
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: path,
-    handler: (request, reply) => {
-      readCall(backend, request, reply, 'getOpenApi');
-      document ??= openApiText(backend.local().version);
-      return document.then((text) => asJson(reply, 200).send(text));
-    },
-  });
+  const answer: Endpoint['answer'] = async (request, reply) => {
+    readCall(backend, request, reply, 'getOpenApi', route);
+    document ??= openApiText(backend.local().version);
+    reply.send(200, JSON_TYPE, await document);
+  };
+  return { route, answer };
 }
 
 /** The document and its generator are loaded on the first request, because most daemons never need them. */
@@ -173,25 +176,22 @@ async function openApiText(version: string): Promise<string> {
   return JSON.stringify(await openApiDocument(version));
 }
 
-function registerJson<Id extends JsonId>(app: FastifyInstance, backend: ApiBackend, id: Id): void {
+function json<Id extends JsonId>(backend: ApiBackend, id: Id): Endpoint {
   const route: Route = ROUTES[id];
   const handler: JsonHandler<Id> = JSON_HANDLERS[id];
   const created = route.answer.type === 'json' && route.answer.created === true;
-  app.route({
-    // The HTTP server sends only the headers for HEAD.
-    method: route.method === 'GET' ? ['GET', 'HEAD'] : route.method,
-    url: route.path,
-    handler: async (request, reply) => {
-      const call = readCall(backend, request, reply, id);
-      if (route.access.action === 'reveal') await call.caller.record();
-      const answer = await handler(call);
-      const dryRun = call.dryRun && { events: call.dryRun.eventsFor(call.caller) };
-      const result = call.caller.shown(dryRun ? Object.assign({ dryRun }, answer) : answer);
-      const body = isLargeList(result) ? listText(result) : JSON.stringify(result);
-      asJson(reply, created && !dryRun && isNew(result) ? 201 : 200);
-      return body;
-    },
-  });
+  const reveals = route.access.action === 'reveal';
+  const answer: Endpoint['answer'] = async (request, reply) => {
+    const call = readCall(backend, request, reply, id, route);
+    if (reveals) await call.caller.record();
+    const own = await handler(call);
+    const dryRun = call.dryRun && { events: call.dryRun.eventsFor(call.caller) };
+    const result = call.caller.shown(dryRun ? Object.assign({ dryRun }, own) : own);
+    const status = created && !dryRun && isNew(result) ? 201 : 200;
+    if (!isLargeList(result)) reply.send(status, JSON_TYPE, JSON.stringify(result));
+    else await pipeline(listText(result), reply.begin(status, JSON_TYPE)).catch(() => reply.raw.destroy());
+  };
+  return { route, answer };
 }
 
 function isNew(result: unknown): boolean {
@@ -199,41 +199,27 @@ function isNew(result: unknown): boolean {
   return 'created' in result ? result.created === true : 'changed' in result && result.changed === true;
 }
 
-function registerStream<Id extends StreamId>(
-  app: FastifyInstance,
-  { backend }: RouterContext,
-  id: Id,
-  handler: StreamHandler<Id>,
-): void {
+function stream<Id extends StreamId>(backend: ApiBackend, id: Id, handler: StreamHandler<Id>): Endpoint {
   const route: Route = ROUTES[id];
-  app.route({
-    method: 'HEAD',
-    url: route.path,
-    handler: async (request, reply) => {
+  const answer: Endpoint['answer'] = async (request, reply) => {
+    const call = readCall(backend, request, reply, id, route);
+    if (request.raw.method === 'HEAD') {
       // Do not begin the stream itself, since it may never end.
-      const call = readCall(backend, request, reply, id);
       if (route.answer.type === 'upgrade') await handler(call);
       call.stateNow();
-      return reply.header('content-type', streamType(route)).send();
-    },
-  });
-  app.route({
-    method: route.method,
-    url: route.path,
-    handler: async (request, reply) => {
-      try {
-        const call = readCall(backend, request, reply, id);
-        if (route.access.action === 'reveal') await call.caller.record();
-        if (reply.raw.destroyed) return reply.hijack();
-        await handler(call);
-      } catch (error) {
-        if (!reply.raw.headersSent) throw error;
-        // The answer broke off, or the client disconnected. Only cutting the connection tells the client.
-        reply.raw.destroy();
-      }
-      return reply;
-    },
-  });
+      reply.begin(200, streamType(route)).end();
+      return;
+    }
+    try {
+      if (route.access.action === 'reveal') await call.caller.record();
+      if (!reply.raw.destroyed) await handler(call);
+    } catch (error) {
+      if (!reply.raw.headersSent) throw error;
+      // The answer broke off, or the client disconnected. Only cutting the connection tells the client.
+      reply.raw.destroy();
+    }
+  };
+  return { route, answer };
 }
 
 function streamType({ answer }: Route): string {
@@ -241,18 +227,14 @@ function streamType({ answer }: Route): string {
   return answer.type === 'lines' ? 'application/x-ndjson' : 'text/plain; charset=utf-8';
 }
 
-function asJson(reply: FastifyReply, status: number): FastifyReply {
-  return reply.code(status).header('content-type', 'application/json; charset=utf-8');
-}
-
 /** The request, with its input parsed by the route's schemas. Throws unless the caller may use the route. */
 function readCall<Id extends OperationId>(
   backend: ApiBackend,
-  request: FastifyRequest,
-  reply: FastifyReply,
+  request: ApiRequest,
+  reply: Reply,
   id: Id,
+  route: Route,
 ): Call<Id> {
-  const route: Route = ROUTES[id];
   const params = route.params === undefined ? undefined : readInput(route.params, request.params);
   const [dryRun, asked] = splitDryRun(route, request.query);
   const query = route.query === undefined ? noQuery(asked) : readInput(route.query, asked);
@@ -283,7 +265,7 @@ function noQuery(query: unknown): undefined {
   if (first !== undefined) throw new N3xError('N3X_INVALID', `${first}: this request takes no query parameters`);
 }
 
-function noBody(request: FastifyRequest): undefined {
+function noBody(request: ApiRequest): undefined {
   const { body } = request;
   if (body === undefined || body === null) return;
   if (typeof body === 'object' && Object.keys(body).length === 0) return;
@@ -307,9 +289,7 @@ async function ending<Id extends StreamId>(
 async function watch(call: Call<'watch'>, { backend, endings, watch: limits }: RouterContext): Promise<void> {
   call.stateNow();
   const { raw } = call.reply;
-  // If a watch cannot start, the error is an ordinary response. So take over the connection only afterwards.
   const end = startWatch(backend, raw, call.query, limits, call.caller);
-  call.reply.hijack();
   endings.add(end);
   await new Promise<void>((resolve) => {
     raw.once('close', () => {

@@ -7,12 +7,12 @@ import type { CommandResult } from '@n3x/core/machine/command-result';
 import { isOutdated } from '@n3x/core/machine/permit';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cluster } from '@n3x/core/model/cluster';
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Caller } from '../../access/caller.ts';
 import { callerOf } from '../../access/gate.ts';
 import { abortWhenClosed, abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
 import type { DryRun } from './dry-run.ts';
+import type { ApiRequest, Reply } from './exchange.ts';
 import { hideFormerProjects, isPast, type Moment, pastState } from './past-state.ts';
 import { seenState } from './sight.ts';
 import { suggesting } from './unknown-object.ts';
@@ -24,8 +24,8 @@ const ATTEMPTS_MAX = 4;
 export class Call<Id extends OperationId = OperationId> {
   readonly backend: ApiBackend;
   readonly caller: Caller;
-  readonly request: FastifyRequest;
-  readonly reply: FastifyReply;
+  readonly request: ApiRequest;
+  readonly reply: Reply;
   readonly params: RouteParams<Id>;
   readonly query: RouteQuery<Id>;
   readonly body: RouteBody<Id>;
@@ -39,8 +39,8 @@ export class Call<Id extends OperationId = OperationId> {
 
   constructor(
     backend: ApiBackend,
-    request: FastifyRequest,
-    reply: FastifyReply,
+    request: ApiRequest,
+    reply: Reply,
     input: { params: RouteParams<Id>; query: RouteQuery<Id>; body: RouteBody<Id> },
     dryRun?: DryRun,
   ) {
@@ -53,7 +53,7 @@ export class Call<Id extends OperationId = OperationId> {
     this.params = input.params;
     this.query = input.query;
     this.body = input.body;
-    this.timeoutMs = timeoutOf(request.headers);
+    this.timeoutMs = timeoutOf(request.raw.headers);
   }
 
   /** Aborts when the client disconnects before its answer. */
@@ -64,7 +64,7 @@ export class Call<Id extends OperationId = OperationId> {
 
   /** Options for a changing request. The client receives the request id, which it needs for a retry. */
   options(command?: Command, signal = this.signal): RequestOptions {
-    const requestId = requestIdOf(this.request.headers);
+    const requestId = requestIdOf(this.request.raw.headers);
     this.reply.header('n3x-request-id', requestId);
     const { caller, timeoutMs } = this;
     const inLog = caller.requestId(requestId);
@@ -103,7 +103,7 @@ export class Call<Id extends OperationId = OperationId> {
       this.#isCurrent = false;
       return now;
     }
-    await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: abortWhenClosed(this.request.socket) });
+    await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: abortWhenClosed(this.request.raw.socket) });
     this.caller.recheck();
     // While waiting for the barrier, the host may have left its cluster, or its state may have been replaced.
     return this.stateNow();
@@ -135,7 +135,7 @@ export class Call<Id extends OperationId = OperationId> {
       return await this.suggesting(this.dryRun.command(state, command, this.backend.local().term, this.signal));
     }
     this.stateNow();
-    let options = this.options(command, abortWhenClosed(this.request.socket));
+    let options = this.options(command, abortWhenClosed(this.request.raw.socket));
     for (let attempt = 1; ; attempt++) {
       if (attempt > 1) options = { ...options, permit: this.caller.permit(command) };
       try {

@@ -4,9 +4,9 @@ import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { errorResponseSchema, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import { callerOf } from '../../access/gate.ts';
 import { withDeadline } from '../../base/waiting.ts';
+import type { ApiRequest, Reply } from './exchange.ts';
 
 /**
  * Sends the same request, which has no body, through `tunnel` and streams the answer back. Rejects with
@@ -15,8 +15,8 @@ import { withDeadline } from '../../base/waiting.ts';
  */
 export async function forwardRequest(
   tunnel: Duplex,
-  request: FastifyRequest,
-  reply: FastifyReply,
+  request: ApiRequest,
+  reply: Reply,
   timeoutMs: number,
   hostName: string,
   role = ', which runs the VM',
@@ -33,7 +33,6 @@ export async function forwardRequest(
       cause,
     });
   }
-  reply.hijack();
   const contentType = answer.headers['content-type'] ?? 'application/octet-stream';
   reply.raw.writeHead(answer.statusCode ?? 502, { 'content-type': contentType, 'cache-control': 'no-store' });
   reply.raw.flushHeaders();
@@ -49,7 +48,7 @@ const ANSWER_BYTES_MAX = 8 * 1_048_576;
  */
 export async function askHost(
   tunnel: Duplex,
-  request: FastifyRequest,
+  request: ApiRequest,
   timeoutMs: number,
   hostName: string,
 ): Promise<unknown> {
@@ -122,11 +121,11 @@ export async function upgradeThrough(
 /** Sends a request in the name of the same caller, and waits for the head of the answer. */
 export async function firstAnswer(
   tunnel: Duplex,
-  request: FastifyRequest,
+  request: ApiRequest,
   timeoutMs: number,
   body?: string,
-  path = request.raw.url ?? request.url,
-  method = request.method,
+  path = request.raw.url,
+  method = request.raw.method,
 ): Promise<IncomingMessage> {
   return await new Promise<IncomingMessage>((resolve, reject) => {
     const outgoing = httpRequest({
@@ -159,8 +158,8 @@ export async function firstAnswer(
   });
 }
 
-function bodyHeaders(request: FastifyRequest, body: string): Record<string, string | number> {
-  const { [REQUEST_ID_HEADER]: id } = request.headers;
+function bodyHeaders(request: ApiRequest, body: string): Record<string, string | number> {
+  const { [REQUEST_ID_HEADER]: id } = request.raw.headers;
   return {
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(body),

@@ -6,9 +6,6 @@ import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { z } from 'zod';
 
-/** Largest body of a request, in bytes. */
-export const BODY_BYTES_MAX = 1_048_576;
-
 /** An answer that reports an error. */
 export interface ErrorAnswer {
   readonly status: number;
@@ -29,26 +26,19 @@ export function invalid(issues: readonly Issue[]): N3xError {
   });
 }
 
-/** Properties of an error that Fastify or Node raised before a handler ran. */
-interface FrameworkError {
-  readonly code: string;
-  readonly statusCode?: number;
-  readonly message: string;
+/** A client's error below the level of routes. Its code is always `N3X_INVALID`. */
+export class UnusableRequest extends Error {
+  /** The HTTP status of the answer. */
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
 }
 
-function isFrameworkError(error: unknown): error is FrameworkError {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string';
-}
-
-/** Status and text of client errors below the level of routes. Their code is always `N3X_INVALID`. */
-const FRAMEWORK_PROBLEMS: Readonly<Record<string, readonly [status: number, text: string]>> = {
-  FST_ERR_CTP_BODY_TOO_LARGE: [413, `the body is larger than ${BODY_BYTES_MAX} bytes`],
-  FST_ERR_CTP_INVALID_MEDIA_TYPE: [
-    415,
-    'the body must be JSON: send it with the header "content-type: application/json"',
-  ],
-  FST_ERR_CTP_INVALID_CONTENT_LENGTH: [400, 'the length of the body differs from the header content-length'],
-  FST_ERR_BAD_URL: [400, 'the path is not a valid URL path: check its percent signs'],
+/** Status and text for the errors of Node's HTTP server, by their code. */
+const SERVER_PROBLEMS: Readonly<Record<string, readonly [status: number, text: string]>> = {
   HPE_HEADER_OVERFLOW: [431, 'the headers are larger than 16 KiB'],
   ERR_HTTP_REQUEST_TIMEOUT: [408, 'the request did not arrive completely in time'],
 };
@@ -59,7 +49,7 @@ export function errorAnswer(error: unknown, journal: Pick<JournalPort, 'log'>, o
     if (error.code === 'N3X_INTERNAL') journal.log('error', 'api.internal', { operation, error: describeError(error) });
     return { status: HTTP_STATUS[error.code], body: { error: error.toBody() } };
   }
-  const refused = fromFramework(error);
+  const refused = clientsFault(error);
   if (refused !== null) return refused;
   const stack = error instanceof Error ? error.stack : undefined;
   journal.log('error', 'api.internal', { operation, error: describeError(error), stack });
@@ -67,13 +57,12 @@ export function errorAnswer(error: unknown, journal: Pick<JournalPort, 'log'>, o
   return { status: HTTP_STATUS.N3X_INTERNAL, body: { error: { code: 'N3X_INTERNAL', message } } };
 }
 
-function fromFramework(error: unknown): ErrorAnswer | null {
-  if (!isFrameworkError(error)) return null;
-  const { code, statusCode = 0 } = error;
-  const known = FRAMEWORK_PROBLEMS[code];
+function clientsFault(error: unknown): ErrorAnswer | null {
+  if (error instanceof UnusableRequest) return unusable(error.status, error.message);
+  if (!(error instanceof Error && 'code' in error && typeof error.code === 'string')) return null;
+  const known = SERVER_PROBLEMS[error.code];
   if (known !== undefined) return unusable(...known);
-  if (statusCode >= 400 && statusCode < 500) return unusable(statusCode, error.message);
-  return code.startsWith('HPE_') ? unusable(400, 'the request is not valid HTTP/1.1') : null;
+  return error.code.startsWith('HPE_') ? unusable(400, 'the request is not valid HTTP/1.1') : null;
 }
 
 function unusable(status: number, message: string): ErrorAnswer {

@@ -12,7 +12,6 @@ import { ownPage, ownProof, proofOf, requireScope } from './audit-hosts.ts';
 const ALIVE_MS = 5_000;
 
 async function sendLines({ reply }: Pick<Call, 'reply'>, lines: AsyncIterable<unknown>): Promise<void> {
-  reply.hijack();
   reply.raw.writeHead(200, {
     'content-type': 'application/x-ndjson',
     'cache-control': 'no-store',

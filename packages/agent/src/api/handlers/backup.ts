@@ -34,7 +34,6 @@ export async function getBackup(call: Call<'getBackup'>): Promise<void> {
     hosts: state.hostCount,
     vms: state.vmCount,
   };
-  reply.hijack();
   reply.raw.writeHead(200, { 'content-type': BACKUP_MEDIA_TYPE, 'cache-control': 'no-store' });
   await pipeline(Readable.from(pieces(header, objects), { objectMode: false, highWaterMark: 1 }), reply.raw);
   if (!call.query.temporary) await backend.diagnosis.backedUp(header.clusterId);

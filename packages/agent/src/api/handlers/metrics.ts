@@ -21,5 +21,5 @@ export async function getMetrics(call: Call<'getMetrics'>): Promise<void> {
     process: true,
     vm: (name) => caller.sees('vm', name),
   });
-  void reply.header('content-type', METRICS_MEDIA_TYPE).header('cache-control', 'no-store').send(text);
+  reply.header('cache-control', 'no-store').send(200, METRICS_MEDIA_TYPE, text);
 }

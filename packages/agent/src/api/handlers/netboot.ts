@@ -41,7 +41,7 @@ async function machinesOn({ backend, request }: AnyCall, { id, name }: Host): Pr
 /** Each key once, and the ids of the boot servers that did not answer. */
 async function allMachines(call: AnyCall, state: ClusterState): Promise<{ machines: Discovered[]; silent: number[] }> {
   const silent: number[] = [];
-  const isAsked = call.request.headers[FORWARDED_HEADER] !== undefined;
+  const isAsked = call.request.raw.headers[FORWARDED_HEADER] !== undefined;
   const others = bootServers(state).filter(
     ({ id, reachable }) => !isAsked && reachable && id !== call.backend.local().hostId,
   );

@@ -53,6 +53,6 @@ export async function answerOf<T>(
 
 /** Throws when another host has passed the request on already. */
 export function mayPass({ request }: Pick<AnyCall, 'request'>, name: string): void {
-  if (request.headers[FORWARDED_HEADER] === undefined) return;
+  if (request.raw.headers[FORWARDED_HEADER] === undefined) return;
   throw new N3xError('N3X_CONFLICT', `host ${name} must answer this request now: try again`);
 }

@@ -33,7 +33,6 @@ export async function getRolloutLog(call: Call<'getRolloutLog'>): Promise<void> 
     const { createdIndex, createdAtMs } = rollout;
     const signal = AbortSignal.any([call.signal, part.through]);
     const log = backend.systems.log({ createdIndex, createdAtMs, built: part.built, ...query, signal });
-    reply.hijack();
     reply.raw.writeHead(200, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' });
     // A host that waits for its turn may be silent for long.
     reply.raw.flushHeaders();

@@ -207,7 +207,6 @@ export async function getVmExport(call: Call<'getVmExport'>): Promise<void> {
     return await forwardRequest(tunnel, request, reply, timeoutMs, job.host, role);
   }
   const file = backend.backups.clients.attach(job.name);
-  reply.hijack();
   reply.raw.writeHead(200, { 'content-type': ARCHIVE_MEDIA_TYPE, 'cache-control': 'no-store' });
   reply.raw.flushHeaders();
   await pipeline(file, reply.raw);

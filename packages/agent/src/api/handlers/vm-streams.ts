@@ -65,7 +65,7 @@ export async function getVmLogs(call: Call<'getVmLogs'>): Promise<void> {
   const state = call.stateNow();
   const vm = state.vm(params.name) ?? (await call.stateFor('linearizable')).vm(params.name);
   if (vm === undefined) throw unknownObject(state, 'vm', params.name);
-  const place = placeOf(state, vm, backend.local().hostId, request.headers[FORWARDED_HEADER] !== undefined);
+  const place = placeOf(state, vm, backend.local().hostId, request.raw.headers[FORWARDED_HEADER] !== undefined);
   const left = new AbortController();
   // A followed log ends when the VM leaves its host, because nothing more comes from there.
   const stop = query.follow ? whenVmLeaves(backend, vm, place.hostId, () => left.abort()) : () => undefined;
@@ -95,7 +95,6 @@ async function sendLog(call: Call<'getVmLogs'>, name: string, left: AbortSignal)
   const { backend, query, reply, timeoutMs } = call;
   const options = { ...query, signal: AbortSignal.any([call.signal, left]) };
   const log = await withDeadline(backend.vmLog(name, options), timeoutMs, 'opening the log', (late) => late.destroy());
-  reply.hijack();
   reply.raw.writeHead(200, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' });
   // A followed log may be silent for long. Send the headers now, so that the client knows that the stream is open.
   reply.raw.flushHeaders();

@@ -1,0 +1,98 @@
+/** What every request must pass before its body is read: the budgets, the checks against web pages, and the gate. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Duplex } from 'node:stream';
+import type { Route } from '@n3x/core/api/route';
+import { N3xError } from '@n3x/core/base/errors';
+import type { Caller } from '../access/caller.ts';
+import type { Entrance } from '../access/entrance.ts';
+import type { Gate } from '../access/gate.ts';
+import { refuseCrossSite } from '../http/cross-site.ts';
+import type { Budgets } from './budgets.ts';
+import type { ApiBackend } from './calls/backend.ts';
+
+/** Pipes, budgets and permissions all wait for the end of a stream. Node warns above 10 listeners. */
+const STREAM_LISTENERS_MAX = 20;
+const MAIN_SOCKET: Entrance = { via: 'socket' };
+
+/** Whether the answer of a route is no single JSON document. `route` is undefined for an unknown path. */
+export function isStream(route: Route | undefined): boolean {
+  return route !== undefined && route.answer.type !== 'json';
+}
+
+/** Admits the connections and requests of one server. */
+export class Admission {
+  readonly #backend: ApiBackend;
+  readonly #gate: Gate;
+  readonly #budgets: Budgets;
+  readonly #hasName: (name: string) => boolean;
+  readonly #entrances = new WeakMap<Duplex, Entrance>();
+
+  /** `hasName` tells whether a DNS name in lower case is one of this host. */
+  constructor(backend: ApiBackend, gate: Gate, budgets: Budgets, hasName: (name: string) => boolean) {
+    this.#backend = backend;
+    this.#gate = gate;
+    this.#budgets = budgets;
+    this.#hasName = hasName;
+  }
+
+  /** Notes the way in of a connection. Without this, it counts as one of the main socket. */
+  cameThrough(connection: Duplex, entrance: Entrance): void {
+    this.#entrances.set(connection, entrance);
+  }
+
+  /** Counts a new connection. Returns false if its way in has too many. */
+  connect(connection: Duplex): boolean {
+    return this.#budgets.connect(connection, this.#entrances.get(connection) ?? MAIN_SOCKET);
+  }
+
+  /** Whether a request came through the remote API. */
+  isRemote({ socket }: IncomingMessage): boolean {
+    return this.#entrances.get(socket)?.via === 'tls';
+  }
+
+  /** The checks that need no key. Throws {@link N3xError}. */
+  arrive(
+    request: IncomingMessage,
+    route: Route | undefined,
+    answer: ServerResponse | Duplex,
+    check = refuseCrossSite,
+  ): Entrance {
+    if (!this.#budgets.begin(request, answer, isStream(route))) {
+      request.socket.destroy();
+      throw new N3xError('N3X_OVERLOADED', 'this connection has too many open requests');
+    }
+    const entrance = this.#entrances.get(request.socket) ?? MAIN_SOCKET;
+    try {
+      check(request.headers, this.#hasName);
+    } catch (error) {
+      throw error instanceof N3xError ? this.#gate.turnAway(error, request, entrance, route) : error;
+    }
+    return entrance;
+  }
+
+  /** All checks. Returns a promise only if the gate has to wait. Throws or rejects with {@link N3xError}. */
+  enter(request: IncomingMessage, route: Route | undefined, answer: ServerResponse | Duplex): Caller | Promise<Caller> {
+    const entrance = this.arrive(request, route, answer);
+    if (isStream(route)) answer.setMaxListeners(STREAM_LISTENERS_MAX);
+    const caller = this.#gate.enter(request, entrance, route);
+    return caller instanceof Promise
+      ? caller.then((known) => this.#charge(request, route, known))
+      : this.#charge(request, route, caller);
+  }
+
+  #charge(request: IncomingMessage, route: Route | undefined, caller: Caller): Caller {
+    const streams = isStream(route);
+    // Nothing would end a stream whose client has left during the wait.
+    if (streams && request.socket.destroyed) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+    this.#budgets.charge(request, caller, this.#payerOf(caller), streams);
+    return caller;
+  }
+
+  /** The user whose budget a request uses, or its key if that has no user. Undefined for root and strangers. */
+  #payerOf({ arrival: { identity } }: Caller): string | undefined {
+    if (typeof identity === 'string') return undefined;
+    return 'user' in identity
+      ? identity.user
+      : (this.#backend.state()?.table('key').get(identity.key)?.user ?? `key:${identity.key}`);
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * Takes a request from its path to its answer: route, admission, body, handler. A step waits only if it has to, because
+ * promises are a large part of the cost of a short request.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { describeError } from '@n3x/core/base/errors';
+import findMyWay from 'find-my-way';
+import type { Caller } from '../access/caller.ts';
+import { knownCaller } from '../access/gate.ts';
+import { refuseEmbedding } from '../http/cross-site.ts';
+import { asksForFile } from '../http/page-request.ts';
+import { type Admission, isStream } from './admission.ts';
+import { type ApiRequest, JSON_TYPE, Reply } from './calls/exchange.ts';
+import { hasJsonBody, readJsonBody } from './calls/json-body.ts';
+import { errorAnswer, UnusableRequest } from './calls/problems.ts';
+import { errorFor } from './calls/unknown-object.ts';
+import { type Endpoint, endpoints, type RouterContext, unknownRoute } from './router.ts';
+
+/** Most characters of a name in a path. */
+const PARAMETER_LENGTH_MAX = 1024;
+
+/** One request on its way. */
+interface Passage extends ApiRequest {
+  readonly reply: Reply;
+  /** Undefined for an unknown path. */
+  readonly endpoint: Endpoint | undefined;
+  /** Monotonic. */
+  readonly arrivedMs: number;
+}
+
+/** Answers the requests of one server. */
+export class Dispatcher {
+  readonly #context: RouterContext;
+  readonly #admission: Admission;
+  /** Requests whose client waits for the status 100 before it sends the body. */
+  readonly #waiting = new WeakSet<IncomingMessage>();
+  readonly #router = findMyWay({
+    maxParamLength: PARAMETER_LENGTH_MAX,
+    defaultRoute: (raw, response) => {
+      if (this.#admission.isRemote(raw) && asksForFile(raw)) void this.#answerFile(passageOf(raw, response));
+      else this.#begin(passageOf(raw, response));
+    },
+    onBadUrl: (_path, _raw, response) =>
+      this.#refusePath(response, 400, 'the path is not a valid URL path: check its percent signs'),
+    onMaxParamLength: (path, _raw, response) =>
+      this.#refusePath(response, 414, `'${path}' is exceeding the max param length`),
+  });
+
+  constructor(context: RouterContext, admission: Admission) {
+    this.#context = context;
+    this.#admission = admission;
+    for (const endpoint of endpoints(context)) {
+      const { method, path } = endpoint.route;
+      this.#router.on(method === 'GET' ? ['GET', 'HEAD'] : method, path, (raw, response, params, _store, query) =>
+        this.#begin(passageOf(raw, response, endpoint, params, query)),
+      );
+    }
+  }
+
+  /** Answers a request. Never throws. */
+  take(request: IncomingMessage, response: ServerResponse): void {
+    this.#router.lookup(request, response);
+  }
+
+  /** The same for a request with `expect: 100-continue`. Asks for its body only after it is admitted. */
+  takeWaiting(request: IncomingMessage, response: ServerResponse): void {
+    this.#waiting.add(request);
+    this.take(request, response);
+  }
+
+  #begin(passage: Passage): void {
+    try {
+      const caller = this.#admission.enter(passage.raw, passage.endpoint?.route, passage.reply.raw);
+      if (caller instanceof Promise) void this.#readLater(passage, caller);
+      else this.#read(passage, caller);
+    } catch (error) {
+      this.#fail(passage, error);
+    }
+  }
+
+  async #readLater(passage: Passage, caller: Promise<Caller>): Promise<void> {
+    try {
+      this.#read(passage, await caller);
+    } catch (error) {
+      this.#fail(passage, error);
+    }
+  }
+
+  #read(passage: Passage, caller: Caller): void {
+    const { backend } = this.#context;
+    const { raw, reply } = passage;
+    const route = passage.endpoint?.route;
+    const { identity } = caller.arrival;
+    // A stranger gets one answer.
+    if (identity === 'nobody') reply.header('connection', 'close');
+    else if (route !== undefined) backend.spans?.begin(reply.raw, route, caller.name, passage.arrivedMs);
+    const key =
+      typeof identity === 'object' && 'key' in identity ? backend.state()?.table('key').get(identity.key) : undefined;
+    // Clients warn in time. A login needs no warning, because each use renews it.
+    if (key?.type === 'machine') reply.raw.setHeader('n3x-key-expires', new Date(key.expiresAtMs).toISOString());
+    // Otherwise nginx holds lines back until its buffer is full.
+    if (isStream(route)) reply.raw.setHeader('x-accel-buffering', 'no');
+    if (this.#waiting.has(raw)) reply.raw.writeContinue();
+    if (!hasJsonBody(raw, route)) {
+      this.#answer(passage);
+      return;
+    }
+    readJsonBody(
+      raw,
+      route,
+      (body) => {
+        passage.body = body;
+        this.#answer(passage);
+      },
+      (error) => {
+        // The client may send more of the body.
+        reply.header('connection', 'close');
+        this.#fail(passage, error);
+      },
+    );
+  }
+
+  #answer(passage: Passage): void {
+    const answering = passage.endpoint?.answer(passage, passage.reply) ?? this.#answerUnknown(passage);
+    answering.then(
+      () => this.#count(passage),
+      (error: unknown) => this.#fail(passage, error),
+    );
+  }
+
+  async #answerUnknown({ raw, reply }: Passage): Promise<void> {
+    const { error, allow } = unknownRoute(raw.method ?? '', raw.url ?? '');
+    const { status, body } = errorAnswer(error, this.#context.journal, 'request');
+    if (allow !== null) reply.header('allow', allow);
+    reply.send(allow === null ? status : 405, JSON_TYPE, JSON.stringify(body));
+  }
+
+  async #answerFile(passage: Passage): Promise<void> {
+    const { raw, reply } = passage;
+    try {
+      this.#admission.arrive(raw, undefined, reply.raw, refuseEmbedding);
+      // The time limit of a stranger would cut a later answer on this connection.
+      reply.raw.setHeader('connection', 'close');
+      await (await import('./web-page.ts')).answerFile(raw, reply.raw);
+    } catch (error) {
+      this.#sendError(passage, error);
+    }
+  }
+
+  #refusePath(response: ServerResponse, status: number, message: string): void {
+    const { body } = errorAnswer(new UnusableRequest(status, message), this.#context.journal, 'request');
+    new Reply(response).header('connection', 'close').send(status, JSON_TYPE, JSON.stringify(body));
+  }
+
+  #fail(passage: Passage, thrown: unknown): void {
+    this.#sendError(passage, thrown);
+    this.#count(passage);
+  }
+
+  #sendError(passage: Passage, thrown: unknown): void {
+    try {
+      this.#explain(passage, thrown);
+    } catch (error) {
+      // A bug in one answer must not end the daemon.
+      this.#context.journal.log('error', 'api.internal', { operation: 'an error answer', error: describeError(error) });
+      passage.reply.raw.destroy();
+    }
+  }
+
+  #explain({ raw, reply, endpoint }: Passage, thrown: unknown): void {
+    const { backend, journal } = this.#context;
+    const caller = knownCaller(raw);
+    const error = errorFor(caller, backend, thrown);
+    const { status, body } = errorAnswer(error, journal, `${raw.method} ${endpoint?.route.path ?? raw.url}`);
+    backend.spans?.failed(reply.raw, body.error.code);
+    if (reply.raw.headersSent) {
+      // The stream broke off. Only cutting the connection tells the client.
+      reply.raw.destroy();
+      return;
+    }
+    if (status === 429) reply.header('retry-after', String(body.error.details?.['retryAfterSeconds'] ?? 1));
+    if (status === 401) reply.header('www-authenticate', 'Bearer realm="n3x"');
+    // Do not read the body of a stranger.
+    if (caller === undefined) reply.header('connection', 'close');
+    reply.send(status, JSON_TYPE, JSON.stringify(body));
+  }
+
+  /** Adds an answer to the metrics, unless it is a stream or its client has left. */
+  #count({ reply: { raw }, endpoint, arrivedMs }: Passage): void {
+    const route = endpoint?.route;
+    if (isStream(route) || (raw.destroyed && !raw.writableFinished)) return;
+    this.#context.backend.metrics.answered(route?.tag ?? 'unknown', raw.statusCode, performance.now() - arrivedMs);
+  }
+}
+
+function passageOf(
+  raw: IncomingMessage,
+  response: ServerResponse,
+  endpoint?: Endpoint,
+  params?: unknown,
+  query?: unknown,
+): Passage {
+  return { raw, params, query, body: undefined, reply: new Reply(response), endpoint, arrivedMs: performance.now() };
+}
