@@ -285,12 +285,15 @@ export class Caller {
     // The request has named no project, so the line must not guess one.
     const project = isAnywhere === true ? undefined : tried;
     const { via, ip } = this.arrival;
-    const { user, key } = this.#last ?? {};
-    const listed = policies.length === 0 ? undefined : policies.slice(0, 8);
-    const facts = { action, object: name?.slice(0, 128), project, via, ip, user, key, policies: listed };
-    const known: Record<string, unknown> = {};
-    for (const name in facts) if (Reflect.get(facts, name) !== undefined) known[name] = Reflect.get(facts, name);
-    return known;
+    const facts: { -readonly [Field in keyof Permit]: Permit[Field] } = { action };
+    if (name !== undefined) facts.object = name.slice(0, 128);
+    if (project !== undefined) facts.project = project;
+    if (via !== undefined) facts.via = via;
+    if (ip !== undefined) facts.ip = ip;
+    if (this.#last?.user !== undefined) facts.user = this.#last.user;
+    if (this.#last?.key !== undefined) facts.key = this.#last.key;
+    if (policies.length > 0) facts.policies = policies.slice(0, 8);
+    return facts;
   }
 
   /** Records an allowed request in the audit log of the host that took it. Rejects if that is not possible. */

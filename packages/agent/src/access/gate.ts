@@ -101,14 +101,16 @@ export class Gate {
 
   #identify(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Arrival | Promise<Arrival> {
     if (entrance.via === 'tunnel') return this.#fromMember(request, entrance.hostId, route);
-    const claimed = [FORWARDED_HEADER, CALLER_HEADER].find((name) => request.headers[name] !== undefined);
-    if (claimed !== undefined) {
+    const { [FORWARDED_HEADER]: forwarded, [CALLER_HEADER]: named, authorization } = request.headers;
+    if (forwarded !== undefined || named !== undefined) {
+      const claimed = forwarded === undefined ? CALLER_HEADER : FORWARDED_HEADER;
       const error = new N3xError('N3X_FORBIDDEN', `only hosts may send the header ${claimed}: leave it out`);
       throw this.turnAway(error, request, entrance, route);
     }
     if (entrance.via === 'tls') return this.#withKey(request, entrance, route);
     // A key limits its bearer on a socket too. Nobody should get more than they asked for.
-    if (/^bearer +n3xk_/i.test(request.headers.authorization ?? '')) return this.#withKey(request, entrance, route);
+    if (authorization !== undefined && /^bearer +n3xk_/i.test(authorization))
+      return this.#withKey(request, entrance, route);
     const { user } = entrance;
     return user === undefined ? { via: 'socket', identity: 'socket' } : this.#asUser(request, user, route);
   }

@@ -160,21 +160,19 @@ export class DaemonBackend implements ApiBackend {
 
   async readBarrier(options: Omit<RequestOptions, 'requestId'>): Promise<number> {
     const member = this.#daemon.requireMember();
-    return await this.#explained(member, member.shell.readBarrier(options));
+    try {
+      return await member.shell.readBarrier(options);
+    } catch (error) {
+      throw explained(member, error);
+    }
   }
 
   async command(command: Command, options: RequestOptions): Promise<CommandResult & { ok: true }> {
     const member = this.#daemon.requireMember();
-    return await this.#explained(member, member.shell.command(command, options));
-  }
-
-  /** Runs `work`. If that finds no quorum because this host is no longer a member, the error says so. */
-  async #explained<T>(member: Member, work: Promise<T>): Promise<T> {
     try {
-      return await work;
+      return await member.shell.command(command, options);
     } catch (error) {
-      if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum || !member.takenOut) throw error;
-      throw new N3xError(ERROR_CODES.refused, TAKEN_OUT, { details: { ...error.details } });
+      throw explained(member, error);
     }
   }
 
@@ -295,4 +293,10 @@ export class DaemonBackend implements ApiBackend {
   async tunnel(hostId: number): Promise<Duplex> {
     return this.#daemon.requireMember().tunnel(hostId);
   }
+}
+
+/** The same error, unless it finds no quorum because this host is no longer a member. Then it says so. */
+function explained(member: Member, error: unknown): unknown {
+  if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum || !member.takenOut) return error;
+  return new N3xError(ERROR_CODES.refused, TAKEN_OUT, { details: { ...error.details } });
 }

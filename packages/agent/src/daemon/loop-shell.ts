@@ -26,10 +26,16 @@ const HISTORY_LIMIT = 16_384;
 /** Part of a request's time limit that is reserved, so that the answer arrives before its client gives up. */
 const ANSWER_MARGIN_MS = 250;
 
+/** The monotonic time at which `performance.now` began. That function needs no BigInt. */
+const ORIGIN_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
+
 /** Monotonic time in ms. */
 export function monotonicMs(): number {
-  return Number(process.hrtime.bigint() / 1_000_000n);
+  return Math.floor(ORIGIN_MS + performance.now());
 }
+
+type Changeable<T> = { -readonly [Field in keyof T]: T[Field] };
+type CommandInput = Changeable<Extract<LoopInput, { type: 'command' }>>;
 
 interface Waiter<T> {
   readonly signal: AbortSignal;
@@ -46,7 +52,7 @@ export class LoopShell implements ClientPort {
   readonly #leased: boolean;
   readonly #commands = new Map<number, Waiter<CommandResult & { ok: true }>>();
   readonly #reads = new Map<number, Waiter<number>>();
-  /** Many requests may share a signal, which gets only one listener. */
+  /** Signals that have not fired. Many requests may share one, which gets only one listener. */
   readonly #watched = new WeakSet<AbortSignal>();
   readonly #listeners = new Set<ChangeListener>();
   readonly #history: ChangeHistory;
@@ -161,15 +167,11 @@ export class LoopShell implements ClientPort {
     return new Promise((resolve, reject) => {
       this.#commands.set(id, { signal: options.signal, resolve, reject });
       this.#cancelOn(options.signal, id, reject);
-      this.handle({
-        type: 'command',
-        id,
-        requestId: options.requestId,
-        command,
-        ...(options.principal === undefined ? {} : { principal: options.principal }),
-        ...(options.permit === undefined ? {} : { permit: options.permit }),
-        deadlineMs: deadline(options.timeoutMs),
-      });
+      const { requestId, principal, permit } = options;
+      const input: CommandInput = { type: 'command', id, requestId, command, deadlineMs: deadline(options.timeoutMs) };
+      if (principal !== undefined) input.principal = principal;
+      if (permit !== undefined) input.permit = permit;
+      this.handle(input);
     });
   }
 
@@ -256,14 +258,16 @@ export class LoopShell implements ClientPort {
       );
       return;
     }
+    if (this.#watched.has(signal)) return;
     if (signal.aborted) this.#cancel(signal);
-    else if (!this.#watched.has(signal)) {
+    else {
       this.#watched.add(signal);
       signal.addEventListener('abort', () => this.#cancel(signal), { once: true });
     }
   }
 
   #cancel(aborted: AbortSignal): void {
+    this.#watched.delete(aborted);
     for (const waiters of [this.#commands, this.#reads]) {
       for (const [id, { signal, reject }] of waiters) {
         if (signal !== aborted) continue;

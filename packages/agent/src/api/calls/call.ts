@@ -137,12 +137,13 @@ export class Call<Id extends OperationId = OperationId> {
     this.stateNow();
     let options = this.options(command, abortWhenClosed(this.request.raw.socket));
     for (let attempt = 1; ; attempt++) {
-      if (attempt > 1) options = { ...options, permit: this.caller.permit(command) };
       try {
-        return await this.suggesting(this.backend.command(command, options));
+        return await this.backend.command(command, options);
       } catch (error) {
-        if (attempt === ATTEMPTS_MAX || !(error instanceof N3xError) || !isOutdated(error)) throw error;
+        const isFinal = attempt === ATTEMPTS_MAX || !(error instanceof N3xError) || !isOutdated(error);
+        if (isFinal) throw suggesting(this.backend.state(), error);
       }
+      options = { ...options, permit: this.caller.permit(command) };
     }
   }
 

@@ -35,7 +35,8 @@ export interface Scraped {
 /** The metrics of one host. */
 export class Exporter implements HostMetrics {
   readonly #host: () => Scraped;
-  readonly #requests = new Map<string, readonly [Histogram, tag: string, code: string]>();
+  /** By tag, then by status. */
+  readonly #requests = new Map<string, Map<number, Histogram>>();
   readonly #number: Measurement<number>;
   readonly #pools: PoolMeter;
   readonly #usage: Measurement<ReadonlyMap<string, VmSample>>;
@@ -51,10 +52,19 @@ export class Exporter implements HostMetrics {
   }
 
   answered(tag: string, status: number, ms: number): void {
-    const key = `${tag} ${status}`;
-    const series = this.#requests.get(key) ?? [new Histogram(), tag, String(status)];
-    this.#requests.set(key, series);
-    series[0].add(ms);
+    let byStatus = this.#requests.get(tag);
+    if (byStatus === undefined) {
+      byStatus = new Map();
+      this.#requests.set(tag, byStatus);
+    }
+    if (!byStatus.has(status)) byStatus.set(status, new Histogram());
+    byStatus.get(status)?.add(ms);
+  }
+
+  #requestSeries(): (readonly [Histogram, tag: string, code: string])[] {
+    return [...this.#requests].flatMap(([tag, byStatus]) =>
+      [...byStatus].map(([status, durations]) => [durations, tag, String(status)] as const),
+    );
   }
 
   async text(scope: Scope): Promise<Buffer> {
@@ -76,7 +86,7 @@ export class Exporter implements HostMetrics {
     const ofPools = (part: 'sizeBytes' | 'freeBytes'): Series[] => rooms.map((room) => [room[part], room.name]);
     const own: Families = [
       ['n3x_build_info', [[1, version]]],
-      ['n3x_api_request_duration_seconds', [...this.#requests.values()]],
+      ['n3x_api_request_duration_seconds', this.#requestSeries()],
       ['n3x_store_size_bytes', storeBytes],
       ['n3x_pool_size_bytes', ofPools('sizeBytes')],
       ['n3x_pool_free_bytes', ofPools('freeBytes')],
