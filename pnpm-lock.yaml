@@ -94,12 +94,12 @@ importers:
       '@cedar-policy/cedar-wasm':
         specifier: 4.13.0
         version: 4.13.0
+      '@chainsafe/as-chacha20poly1305':
+        specifier: ^0.1.0
+        version: 0.1.0
       '@chainsafe/libp2p-noise':
         specifier: ^17.0.0
         version: 17.0.0
-      '@chainsafe/libp2p-yamux':
-        specifier: ^8.0.1
-        version: 8.0.1
       '@libp2p/crypto':
         specifier: ^5.1.23
         version: 5.1.23
@@ -112,6 +112,9 @@ importers:
       '@libp2p/tcp':
         specifier: ^11.0.28
         version: 11.0.28
+      '@libp2p/utils':
+        specifier: ^7.4.1
+        version: 7.4.1
       '@multiformats/multiaddr':
         specifier: ^13.0.3
         version: 13.0.3
@@ -148,6 +151,10 @@ importers:
       zod:
         specifier: ^4.6.7
         version: 4.6.7
+    devDependencies:
+      '@chainsafe/libp2p-yamux':
+        specifier: ^8.0.1
+        version: 8.0.1
 
   packages/cli:
     dependencies:

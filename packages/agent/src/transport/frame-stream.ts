@@ -1,11 +1,10 @@
 /** Frames over one libp2p stream, in both directions. */
 
-import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
+import type { Stream, StreamCloseEvent } from '@libp2p/interface';
 import { encodeFrames, FrameDecoder } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
+import { receive } from './direct-reading.ts';
 import { asError } from './error-text.ts';
-import { shortFrames } from './short-frames.ts';
-import { thriftyWindow } from './thrifty-window.ts';
 
 /** Callbacks to the owner of a stream. */
 export interface FrameStreamHandlers {
@@ -31,9 +30,7 @@ export class FrameStream {
     this.#stream = stream;
     this.#handlers = handlers;
     this.#decoder = new FrameDecoder(maxBytes);
-    thriftyWindow(stream);
-    shortFrames(stream);
-    stream.addEventListener('message', (event) => this.#take(event));
+    receive(stream, (piece) => this.#take(piece));
     stream.addEventListener('drain', () => {
       if (!this.#over) handlers.onDrain();
     });
@@ -55,7 +52,7 @@ export class FrameStream {
   send(payloads: readonly Uint8Array[]): boolean {
     if (this.#over) return false;
     try {
-      return this.#stream.send(encodeFrames(payloads));
+      return this.#stream.send(encodeFrames(payloads, Buffer.allocUnsafe));
     } catch (error) {
       this.#finish(asError(error));
       return false;
@@ -94,15 +91,14 @@ export class FrameStream {
     stream.addEventListener('close', () => clearTimeout(timer), { once: true });
   }
 
-  #take(event: StreamMessageEvent): void {
-    this.#handlers.onData?.(event.data.byteLength);
-    const pieces = event.data instanceof Uint8Array ? [event.data] : event.data;
+  readonly #pass = (payload: Uint8Array): void => {
+    if (!this.#over) this.#handlers.onPayload(payload);
+  };
+
+  #take(piece: Uint8Array): void {
+    this.#handlers.onData?.(piece.length);
     try {
-      for (const piece of pieces) {
-        this.#decoder.push(piece, (payload) => {
-          if (!this.#over) this.#handlers.onPayload(payload);
-        });
-      }
+      this.#decoder.push(piece, this.#pass);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.#finish(error);

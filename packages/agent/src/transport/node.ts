@@ -4,22 +4,19 @@
  * probe, since the protocols of members refuse them.
  */
 
-import { noise } from '@chainsafe/libp2p-noise';
-import { yamux } from '@chainsafe/libp2p-yamux';
 import type { Connection, Libp2p, Listener, PeerId, Stream, StreamHandlerOptions } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { createLibp2p } from 'libp2p';
-import { NOISE_CRYPTO } from './cipher.ts';
 import { DirectLinks } from './direct-links.ts';
 import { asError } from './error-text.ts';
 import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
-import { leanFrames } from './noise-frames.ts';
+import { noiseEncrypter } from './noise.ts';
 import { racingDials } from './racing-dials.ts';
-import { safeOpening } from './safe-opening.ts';
+import { yamuxMuxer } from './yamux.ts';
 
 /** The function for log lines. */
 export type Log = JournalPort['log'];
@@ -43,9 +40,6 @@ export interface PeerNodeOptions {
 /** Accepts a stream opened by a peer. It must attach its listeners before it returns. */
 export type StreamTaker = (stream: Stream, connection: Connection) => void;
 
-/** Window of a stream: the maximum amount of unread data in transit. The minimum of yamux is 256 KiB. */
-const MAX_STREAM_WINDOW = 1024 * 1024;
-
 /** A libp2p node that is not started yet. */
 function newLibp2p(
   options: PeerNodeOptions,
@@ -65,8 +59,8 @@ function newLibp2p(
         (peerId) => dialled.get(peerId) ?? [],
       ),
     ],
-    connectionEncrypters: [leanFrames(noise({ crypto: NOISE_CRYPTO }))],
-    streamMuxers: [safeOpening(yamux({ streamOptions: { maxStreamWindowSize: MAX_STREAM_WINDOW } }))],
+    connectionEncrypters: [noiseEncrypter],
+    streamMuxers: [yamuxMuxer],
     // Each peer link detects a dead connection itself, without opening a stream for each check.
     connectionMonitor: { enabled: false },
     connectionManager: {

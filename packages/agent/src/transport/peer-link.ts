@@ -17,6 +17,8 @@ import type { TransportTuning } from './tuning.ts';
 /** Protocol of the streams between members. */
 export const PEER_PROTOCOL = '/n3x/peer/1';
 
+const RESOLVED = Promise.resolve();
+
 /** The parts of the transport that a link needs. */
 export interface PeerLinkOptions {
   readonly node: PeerNode;
@@ -333,12 +335,14 @@ export class PeerLink {
     if (this.#flushing) return;
     this.#flushing = true;
     // Send everything in one buffer, since many small writes cost several times as much as a large one. With
-    // setImmediate, the event loop's other work would delay it.
-    queueMicrotask(() => {
-      this.#flushing = false;
-      this.#flush();
-    });
+    // setImmediate, the event loop's other work would delay it. Node's queueMicrotask costs more than a promise.
+    void RESOLVED.then(this.#flushQueued);
   }
+
+  readonly #flushQueued = (): void => {
+    this.#flushing = false;
+    this.#flush();
+  };
 
   #flush(): void {
     while (this.#writable && this.#queue.length > 0 && this.#frames !== undefined) {

@@ -10,11 +10,17 @@ export const FRAME_HEADER_BYTES = 4;
 /** Longest payload that hosts send each other, in bytes. */
 export const MAX_FRAME_BYTES = 4 * 1024 * 1024;
 
-/** Encodes each payload as a frame, in order, in one contiguous buffer. Payloads must not be empty. */
-export function encodeFrames(payloads: readonly Uint8Array[]): Uint8Array {
+/**
+ * Encodes each payload as a frame, in order, in one contiguous buffer. Payloads must not be empty. The buffer comes from
+ * `allocate`, which need not clear it.
+ */
+export function encodeFrames(
+  payloads: readonly Uint8Array[],
+  allocate = (length: number): Uint8Array => new Uint8Array(length),
+): Uint8Array {
   let total = 0;
   for (const payload of payloads) total += FRAME_HEADER_BYTES + payload.length;
-  const out = new Uint8Array(total);
+  const out = allocate(total);
   let at = 0;
   for (const payload of payloads) {
     const length = payload.length;
@@ -34,6 +40,7 @@ export function encodeFrames(payloads: readonly Uint8Array[]): Uint8Array {
  */
 export class FrameDecoder {
   readonly #maxBytes: number;
+  readonly #lengthBytes: number;
   #header = 0;
   #headerBytes = 0;
   /** Length of the current payload; zero while its header is incomplete. */
@@ -42,9 +49,10 @@ export class FrameDecoder {
   #collected = 0;
   #failure: WireError | undefined;
 
-  /** `maxBytes` is the longest accepted payload. */
-  constructor(maxBytes: number = MAX_FRAME_BYTES) {
+  /** `maxBytes` is the longest accepted payload. `lengthBytes` is the size of a frame's length, at most 4. */
+  constructor(maxBytes: number = MAX_FRAME_BYTES, lengthBytes: number = FRAME_HEADER_BYTES) {
     this.#maxBytes = maxBytes;
+    this.#lengthBytes = lengthBytes;
   }
 
   /**
@@ -59,7 +67,7 @@ export class FrameDecoder {
       if (this.#wanted === 0) {
         this.#header = ((this.#header << 8) | (piece[at] ?? 0)) >>> 0;
         at++;
-        if (++this.#headerBytes < FRAME_HEADER_BYTES) continue;
+        if (++this.#headerBytes < this.#lengthBytes) continue;
         this.#begin(this.#header);
         continue;
       }
@@ -84,7 +92,7 @@ export class FrameDecoder {
     if (this.#headerBytes === 0 && this.#wanted === 0) return;
     const message =
       this.#wanted === 0
-        ? `the stream ended after ${this.#headerBytes} of ${FRAME_HEADER_BYTES} bytes of a frame's length`
+        ? `the stream ended after ${this.#headerBytes} of ${this.#lengthBytes} bytes of a frame's length`
         : `the stream ended after ${this.#collected} of ${this.#wanted} bytes of a frame`;
     throw this.#fail(new WireError('truncatedFrame', message));
   }
@@ -106,6 +114,7 @@ export class FrameDecoder {
       payload.set(part, at);
       at += part.length;
     }
+    this.#parts = [];
     this.#reset();
     return payload;
   }
@@ -115,7 +124,6 @@ export class FrameDecoder {
     this.#headerBytes = 0;
     this.#wanted = 0;
     this.#collected = 0;
-    this.#parts = [];
   }
 
   #fail(error: WireError): WireError {
