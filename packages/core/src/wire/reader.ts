@@ -6,17 +6,20 @@
 import { WireError } from './wire-error.ts';
 
 const TEXT = new TextDecoder('utf-8', { fatal: true });
+/** Most bytes of a string for which a loop is faster than `TEXT`. */
+const SHORT_TEXT_BYTES = 32;
+const FLOAT = new DataView(new ArrayBuffer(8));
 
 /** A cursor over one payload. Every method throws {@link WireError} `malformed` or `outOfRange`, and nothing else. */
 export class PayloadReader {
   readonly #bytes: Uint8Array;
-  readonly #view: DataView;
+  /** Made for the first byte string. A view of a receive buffer would let one small log entry keep all of it alive. */
+  #copy: Uint8Array | undefined;
   #at = 0;
 
-  /** Byte strings are returned as views of `bytes`. */
+  /** No result refers to `bytes`. */
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
   /** A safe integer, zero or more. */
@@ -27,16 +30,16 @@ export class PayloadReader {
       case 0xcc:
         return this.#byte();
       case 0xcd:
-        return this.#view.getUint16(this.#take(2));
+        return this.#number(2);
       case 0xce:
-        return this.#view.getUint32(this.#take(4));
-      case 0xcf: {
-        const at = this.#take(8);
-        return this.#safe(this.#view.getUint32(at) * 0x1_0000_0000 + this.#view.getUint32(at + 4));
-      }
+        return this.#number(4);
+      case 0xcf:
+        return this.#safe(this.#number(8));
       case 0xcb:
         // JavaScript encoders write integers above 32 bits as floats.
-        return this.#safe(this.#view.getFloat64(this.#take(8)));
+        FLOAT.setUint32(0, this.#number(4));
+        FLOAT.setUint32(4, this.#number(4));
+        return this.#safe(FLOAT.getFloat64(0));
       default:
         throw new WireError('malformed', `expected a number, found tag ${tag}`);
     }
@@ -65,8 +68,8 @@ export class PayloadReader {
     const tag = this.#byte();
     let length: number;
     if ((tag & 0xf0) === 0x90) length = tag & 0x0f;
-    else if (tag === 0xdc) length = this.#view.getUint16(this.#take(2));
-    else if (tag === 0xdd) length = this.#view.getUint32(this.#take(4));
+    else if (tag === 0xdc) length = this.#number(2);
+    else if (tag === 0xdd) length = this.#number(4);
     else throw new WireError('malformed', `expected a list, found tag ${tag}`);
     if (length > maxLength)
       throw new WireError('outOfRange', `a list has ${length} elements, but the limit is ${maxLength}`);
@@ -80,15 +83,17 @@ export class PayloadReader {
     if (found !== length) throw new WireError('malformed', `expected ${length} fields, found ${found}`);
   }
 
-  /** A byte string, as a view of the payload. */
+  /** A byte string. All those of a payload share one copy of it. */
   bytes(maxLength: number): Uint8Array {
     const tag = this.#byte();
     let length: number;
     if (tag === 0xc4) length = this.#byte();
-    else if (tag === 0xc5) length = this.#view.getUint16(this.#take(2));
-    else if (tag === 0xc6) length = this.#view.getUint32(this.#take(4));
+    else if (tag === 0xc5) length = this.#number(2);
+    else if (tag === 0xc6) length = this.#number(4);
     else throw new WireError('malformed', `expected bytes, found tag ${tag}`);
-    return this.#slice(length, maxLength);
+    const at = this.#take(length, maxLength);
+    this.#copy ??= new Uint8Array(this.#bytes);
+    return this.#copy.subarray(at, at + length);
   }
 
   /** A string of at most `maxBytes` bytes of UTF-8. */
@@ -97,12 +102,13 @@ export class PayloadReader {
     let length: number;
     if ((tag & 0xe0) === 0xa0) length = tag & 0x1f;
     else if (tag === 0xd9) length = this.#byte();
-    else if (tag === 0xda) length = this.#view.getUint16(this.#take(2));
-    else if (tag === 0xdb) length = this.#view.getUint32(this.#take(4));
+    else if (tag === 0xda) length = this.#number(2);
+    else if (tag === 0xdb) length = this.#number(4);
     else throw new WireError('malformed', `expected a string, found tag ${tag}`);
-    const bytes = this.#slice(length, maxBytes);
+    const at = this.#take(length, maxBytes);
+    const ascii = length <= SHORT_TEXT_BYTES ? this.#ascii(at, length) : undefined;
     try {
-      return TEXT.decode(bytes);
+      return ascii ?? TEXT.decode(this.#bytes.subarray(at, at + length));
     } catch {
       throw new WireError('malformed', 'a string is not UTF-8');
     }
@@ -121,17 +127,31 @@ export class PayloadReader {
     return byte;
   }
 
-  #take(length: number): number {
+  /** A big-endian number of so many bytes. Beyond the safe integers it is rounded, but never to a safe one. */
+  #number(bytes: number): number {
+    let value = 0;
+    for (let i = 0; i < bytes; i++) value = value * 256 + this.#byte();
+    return value;
+  }
+
+  /** Skips `length` bytes, and returns where they begin. */
+  #take(length: number, maxLength: number): number {
+    if (length > maxLength) throw new WireError('outOfRange', `${length} bytes exceed the limit of ${maxLength}`);
     const at = this.#at;
     if (at + length > this.#bytes.length) throw new WireError('malformed', 'the payload ends too early');
     this.#at = at + length;
     return at;
   }
 
-  #slice(length: number, maxLength: number): Uint8Array {
-    if (length > maxLength) throw new WireError('outOfRange', `${length} bytes exceed the limit of ${maxLength}`);
-    const at = this.#take(length);
-    return this.#bytes.subarray(at, at + length);
+  /** Undefined unless all bytes are ASCII. */
+  #ascii(at: number, length: number): string | undefined {
+    const codes = new Array<number>(length);
+    for (let i = 0; i < length; i++) {
+      const code = this.#bytes[at + i] ?? 0;
+      if (code >= 0x80) return undefined;
+      codes[i] = code;
+    }
+    return String.fromCharCode(...codes);
   }
 
   #safe(value: number): number {

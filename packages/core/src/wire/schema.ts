@@ -90,9 +90,7 @@ export const WIRE_LIMITS = {
  * `payload` is exactly one message that a peer may send.
  */
 export function decodePeerMessage(payload: Uint8Array): PeerMessage {
-  // Copied once for all byte strings of the message. The payload is a view of a receive buffer, and a single small log
-  // entry would otherwise keep the whole buffer alive.
-  const reader = new PayloadReader(new Uint8Array(payload));
+  const reader = new PayloadReader(payload);
   const fields = reader.arrayLength(16);
   if (fields === 0) throw new WireError('malformed', 'a message has no fields');
   const message = readMessage(reader, reader.uint(), fields - 1);
