@@ -22,6 +22,21 @@ function consoleOf(path: string, key: string, after = '') {
   return socket;
 }
 
+t.test('a body that arrives while its key is checked is read completely', async (t) => {
+  const lab = await guarded(t);
+  const admin = lab.user('admin', ADMIN);
+  lab.vm('web');
+  const { readBarrier } = lab.one.host;
+  lab.one.host.readBarrier = async () => {
+    await setTimeout(20);
+    return await readBarrier.call(lab.one.host);
+  };
+  for (const spaces of [0, 1_000_000]) {
+    const body = `{"set":${' '.repeat(spaces)}{"a":"${spaces}"}}`;
+    t.match(await admin.ask('POST', '/v1/vms/web/annotations', body), { status: 200, json: { changed: true } });
+  }
+});
+
 t.test('every key that is not accepted gets the same answer', async (t) => {
   const lab = await guarded(t);
   const good = lab.user('good', ADMIN);

@@ -36,14 +36,13 @@ export function readJsonBody(
   }
   const parts: Buffer[] = [];
   let bytes = 0;
-  const take = (part: Buffer): void => {
-    parts.push(part);
-    bytes += part.length;
-    if (bytes <= BODY_BYTES_MAX) return;
-    request.off('data', take).off('end', end);
-    failed(tooLarge());
-  };
-  const end = (): void => {
+  takeParts(request, (part) => {
+    if (part !== null) {
+      parts.push(part);
+      bytes += part.length;
+      if (bytes > BODY_BYTES_MAX) failed(tooLarge());
+      return bytes <= BODY_BYTES_MAX;
+    }
     const text = (parts.length === 1 ? (parts[0] ?? '') : Buffer.concat(parts)).toString();
     let body: unknown;
     try {
@@ -51,11 +50,33 @@ export function readJsonBody(
     } catch (error) {
       const what = error instanceof SyntaxError ? error.message : String(error);
       failed(new N3xError('N3X_INVALID', route?.privateBody ?? `the body is not valid JSON: ${what.slice(0, 200)}`));
-      return;
+      return false;
     }
     done(body);
+    return false;
+  });
+}
+
+/**
+ * Passes each part of a body to `take`, and then null. Once `take` returns false, the rest is dropped.
+ *
+ * Node's parser pushes the parts into the request's stream. Starting, ending and closing that stream takes five ticks, and
+ * a fifth of Node's work for a short request. So this takes the place of `push`, and the stream never ends.
+ */
+function takeParts(request: IncomingMessage, take: (part: Buffer | null) => boolean): void {
+  request.push = (part: Buffer | null): boolean => {
+    // An idle connection keeps its last request, which must not keep the body.
+    if (!take(part)) request.push = drop;
+    return true;
   };
-  request.on('data', take).on('end', end);
+  // The stream has buffered what arrived while the caller was checked.
+  if (request.readableLength > 0) request.push(request.read());
+  if (request.complete) request.push(null);
+  else request._read(0);
+}
+
+function drop(): boolean {
+  return true;
 }
 
 function tooLarge(): UnusableRequest {
