@@ -343,7 +343,7 @@ export class HostLoop {
 
   #asked(input: Extract<LoopInput, { type: 'command' }>): void {
     const screened = screenOwn(this.state, this.#options.hostId, input);
-    if (typeof screened === 'string') this.#commands.add({ receivedAtMs: this.#nowMs, ...input, requestId: screened });
+    if (typeof screened === 'string') this.#commands.add(input, screened, this.#nowMs);
     else this.#ports.client.commandDone(input.id, { type: 'result', result: screened });
   }
 

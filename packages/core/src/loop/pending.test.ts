@@ -20,7 +20,7 @@ function twoWaiting() {
     [1, 5_000],
     [2, 1_000],
   ] as const) {
-    pending.add({ id, requestId: 'same', command, deadlineMs, receivedAtMs: 0 });
+    pending.add({ id, command, deadlineMs }, 'same', 0);
   }
   const taken = pending.takeUnproposed();
   for (const one of taken) one.proposedAtMs = 10;
@@ -57,15 +57,15 @@ t.test('commands beyond the limit are refused at once, and have no effect', asyn
   const client = { commandDone: (_id: number, outcome: CommandOutcome) => void answers.push(outcome) };
   const rest = { readDone: () => undefined, changed: () => undefined, reset: () => undefined };
   const pending = new PendingCommands({ ...client, ...rest }, 1);
-  pending.add({ id: 1, requestId: 'a', command, deadlineMs: 5_000, receivedAtMs: 0 });
-  pending.add({ id: 2, requestId: 'b', command, deadlineMs: 5_000, receivedAtMs: 0 });
+  pending.add({ id: 1, command, deadlineMs: 5_000 }, 'a', 0);
+  pending.add({ id: 2, command, deadlineMs: 5_000 }, 'b', 0);
   t.same(answers, [{ type: 'failure', failure: { code: 'overloaded', outcome: 'none' } }]);
   t.equal(pending.size, 1);
 });
 
 t.test('a command that was never proposed fails without effect once its grace is over', async (t) => {
   const { answers, pending } = twoWaiting();
-  pending.add({ id: 3, requestId: 'other', command, deadlineMs: 9_000, receivedAtMs: 0 });
+  pending.add({ id: 3, command, deadlineMs: 9_000 }, 'other', 0);
   pending.expire({ ...NO_QUORUM, nowMs: 3_000 });
   t.same(answers.get(3), { type: 'failure', failure: { code: 'noQuorum', outcome: 'none' } });
 });

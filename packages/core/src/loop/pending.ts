@@ -59,13 +59,17 @@ export class PendingCommands {
     return this.#byId.size;
   }
 
-  /** Adds a command, or answers `overloaded` immediately. */
-  add(request: Omit<PendingCommand, 'proposedAtMs' | 'queued'>): void {
+  /** Adds a command under the id that it has in the log, or answers `overloaded` immediately. */
+  add(
+    request: Pick<PendingCommand, 'id' | 'command' | 'principal' | 'permit' | 'deadlineMs'>,
+    requestId: string,
+    receivedAtMs: number,
+  ): void {
     if (this.#byId.size >= this.#limit) {
       this.#client.commandDone(request.id, { type: 'failure', failure: { code: 'overloaded', outcome: 'none' } });
       return;
     }
-    const { id, requestId, command, principal, permit, deadlineMs, receivedAtMs } = request;
+    const { id, command, principal, permit, deadlineMs } = request;
     const pending: PendingCommand = {
       id,
       requestId,

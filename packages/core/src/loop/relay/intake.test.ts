@@ -98,7 +98,7 @@ t.test('a change that the relays cannot pass on in time is refused, and its neig
   const answers: unknown[] = [];
   const sizes: number[] = [];
   const commands = new PendingCommands({ commandDone: (...answer: unknown[]) => answers.push(answer) } as never, 10);
-  for (const id of [164, 165, 1]) commands.add({ id, requestId: String(id) } as never);
+  for (const id of [164, 165, 1]) commands.add({ id } as never, String(id), 0);
   propose({
     ...{ commands, own: {}, nowMs: 0, unreadable: () => undefined },
     state: { hostIds: () => new Set([4]) },
