@@ -1,5 +1,7 @@
 /** When n3xd spends memory on an optimizing compiler. */
+import channels from 'node:diagnostics_channel';
 import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { mock } from 'node:test';
 import v8 from 'node:v8';
 import t from 'tap';
@@ -10,19 +12,27 @@ const { keepHeapSmallWhileIdle } = await import(import.meta.resolve('../../packa
 const START = [90, 10, 1];
 const FORMING = [30, 22, 49, 10];
 
-function usesMaglev(percents: readonly number[]): boolean {
+/** The flags that are set during these seconds, each of which has `loadMs` under load, and `idleMs` of a core. */
+function flagsAfter(percents: readonly number[], loadMs = 0, idleMs = 1_000): string[] {
+  let idle = 0;
+  mock.method(os, 'cpus', () => [{ times: { idle } }]);
   const flags = mock.method(v8, 'setFlagsFromString', () => undefined);
   const usage = mock.method(process, 'cpuUsage');
+  const subscribe = mock.method(channels, 'subscribe', () => undefined);
   mock.timers.enable({ apis: ['setInterval'] });
   syncBuiltinESMExports();
   keepHeapSmallWhileIdle();
   for (const percent of [...START, ...percents]) {
     usage.mock.mockImplementation(() => ({ user: percent * 10_000, system: 0 }));
+    subscribe.mock.calls[0]?.arguments[1]?.(loadMs, 'n3xd.load');
+    idle += idleMs;
     mock.timers.tick(1_000);
   }
   mock.reset();
-  return flags.mock.calls.some((call) => call.arguments[0]?.startsWith('--maglev'));
+  return flags.mock.calls.flatMap((call) => call.arguments[0]?.split(' ') ?? []);
 }
+
+const usesMaglev = (percents: readonly number[]) => flagsAfter(percents).includes('--maglev');
 
 t.test('forming a cluster is no lasting work', async (t) => {
   t.equal(usesMaglev(FORMING), false);
@@ -31,4 +41,26 @@ t.test('forming a cluster is no lasting work', async (t) => {
 t.test('two seconds of heavy or later work are', async (t) => {
   t.equal(usesMaglev([60, 60]), true);
   t.equal(usesMaglev([...FORMING, 30, 30]), true);
+});
+
+t.test('after work, compiled code is kept for a minute before memory is saved', async (t) => {
+  const after = (seconds: number) => flagsAfter([60, 60, ...Array(seconds).fill(1)]);
+  t.notOk(after(59).includes('--memory-saver-mode'));
+  t.ok(after(60).includes('--memory-saver-mode'));
+  t.equal(
+    after(60).findLast((flag) => flag.endsWith('favors-memory')),
+    '--memory-reducer-favors-memory',
+  );
+});
+
+t.test('a host under load uses both compilers, however little of a core it takes', async (t) => {
+  t.notOk(flagsAfter([5, 5, 5, 5], 100).includes('--turbofan'));
+  t.ok(flagsAfter([5, 5, 5, 5], 500).includes('--turbofan'));
+});
+
+t.test('without a spare core, only lasting work is worth TurboFan', async (t) => {
+  const after = (seconds: number) => flagsAfter(Array(seconds).fill(60), 0, 100);
+  t.ok(after(24).includes('--maglev'));
+  t.notOk(after(24).includes('--turbofan'));
+  t.ok(after(25).includes('--turbofan'));
 });

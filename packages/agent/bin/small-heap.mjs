@@ -4,11 +4,13 @@
  *
  * - The young generation of the heap grows a little with all that ever survived in it.
  * - The optimizing compilers Maglev and TurboFan take memory once they have run. They wait for lasting work, so starting and
- *   joining a cluster should not turn them on. V8 keeps counting which code runs often. Then they stay on, because
+ *   joining a cluster should not turn them on. V8 keeps counting which code runs often. Then they stay in use, because
  *   their memory is spent, and work that comes in bursts needs them too.
  *
  * docs/measurements.md has the memory of an idle n3xd.
  */
+import { subscribe } from 'node:diagnostics_channel';
+import { cpus } from 'node:os';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const LOOK_MS = 1_000;
@@ -20,15 +22,21 @@ const START_LOOKS = 5;
 const COLD_LOOKS = 3;
 /** Looks in a row that find it busy before each compiler is used. */
 const LOOKS = { maglev: 2, turbofan: 4 };
+/** Time in ms under load between two looks from which on both are used. A follower may then still take little of a core. */
+const LOAD_MS = 500;
+/**
+ * TurboFan needs several seconds of a core for the code of a write. On a machine without a spare share of one, that slows a
+ * burst down. So it then waits until n3xd has worked for so many looks in all.
+ */
+const SPARE = { core: 0.2, looks: 25 };
 
 /**
  * While Maglev is off, V8 looks at a function again only after TurboFan's number of calls, even if Maglev comes meanwhile. So
- * that number is low until then. Maglev's own numbers are lower than V8's, because a write runs much code only once.
- * TurboFan's is higher, because compiling all that code takes it longer than a burst of changes lasts.
+ * that number is low until then. Afterwards both numbers are lower than V8's, because a write runs much code only once.
  */
 const MAGLEV = {
   off: '--no-maglev --invocation-count-for-turbofan=200 --minimum-invocations-after-ic-update=100',
-  on: '--maglev --invocation-count-for-turbofan=20000 --invocation-count-for-maglev=150',
+  on: '--maglev --invocation-count-for-turbofan=1500 --invocation-count-for-maglev=150',
 };
 
 /**
@@ -36,6 +44,15 @@ const MAGLEV = {
  * nothing runs. The pauses are about three times as long, so a large heap is left alone.
  */
 const SAVING = { looks: 10, heapBytes: 128 * 1024 * 1024 };
+/**
+ * A collection that saves memory forgets the shapes of objects that only requests have, and so discards their compiled code.
+ * Once there is such code, saving waits for so many quiet looks, and the next burst finds it.
+ */
+const KEEPING = {
+  looks: 60,
+  on: '--no-memory-reducer-favors-memory --retain-maps-for-n-gc=100',
+  off: '--memory-reducer-favors-memory --retain-maps-for-n-gc=2',
+};
 
 /** Percent by which the old generation grows between two full collections. V8's default is up to 300. */
 const GROWTH = { saving: 10, usual: 60, flatOut: 150 };
@@ -43,10 +60,15 @@ const GROWTH = { saving: 10, usual: 60, flatOut: 150 };
 const FLAT_OUT = 0.5;
 
 /** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
-const YOUNG_BYTES = 24 * 1024 * 1024;
+const YOUNG_BYTES = 48 * 1024 * 1024;
 
 function youngBytes() {
   return getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
+}
+
+/** Time in ms for which all cores together were idle since the machine's boot. */
+function idleMs() {
+  return cpus().reduce((sum, { times }) => sum + times.idle, 0);
 }
 
 /** Sets a flag when what it depends on changes. */
@@ -74,15 +96,26 @@ export function keepHeapSmallWhileIdle() {
   const maglev = isCurrent ? flag(MAGLEV.on, MAGLEV.off) : flag('--no-maglev', '--no-maglev');
   const turbofan = flag('--turbofan', '--no-turbofan');
   const saving = isCurrent ? flag('--memory-saver-mode', '--no-memory-saver-mode') : undefined;
+  const keeping = isCurrent ? flag(KEEPING.on, KEEPING.off) : undefined;
   let before;
   let startLooks = START_LOOKS;
   let coldLooks = COLD_LOOKS;
   let busyLooks = 0;
   let mostLooks = 0;
   let quietLooks = 0;
+  let workLooks = 0;
+  let idleBefore;
+  let loadMs = 0;
+  subscribe('n3xd.load', (tickMs) => {
+    loadMs += tickMs;
+    if (loadMs < LOAD_MS) return;
+    mostLooks = Math.max(mostLooks, LOOKS.turbofan);
+    maglev(true);
+  });
   const look = () => {
     const { user, system } = process.cpuUsage(before);
-    const works = user + system > BUSY * LOOK_MS * 1_000;
+    const works = loadMs >= LOAD_MS || user + system > BUSY * LOOK_MS * 1_000;
+    loadMs = 0;
     const isBusy = works && startLooks === 0;
     startLooks = works ? Math.max(0, startLooks - 1) : 0;
     before = process.cpuUsage();
@@ -93,12 +126,18 @@ export function keepHeapSmallWhileIdle() {
     quietLooks = works ? 0 : quietLooks + 1;
     const hasWorked = mostLooks > 0 || coldLooks < COLD_LOOKS;
     const isSmall = hasWorked && getHeapStatistics().used_heap_size < SAVING.heapBytes;
-    const saves = isSmall && quietLooks >= SAVING.looks;
+    const keeps = mostLooks >= LOOKS.maglev && quietLooks < KEEPING.looks;
+    keeping?.(keeps);
+    const saves = isSmall && !keeps && quietLooks >= SAVING.looks;
     saving?.(saves);
     collectAfter(saves ? GROWTH.saving : isSmall && isFlatOut ? GROWTH.flatOut : GROWTH.usual);
     growth(isBusy && youngBytes() < YOUNG_BYTES);
     maglev(mostLooks >= LOOKS.maglev);
-    turbofan(mostLooks >= LOOKS.turbofan);
+    if (isBusy) workLooks += 1;
+    const idle = isBusy && workLooks < SPARE.looks ? idleMs() : undefined;
+    const hasSpare = idle !== undefined && idleBefore !== undefined && idle - idleBefore >= SPARE.core * LOOK_MS;
+    idleBefore = idle;
+    turbofan(mostLooks >= LOOKS.turbofan && (hasSpare || workLooks >= SPARE.looks));
   };
   setInterval(look, LOOK_MS).unref();
 }

@@ -3,6 +3,7 @@
  * converts its answers into promises.
  */
 
+import { channel } from 'node:diagnostics_channel';
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { RestartLeaseState } from '@n3x/core/lease/restart-lease';
@@ -28,6 +29,9 @@ const ANSWER_MARGIN_MS = 250;
 
 /** The monotonic time at which `performance.now` began. That function needs no BigInt. */
 const ORIGIN_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
+
+/** Tells `bin/small-heap.mjs` of each tick under load, with its length in ms. */
+const LOAD = channel('n3xd.load');
 
 /** Monotonic time in ms. */
 export function monotonicMs(): number {
@@ -237,6 +241,7 @@ export class LoopShell implements ClientPort {
   #tick(): void {
     this.handle({ type: 'tick', nowMs: monotonicMs(), wallMs: Date.now() });
     if (this.#loop.status.hasQuorum) this.#quorumAtMs = monotonicMs();
+    if (this.#loop.isUnderLoad) LOAD.publish(this.#tickMs);
   }
 
   /** Only one timer at a time, since a busy loop needs no separate wake-up for each deadline. */
