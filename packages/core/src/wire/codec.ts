@@ -2,25 +2,30 @@
  * Encodes and decodes peer messages. A message is a MessagePack array: a type code, then the fields in a fixed order.
  * Codes and orders are the wire format. Change them only together with `WIRE_VERSION`.
  */
+import { Packr } from 'msgpackr';
 import { unreachable } from '../base/assert.ts';
 import type { ConfChange, ConfState, Entry, Message, ProposedEntry, SnapshotMeta } from '../raft/types.ts';
 import type { PeerMessage } from './peer-message.ts';
 import { WANTS } from './peer-message.ts';
 import { CHANGE_TYPES, MESSAGE_CODES, TRANSITIONS } from './schema.ts';
 import { WireError } from './wire-error.ts';
-import { encodePayload, type Field } from './writer.ts';
 
 export { decodePeerMessage } from './schema.ts';
 
 /** Version of the encoding. Hosts exchange their versions at the start of a stream. */
 export const WIRE_VERSION = 1;
 
+/** Values that the encoding can hold. */
+type Field = number | boolean | string | Uint8Array | readonly Field[];
+
+const PACKER = new Packr({ useRecords: false, moreTypes: false });
+
 /**
  * Encodes a message. Throws {@link WireError} `unknownType` for a Raft message that is local to a host; sending one is
  * a bug in the caller.
  */
 export function encodePeerMessage(message: PeerMessage): Uint8Array {
-  return encodePayload(fieldsOf(message));
+  return PACKER.pack(fieldsOf(message));
 }
 
 function fieldsOf(message: PeerMessage): readonly Field[] {

@@ -2,10 +2,10 @@
  * The first frame in each direction of a peer stream. It names the sender, its cluster and its version. A host that
  * refuses the stream sends the reason instead of its own hello, and closes the stream.
  */
+import { Packr } from 'msgpackr';
 import type { NodeId } from '../raft/types.ts';
 import { PayloadReader } from './reader.ts';
 import { WireError } from './wire-error.ts';
-import { encodePayload } from './writer.ts';
 
 /** Longest payload of a hello, in bytes. */
 export const MAX_HELLO_BYTES = 512;
@@ -41,9 +41,11 @@ export interface Refusal {
 /** Marks the start of a peer stream, so that anything else is detected immediately. */
 const MAGIC = 'n3x';
 
+const PACKER = new Packr({ useRecords: false, moreTypes: false });
+
 /** Encodes a hello or a refusal. */
 export function encodeHello(hello: Hello | Refusal): Uint8Array {
-  return encodePayload(
+  return PACKER.pack(
     hello.type === 'hello'
       ? [MAGIC, hello.version, true, hello.clusterId, hello.hostId]
       : [MAGIC, hello.version, false, REFUSALS.indexOf(hello.reason)],
