@@ -14,6 +14,8 @@ export interface StreamCarrier {
   readonly log: MessageStream['log'];
   /** Undefined until it is measured. */
   readonly roundTripMs: number | undefined;
+  /** From a frame that has found the connection full until the streams' `onMuxerDrain`. */
+  readonly isFull: boolean;
   /** Sends a frame. Returns false if the connection is full until the stream's `onMuxerDrain`. Never throws. */
   sendFrame(type: number, flags: number, streamId: number, length: number, data?: Uint8Array): boolean;
 }
@@ -87,7 +89,8 @@ export class YamuxStream extends AbstractStream implements DirectSource {
   credited(bytes: number): void {
     const wasStuck = this.#credit === 0 && this.writeBufferLength > 0;
     this.#credit += bytes;
-    if (wasStuck && bytes > 0) this.safeDispatchEvent('drain');
+    // A peer that grants without reading must not fill this host's memory.
+    if (wasStuck && bytes > 0 && !this.#carrier.isFull) this.safeDispatchEvent('drain');
   }
 
   /** The peer begins to send so many bytes. Returns false if they exceed its window. */

@@ -15,6 +15,7 @@ import { StreamDuplex } from './stream-duplex.ts';
 import { until } from './test-loopback.ts';
 import { yamuxMuxer } from './yamux.ts';
 import { DATA_BYTES_MAX, encodeFrame, FLAG, FRAME } from './yamux-frames.ts';
+import { YamuxStream } from './yamux-stream.ts';
 
 const MIB = 1024 * 1024;
 type Kind = 'n3x' | 'library';
@@ -181,4 +182,36 @@ t.test('a peer that asks without reading is cut off', async (t) => {
     return far.getConnections().length === 0;
   });
   t.pass();
+});
+
+t.test('many streams may come with the end of the handshake', async (t) => {
+  const [near, far] = [await start(t, 'n3x'), await start(t, 'n3x')];
+  await far.handle('/test', () => undefined);
+  const connection = await near.dial(far.getMultiaddrs());
+  const streams = await Promise.all(Array.from({ length: 20 }, () => connection.newStream('/test')));
+  t.equal(streams.length, 20);
+});
+
+t.test('a connection ends when its peer gives it up', async (t) => {
+  const { far, secured } = await byHand(t);
+  secured.write(frame(FRAME.goAway, 0, 0, 0));
+  await until('the connection has ended', () => far.getConnections().length === 0);
+  t.pass();
+});
+
+t.test('a full connection takes no more data for further credit', async (t) => {
+  let sent = 0;
+  const { log } = (await connected(t, 'n3x', 'n3x')).connection;
+  const sendFrame = (type: number, _flags: number, _id: number, length: number) => {
+    if (type === FRAME.data) sent += length;
+    return sent < MIB / 4;
+  };
+  const stream = new YamuxStream({ log, roundTripMs: undefined, isFull: true, sendFrame }, 1, 'outbound');
+  stream.send(new Uint8Array(MIB));
+  for (let grants = 0; grants < 8; grants++) {
+    stream.credited(DATA_BYTES_MAX);
+    await new Promise(setImmediate);
+  }
+  t.equal(sent, MIB / 4);
+  stream.abort(new Error('done'));
 });

@@ -48,7 +48,8 @@ class Muxer extends AbstractStreamMuxer<YamuxStream> implements FrameSink, Strea
   #backlog = 0;
 
   constructor(connection: SecureStream) {
-    super(connection, { protocol: PROTOCOL, name: 'yamux' });
+    // Streams may come with the end of the handshake, before libp2p listens for them. By default, eleven end the muxer.
+    super(connection, { protocol: PROTOCOL, name: 'yamux', maxEarlyStreams: STREAMS_MAX });
     this.#connection = connection;
     this.#nextId = connection.direction === 'outbound' ? 1 : 2;
     connection.receiver = (bytes) => this.#reader.push(bytes);
@@ -56,6 +57,10 @@ class Muxer extends AbstractStreamMuxer<YamuxStream> implements FrameSink, Strea
       this.#backlog = 0;
     });
     this.#ping();
+  }
+
+  get isFull(): boolean {
+    return this.#backlog > 0;
   }
 
   onData(data: Bytes): void {
@@ -121,8 +126,11 @@ class Muxer extends AbstractStreamMuxer<YamuxStream> implements FrameSink, Strea
 
   #control({ type, flags, length }: Header): void {
     if (type === FRAME.goAway) {
+      const error = new Error('the peer has given the connection up');
       if (length === REASON.normal) this.onTransportClosed();
-      else this.abort(new Error('the peer has given the connection up'));
+      else this.abort(error);
+      // Otherwise libp2p would keep offering a connection that can have no streams.
+      this.#connection.close().catch(() => this.#connection.abort(error));
     } else if (type !== FRAME.ping) this.#refuse(`a frame of the connection has type ${type}`);
     else if (flags === FLAG.syn) this.sendFrame(FRAME.ping, FLAG.ack, 0, length);
     else if (flags === FLAG.ack && this.#pingedAtMs !== undefined && length === this.#pingId) {
