@@ -79,8 +79,8 @@ export class FrameDecoder {
         onPayload(part);
         continue;
       }
-      // The sender of the piece may reuse its memory, so incomplete payloads are copied.
-      this.#parts.push(part.slice());
+      // The sender of the piece may reuse its memory, so incomplete payloads are copied. A Buffer's `slice` would not.
+      this.#parts.push(new Uint8Array(part));
       this.#collected += part.length;
       if (this.#collected === this.#wanted) onPayload(this.#join());
     }
