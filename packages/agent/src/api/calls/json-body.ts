@@ -30,6 +30,8 @@ export function readJsonBody(
   done: (body: unknown) => void,
   failed: (error: Error) => void,
 ): void {
+  // The client may have left while its key was checked.
+  if (request.socket.destroyed) return;
   if (Number(request.headers['content-length']) > BODY_BYTES_MAX) {
     failed(tooLarge());
     return;
