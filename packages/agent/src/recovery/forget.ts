@@ -1,7 +1,8 @@
 /** `n3xd recover forget`: makes a host forget its cluster, but keep its key and its VMs. */
 import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { keepIdentity } from '../store/data-directory.ts';
+import { N3X_VERSION } from '../base/version.ts';
+import { keepIdentity, resetFormat } from '../store/data-directory.ts';
 import { noteDeparture } from '../store/departure.ts';
 import { readIdentity, writeIdentity } from '../store/identity.ts';
 import { lockHolder } from '../store/lock-holder.ts';
@@ -40,5 +41,6 @@ export async function forget(options: Agreed & { readonly dataDir: string }, con
   // The old database stays where it is. The next one gets an unused name.
   const { cluster: _, ...rest } = identity;
   await writeIdentity(join(dataDir, 'identity.json'), { ...rest, database: `db-${Date.now()}` });
+  await resetFormat(dataDir, N3X_VERSION);
   return join(dataDir, database);
 }

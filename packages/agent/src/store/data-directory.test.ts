@@ -213,6 +213,19 @@ t.test('the layout changes only with a command format that older builds cannot r
   await db.close();
 });
 
+t.test('a host that has left its cluster can go back to an older build', async (t) => {
+  const path = await newPath(t);
+  const data = await open(path);
+  const format = async () => (await readFile(join(path, 'FORMAT'), 'utf8'))[0];
+  await data.raiseFormat(6);
+  await data.leaveCluster();
+  await data.raiseFormat(5);
+  t.equal(await format(), '1');
+  await data.raiseFormat(6);
+  t.equal(await format(), '2');
+  await data.close();
+});
+
 t.test('a second process is refused with the pid of the first, until the first is killed', async (t) => {
   const path = await newPath(t);
   const child = spawn(process.execPath, [CHILD, path], { stdio: ['ignore', 'pipe', 'inherit'] });

@@ -210,6 +210,8 @@ class OpenDataDirectory implements DataDirectory {
     await this.#replace(rest);
     await this.store.wipe();
     this.#stored = await this.store.load();
+    this.#format = FORMATS.first;
+    await resetFormat(this.path, this.#options.n3xVersion);
   }
 
   async changeCluster(cluster: ClusterMembership, snapshot?: StorageWrite['snapshot']): Promise<StoredState> {
@@ -251,6 +253,11 @@ class OpenDataDirectory implements DataDirectory {
     await writeIdentity(this.#identityPath, identity);
     this.#identity = identity;
   }
+}
+
+/** Lets older builds open a directory again. The database that its identity names must be empty. Throws N3X_STORAGE. */
+export async function resetFormat(path: string, n3xVersion: string): Promise<void> {
+  await asStorageError(path, () => writeFormat(path, FORMATS.first, n3xVersion));
 }
 
 /** Keeps a copy of an identity next to its successor. Both have the same key. */

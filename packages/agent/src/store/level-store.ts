@@ -135,7 +135,7 @@ export class LevelStore implements StoragePort {
     return this.#log.lastIndex;
   }
 
-  /** From now on, several entries or results may share a value. Builds for data format 1 cannot read such a store. */
+  /** Until the next wipe, several entries or results may share a value. Builds for data format 1 cannot read such a store. */
   joinValues(): void {
     this.#mayJoin = true;
   }
@@ -196,6 +196,7 @@ export class LevelStore implements StoragePort {
       throw databaseError(this.#directory, error);
     }
     this.#remember(undefined);
+    this.#mayJoin = false;
     this.#loaded = true;
   }
 
