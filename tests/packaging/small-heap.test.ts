@@ -1,7 +1,7 @@
 /** When n3xd spends memory on an optimizing compiler. */
 import channels from 'node:diagnostics_channel';
+import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import os from 'node:os';
 import { mock } from 'node:test';
 import v8 from 'node:v8';
 import t from 'tap';
@@ -15,7 +15,7 @@ const FORMING = [30, 22, 49, 10];
 /** The flags that are set during these seconds, each of which has `loadMs` under load, and `idleMs` of a core. */
 function flagsAfter(percents: readonly number[], loadMs = 0, idleMs = 1_000): string[] {
   let idle = 0;
-  mock.method(os, 'cpus', () => [{ times: { idle } }]);
+  mock.method(fs, 'readFileSync', () => `1000.00 ${idle / 1_000}\n`);
   const flags = mock.method(v8, 'setFlagsFromString', () => undefined);
   const usage = mock.method(process, 'cpuUsage');
   const subscribe = mock.method(channels, 'subscribe', () => undefined);

@@ -10,7 +10,7 @@
  * docs/measurements.md has the memory of an idle n3xd.
  */
 import { subscribe } from 'node:diagnostics_channel';
-import { cpus } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const LOOK_MS = 1_000;
@@ -60,15 +60,23 @@ const GROWTH = { saving: 10, usual: 60, flatOut: 150 };
 const FLAT_OUT = 0.5;
 
 /** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
-const YOUNG_BYTES = 48 * 1024 * 1024;
+const YOUNG_BYTES = 24 * 1024 * 1024;
 
 function youngBytes() {
   return getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
 }
 
-/** Time in ms for which all cores together were idle since the machine's boot. */
+/** `os.cpus` has the same figure, but takes 20 ms per core on some machines (https://github.com/libuv/libuv/issues/4098). */
+const UPTIME = '/proc/uptime';
+
+/** Time in ms for which all cores together were idle since the machine's boot. Zero if that cannot be read. */
 function idleMs() {
-  return cpus().reduce((sum, { times }) => sum + times.idle, 0);
+  try {
+    return Number(readFileSync(UPTIME, 'latin1').split(' ')[1]) * 1_000;
+  } catch {
+    // A sandbox may hide the file, or no descriptor may be free. TurboFan then only comes later.
+    return 0;
+  }
 }
 
 /** Sets a flag when what it depends on changes. */
