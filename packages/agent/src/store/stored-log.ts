@@ -31,7 +31,7 @@ export class StoredLog {
     return this.#lastIndex;
   }
 
-  /** Writes entries, which replace all from their first index on. Without `mayJoin`, each is a run of its own. */
+  /** Writes entries, which replace all from their first index on. Without `mayJoin`, each run has one entry. */
   append(batch: Changes, entries: readonly Entry[], mayJoin: boolean): void {
     const first = entries[0]?.index;
     if (first === undefined) return;

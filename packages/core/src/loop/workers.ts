@@ -43,7 +43,7 @@ const REST = { vmsPerTick: 200, ticksMax: 10 };
 /** All workers of a host. Most inputs concern none of them, and then a flush does not ask each one. */
 export class Workers {
   readonly #made: AnyWorker[] = [];
-  /** Those that have their driver on this host. */
+  /** The workers that have their driver on this host. */
   readonly #all: { readonly worker: AnyWorker; readonly ticks: Ticks }[] = [];
   /** Whether an input or the state may have made any of them due. */
   #hasNews = true;
@@ -101,7 +101,7 @@ export class Workers {
     return this.#restTicks === 0 && (this.#mayBeDue || alone !== this.#isAlone);
   }
 
-  /** Runs those that are due. Call it only if {@link needsRun} says so. */
+  /** Runs the workers that are due. Call it only if {@link needsRun} says so. */
   run(turn: WholeTurn): void {
     this.#restTicks = Math.min(
       REST.ticksMax,

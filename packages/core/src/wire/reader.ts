@@ -83,7 +83,7 @@ export class PayloadReader {
     if (found !== length) throw new WireError('malformed', `expected ${length} fields, found ${found}`);
   }
 
-  /** A byte string. All those of a payload share one copy of it. */
+  /** A byte string. All byte strings of a payload share one copy of it. */
   bytes(maxLength: number): Uint8Array {
     const tag = this.#byte();
     let length: number;

@@ -9,7 +9,7 @@ export interface ApiRequest {
   readonly raw: IncomingMessage;
   readonly params: unknown;
   readonly query: unknown;
-  /** Undefined if there is none. */
+  /** Undefined without a body. */
   body: unknown;
 }
 
