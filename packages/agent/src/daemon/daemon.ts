@@ -36,7 +36,7 @@ import { buildOptions, createDrivers, type Drivers } from './drivers.ts';
 import { type Fencing, openFenceDirectory } from './fencing.ts';
 import { findAndJoin } from './find-and-join.ts';
 import type { Journal } from './journal.ts';
-import { askToLeave, waitUntilOut, wasTakenOut } from './leaving.ts';
+import { removeHost, removeSelf } from './leaving.ts';
 import { type HostInfo, Member } from './member.ts';
 import { type DaemonMetrics, metricsOf } from './metrics.ts';
 
@@ -96,7 +96,7 @@ export class Daemon {
       {
         ...{ dataDir: this.config.dataDir, journal: this.#journal },
         situation: () => situationOf(this.config, this.addresses, this.#member?.view),
-        accept: (stream, entrance) => (this.#api === null ? stream.destroy() : this.#api.accept(stream, entrance)),
+        accept: (stream, entrance) => this.#accept(stream, entrance),
       },
       () => this.#member?.tell(this.#info()),
     );
@@ -282,28 +282,12 @@ export class Daemon {
   async leave(host: string | undefined, options: RequestOptions): Promise<{ changed: boolean; index: number }> {
     const member = this.requireMember();
     const name = host ?? member.membership.name;
-    const isSelf = name === member.membership.name;
-    const work = async (): Promise<{ changed: boolean; index: number }> => {
-      const { leaderId, appliedIndex } = member.shell.status;
-      if (isSelf && member.shell.state.cluster === undefined) {
-        // It has joined but never heard from the others. Whatever they decide, it is not involved in anything yet.
-        await this.#forgetCluster(member);
-        return { changed: true, index: 0 };
-      }
-      if (isSelf && leaderId === 0 && (await wasTakenOut(member))) {
-        await this.#forgetCluster(member);
-        return { changed: true, index: appliedIndex };
-      }
-      const { changed, index, isOver } = await askToLeave(member, name, options);
-      if (isOver) {
-        await this.#forgetCluster(member);
-        return { changed, index };
-      }
-      await waitUntilOut(member, name, options.timeoutMs, options.signal);
-      if (isSelf) await this.#forgetCluster(member);
-      return { changed, index };
-    };
-    return isSelf ? this.#change(work) : work();
+    if (name !== member.membership.name) return await removeHost(member, name, options);
+    return await this.#change(async () => {
+      const result = await removeSelf(member, options);
+      await this.#forgetCluster(member);
+      return result;
+    });
   }
 
   /**
@@ -414,7 +398,7 @@ export class Daemon {
         journal: this.#journal,
         nix: () => buildOptions(this.config).nix,
         rotateTls: () => this.remote.rotate(),
-        onTunnel: (duplex, hostId) => this.#api?.accept(duplex, { via: 'tunnel', hostId }),
+        onTunnel: (duplex, hostId) => this.#accept(duplex, { via: 'tunnel', hostId }),
       },
       membership,
       stored,
@@ -442,13 +426,27 @@ export class Daemon {
     ]);
     await member.leave();
     await member.stop();
-    await this.#data.leaveCluster();
+    try {
+      await this.#data.leaveCluster();
+    } finally {
+      // The membership may have ended although the disk could not be cleared.
+      if (this.#data.identity.cluster === undefined) await this.#becomeStranger(member);
+    }
+  }
+
+  async #becomeStranger(member: Member): Promise<void> {
     // Nobody would thaw what the switch of that membership freezes.
     this.#driver.watch([]);
     await this.#fencing.turnTo(await openFenceDirectory(this.config, false));
     this.#loaded = underName(this.#loaded, undefined);
     this.#node.letStrangersIn(true);
     this.#journal.log('info', 'daemon.left', { cluster: member.membership.clusterId });
+  }
+
+  /** Connections may come before the API server has started. */
+  #accept(...[stream, entrance]: Parameters<ApiServer['accept']>): void {
+    if (this.#api === null) stream.destroy();
+    else this.#api.accept(stream, entrance);
   }
 
   #info(): HostInfo {

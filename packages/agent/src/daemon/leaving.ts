@@ -24,15 +24,37 @@ type Answer = 'gone' | 'there' | 'cut' | 'unreached';
 /** Kinds of records that an empty cluster has. */
 const OF_EMPTY_CLUSTER: ReadonlySet<string> = new Set(['cluster', 'host', 'token', 'event', 'request']);
 
+/** The result of a removal. */
+interface Removal {
+  readonly changed: boolean;
+  readonly index: number;
+}
+
+/** Resolves when the host `name` is out of the cluster. */
+export async function removeHost(member: Member, name: string, options: RequestOptions): Promise<Removal> {
+  const { changed, index, isOver } = await askToLeave(member, name, options);
+  if (!isOver) await waitUntilOut(member, name, options.timeoutMs, options.signal);
+  return { changed, index };
+}
+
+/** Resolves when this host may forget its cluster. */
+export async function removeSelf(member: Member, options: RequestOptions): Promise<Removal> {
+  const { leaderId, appliedIndex } = member.shell.status;
+  // It has joined but never heard from the others. Whatever they decide, it is not involved in anything yet.
+  if (member.shell.state.cluster === undefined) return { changed: true, index: 0 };
+  if (leaderId === 0 && (await wasTakenOut(member))) return { changed: true, index: appliedIndex };
+  return await removeHost(member, member.membership.name, options);
+}
+
 /**
  * Asks the cluster to let a host go. The only host of a cluster may not leave, with one exception: if the cluster is
  * empty, `isOver` is true, and the cluster ends with the host. This is the way back for a `cluster init` on the wrong host.
  */
-export async function askToLeave(
+async function askToLeave(
   { shell, membership }: Member,
   name: string,
   options: RequestOptions,
-): Promise<{ changed: boolean; index: number; isOver: boolean }> {
+): Promise<Removal & { isOver: boolean }> {
   try {
     const { changed, index } = await shell.command({ type: 'hostLeave', name }, options);
     return { changed, index, isOver: false };
@@ -50,12 +72,7 @@ export async function askToLeave(
  * Waits until the host has left the cluster, according to this host's state. The leaving host itself receives no more
  * updates afterwards, so it asks another member instead.
  */
-export async function waitUntilOut(
-  member: Member,
-  name: string,
-  timeoutMs: number,
-  signal: AbortSignal,
-): Promise<void> {
+async function waitUntilOut(member: Member, name: string, timeoutMs: number, signal: AbortSignal): Promise<void> {
   const deadline = performance.now() + timeoutMs;
   const { shell, membership } = member;
   const isSelf = name === membership.name;
@@ -81,7 +98,7 @@ export async function waitUntilOut(
  * Whether the others removed this host while it was unreachable. Only for a host without a leader: every reachable
  * member must cut its connections repeatedly, and none may still know it, unless most voters refuse this host.
  */
-export async function wasTakenOut(member: Member): Promise<boolean> {
+async function wasTakenOut(member: Member): Promise<boolean> {
   const since = performance.now();
   for (;;) {
     // A member that answers `gone` still accepts this host, so it may only have been introduced to it.

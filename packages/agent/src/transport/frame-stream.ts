@@ -36,6 +36,7 @@ export class FrameStream {
     });
     stream.addEventListener('end', () => this.#ended());
     stream.addEventListener('close', (event) => this.#closed(event));
+    if (stream.readableEnded) queueMicrotask(() => this.#ended());
   }
 
   /** Whether neither side has ended the stream. */
@@ -109,7 +110,8 @@ export class FrameStream {
   #ended(): void {
     if (this.#over) return;
     try {
-      this.#decoder.end();
+      // A reset or a broken connection may cut a frame, which is no fault of the peer.
+      if (this.#stream.status === 'open') this.#decoder.end();
       this.#finish(undefined);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;

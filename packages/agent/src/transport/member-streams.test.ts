@@ -21,10 +21,7 @@ async function side(id: number): Promise<Side> {
     node: base.node,
     transport: base.transport,
     log: (level, event, fields) => base.lines.push({ level, event, fields }),
-    onStream: (duplex, from) => {
-      duplex.on('error', () => undefined);
-      taken.push({ duplex, from });
-    },
+    onStream: (duplex, from) => void taken.push({ duplex, from }),
   });
   await tunnels.start();
   return { ...base, tunnels, taken };
@@ -40,7 +37,6 @@ async function pair(t: { teardown(end: () => Promise<void>): unknown }): Promise
 
 async function open(a: Side, b: Side): Promise<[Duplex, Duplex]> {
   const near = await a.tunnels.open(b.id);
-  near.on('error', () => undefined);
   await until('the other side has it', () => b.taken.length > 0);
   const far = b.taken.pop()?.duplex;
   if (far === undefined) throw new Error('no tunnel');
@@ -174,6 +170,13 @@ t.test('a destroyed tunnel is seen on the other side as broken, not as ended', a
   await until('it broke', () => far.destroyed);
   t.ok(error instanceof Error);
   t.equal(far.readableEnded, false);
+});
+
+t.test('a reset does not end a process that does not listen for it', async (t) => {
+  const [near, far] = await open(...(await pair(t)));
+  near.destroy();
+  await until('it broke', () => far.closed);
+  t.ok(far.errored);
 });
 
 t.test('hosts that are unknown or away cannot be reached, in one line', async (t) => {

@@ -3,7 +3,10 @@ import { Duplex } from 'node:stream';
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
 import { asError } from './error-text.ts';
 
-/** Takes over a stream. Nobody else may read from it or write to it afterwards. */
+/**
+ * Takes over a stream. Nobody else may read from it or write to it afterwards. A broken connection looks like its end, so a
+ * protocol must mark the end of its data.
+ */
 export class StreamDuplex extends Duplex {
   readonly #stream: Stream;
   #waiting: (() => void) | undefined;
@@ -23,6 +26,10 @@ export class StreamDuplex extends Duplex {
     }
     stream.addEventListener('end', () => this.#end());
     stream.addEventListener('close', (event) => this.#closed(event));
+    // A peer can reset a stream at any time, also before its owner listens. That must not end the daemon.
+    this.on('error', () => undefined);
+    if (stream.status === 'reset' || stream.status === 'aborted') this.destroy(new Error('the stream was reset'));
+    else if (stream.readableEnded) this.#end();
   }
 
   override _read(): void {

@@ -6,9 +6,12 @@ import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';
 import type { Libp2p, Stream } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
+import { encodeFrames } from '@n3x/core/wire/frame';
+import { WireError } from '@n3x/core/wire/wire-error';
 import { createLibp2p } from 'libp2p';
 import t, { type Test } from 'tap';
 import { receive } from './direct-reading.ts';
+import { FrameStream } from './frame-stream.ts';
 import { noiseEncrypter } from './noise.ts';
 import { SecureStream } from './secure-stream.ts';
 import { StreamDuplex } from './stream-duplex.ts';
@@ -103,6 +106,39 @@ for (const [dialling, listening] of [
     t.equal((await open())[1].protocol, '/test');
   });
 }
+
+/** Resolves when frames over a stream have ended. */
+function endOfFrames(stream: Stream, onData = (): void => undefined): Promise<Error | undefined> {
+  const none = (): void => undefined;
+  return new Promise((onEnd) => new FrameStream(stream, MIB, { onPayload: none, onDrain: none, onData, onEnd }));
+}
+
+t.test('a reader that comes after the end of its stream learns of it', async (t) => {
+  const { open } = await connected(t, 'n3x', 'n3x');
+  const ended = async (how: 'reset' | 'close'): Promise<Stream> => {
+    const [here, there] = await open();
+    if (how === 'reset') there.abort(new Error('refused'));
+    else await there.close();
+    await until('its end has arrived', () => here.readableEnded);
+    return here;
+  };
+  await t.rejects(buffer(new StreamDuplex(await ended('reset'))), /reset/);
+  t.equal((await buffer(new StreamDuplex(await ended('close')))).length, 0);
+  t.equal(await endOfFrames(await ended('reset')), undefined);
+  t.equal(await endOfFrames(await ended('close')), undefined);
+});
+
+t.test('only a peer that closes its stream within a frame is at fault', async (t) => {
+  const { open, connection } = await connected(t, 'n3x', 'n3x');
+  const cutBy = async (cut: (sender: Stream) => unknown) => {
+    const [sender, reader] = await open();
+    sender.send(encodeFrames([new Uint8Array(100)], Buffer.alloc).subarray(0, 50));
+    return (await endOfFrames(reader, () => void setImmediate(cut, sender))) instanceof WireError;
+  };
+  t.ok(await cutBy((sender) => sender.close()));
+  t.notOk(await cutBy((sender) => sender.abort(new Error('enough'))));
+  t.notOk(await cutBy(() => connection.abort(new Error('enough'))));
+});
 
 /** Shows each frame that any connection sends. Returns a function that ends this. */
 function watchWrites(look: (secured: SecureStream, frame: Uint8Array) => void): () => void {
