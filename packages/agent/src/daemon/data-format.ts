@@ -16,7 +16,8 @@ export function followCommandFormat(
     if (format === undefined || format === known) return;
     known = format;
     data.raiseFormat(format).catch((error: unknown) => {
-      journal.log('warn', 'storage.formatKept', { message: describeError(error) });
+      const message = `${describeError(error)}. Only writes are slower meanwhile: repair that, and restart n3xd`;
+      journal.log('warn', 'storage.formatKept', { message });
     });
   };
   shell.subscribe({ changed: look, reset: look });

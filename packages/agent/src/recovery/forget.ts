@@ -15,32 +15,43 @@ import { type Agreed, agree, type Console } from './consent.ts';
  */
 export async function forget(options: Agreed & { readonly dataDir: string }, console: Console): Promise<string> {
   const { dataDir } = options;
+  const { clusterId, name } = (await stoppedMember(dataDir)).cluster;
+  console.stdout.write(
+    `Host ${name} will forget cluster ${clusterId}, including its votes there. Its key and VMs stay, and its database is archived.\n` +
+      'Do not let it join the same cluster again before that has removed it, or was recovered or restored without it.\n',
+  );
+  await agree(console, options, { kind: 'host', name, clusterId });
+  // n3xd may have been started during the question.
+  const { identity, cluster, database } = await stoppedMember(dataDir);
+  if (cluster.clusterId !== clusterId) {
+    throw new N3xError(ERROR_CODES.conflict, 'nothing was changed: this host has joined another cluster meanwhile');
+  }
+  await keepIdentity(dataDir, identity);
+  await noteDeparture(dataDir, cluster);
+  // The old database stays where it is. The next one gets an unused name.
+  const { cluster: _, ...rest } = identity;
+  await writeIdentity(join(dataDir, 'identity.json'), { ...rest, database: `db-${Date.now()}` });
+  await resetFormat(dataDir, N3X_VERSION);
+  return database;
+}
+
+async function stoppedMember(dataDir: string) {
   const identity = await readIdentity(join(dataDir, 'identity.json'));
+  const database = join(dataDir, identity?.database ?? 'db');
+  const pid = await lockHolder(join(database, 'LOCK'));
   if (identity?.cluster === undefined) {
+    // Completes an interrupted attempt.
+    if (identity !== undefined && pid === undefined) await resetFormat(dataDir, N3X_VERSION);
     throw new N3xError(
       ERROR_CODES.notInitialised,
       `there is nothing to forget: the host of ${dataDir} belongs to no cluster`,
     );
   }
-  const database = identity.database ?? 'db';
-  const pid = await lockHolder(join(dataDir, database, 'LOCK'));
   if (pid !== undefined) {
     throw new N3xError(
       ERROR_CODES.config,
       `n3xd is running on ${dataDir} (process ${pid}): stop it first, with "systemctl stop n3xd"`,
     );
   }
-  const { clusterId, name } = identity.cluster;
-  console.stdout.write(
-    `Host ${name} will forget cluster ${clusterId}, including its votes there. Its key and VMs stay, and its database is archived.\n` +
-      'Do not let it join the same cluster again before that has removed it, or was recovered or restored without it.\n',
-  );
-  await agree(console, options, { kind: 'host', name, clusterId });
-  await keepIdentity(dataDir, identity);
-  await noteDeparture(dataDir, identity.cluster);
-  // The old database stays where it is. The next one gets an unused name.
-  const { cluster: _, ...rest } = identity;
-  await writeIdentity(join(dataDir, 'identity.json'), { ...rest, database: `db-${Date.now()}` });
-  await resetFormat(dataDir, N3X_VERSION);
-  return join(dataDir, database);
+  return { identity, cluster: identity.cluster, database };
 }

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { cp, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { INDEX_GAP } from '@n3x/core/recovery/renew';
 import t from 'tap';
@@ -152,7 +153,23 @@ t.test('forgetting works on a database that cannot be read, and keeps it', async
   t.equal(identity.peerId, before?.peerId, 'the key is the same, so it is the same host');
   t.equal(stored.records.size, 0);
   t.ok((await readdir(join(dataDir, 'db'))).length > 0);
+  await writeFile(join(dataDir, 'FORMAT'), '2 n3x 0.1.0\n');
   await t.rejects(forget({ dataDir, ...AGREED }, testConsole()), { code: 'N3X_NOT_INITIALISED' });
+  t.match(await readFile(join(dataDir, 'FORMAT'), 'utf8'), /^1 /, 'a second attempt completes an interrupted one');
+});
+
+t.test('forgetting is refused if n3xd was started during the question', async (t) => {
+  const dataDir = join(await scratch(t), 'a');
+  await makeMember(dataDir, 1, [1]);
+  const stdin = Object.assign(new PassThrough(), { isTTY: true });
+  const console = { ...testConsole(), stdin };
+  const refused = t.rejects(forget({ dataDir }, console), { code: 'N3X_CONFIG', message: /n3xd is running/ });
+  while (!console.printed().includes('Type the name')) await new Promise(setImmediate);
+  const running = await openDataDirectory(dataDir, { n3xVersion: '0.1.0', onStored: () => undefined });
+  stdin.end('n1\n');
+  await refused;
+  await running.close();
+  t.equal((await look(dataDir)).identity.cluster?.clusterId, OLD_ID);
 });
 
 t.test('a kill at any step leaves the old state or the new one', async (t) => {

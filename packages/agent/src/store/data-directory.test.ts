@@ -223,7 +223,16 @@ t.test('a host that has left its cluster can go back to an older build', async (
   t.equal(await format(), '1');
   await data.raiseFormat(6);
   t.equal(await format(), '2');
+
+  await mkdir(join(path, '.FORMAT.tmp'));
+  await t.rejects(data.leaveCluster(), { code: 'N3X_STORAGE' });
   await data.close();
+  await rm(join(path, '.FORMAT.tmp'), { recursive: true });
+  const again = await open(path);
+  t.equal(await format(), '1', 'the next start completes an interrupted leave');
+  await again.raiseFormat(6);
+  t.equal(await format(), '2');
+  await again.close();
 });
 
 t.test('a second process is refused with the pid of the first, until the first is killed', async (t) => {

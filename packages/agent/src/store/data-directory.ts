@@ -79,7 +79,7 @@ export interface DataDirectory {
   rememberPeers(peers: ClusterMembership['peers']): Promise<void>;
   /** Changes the host's key, or what belongs to it, with one rename. Throws N3X_STORAGE. */
   changeKey(change: KeyChange): Promise<void>;
-  /** Ends this host's membership durably and drops its state. Its key stays. Throws N3X_STORAGE. */
+  /** Ends this host's membership durably and drops its state. Its key stays. Throws N3X_STORAGE, and `identity` then says whether it has ended. */
   leaveCluster(): Promise<void>;
   /**
    * Moves a member to another cluster, durably, with an empty database or with `snapshot`. The old database stays as an
@@ -110,7 +110,7 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
   });
   const store = await openStore(databasePath, options);
   try {
-    const format = await readFormat(path, options.n3xVersion);
+    let format = await readFormat(path, options.n3xVersion);
     const known = await readIdentity(identityPath);
     // Read both again: only with the lock held can nobody else change them.
     if (known?.database !== database) {
@@ -125,6 +125,9 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
       await writeIdentity(identityPath, identity);
     } else if (known.cluster === undefined) {
       await store.wipe();
+      // The end of its last membership was interrupted.
+      if (format > FORMATS.first) await resetFormat(path, options.n3xVersion);
+      format = FORMATS.first;
     }
     const stored = await store.load();
     if (identity.cluster !== undefined && !store.initialised) throw corruptStore(path, 'db', 'is empty');
@@ -255,7 +258,7 @@ class OpenDataDirectory implements DataDirectory {
   }
 }
 
-/** Lets older builds open a directory again. The database that its identity names must be empty. Throws N3X_STORAGE. */
+/** Lets older builds open a directory again. Its host must belong to no cluster, so that they wipe its database. Throws N3X_STORAGE. */
 export async function resetFormat(path: string, n3xVersion: string): Promise<void> {
   await asStorageError(path, () => writeFormat(path, FORMATS.first, n3xVersion));
 }
