@@ -11,7 +11,7 @@ import { refuseEmbedding } from '../http/cross-site.ts';
 import { asksForFile } from '../http/page-request.ts';
 import { type Admission, isStream } from './admission.ts';
 import { type ApiRequest, JSON_TYPE, Reply } from './calls/exchange.ts';
-import { hasJsonBody, readJsonBody } from './calls/json-body.ts';
+import { announcesTooMuch, hasJsonBody, readJsonBody } from './calls/json-body.ts';
 import { errorAnswer, UnusableRequest } from './calls/problems.ts';
 import { errorFor } from './calls/unknown-object.ts';
 import { type Endpoint, endpoints, type RouterContext, unknownRoute } from './router.ts';
@@ -100,8 +100,9 @@ export class Dispatcher {
     if (key?.type === 'machine') reply.raw.setHeader('n3x-key-expires', new Date(key.expiresAtMs).toISOString());
     // Otherwise nginx holds lines back until its buffer is full.
     if (isStream(route)) reply.raw.setHeader('x-accel-buffering', 'no');
-    if (this.#waiting.has(raw)) reply.raw.writeContinue();
-    if (!hasJsonBody(raw, route)) {
+    const hasBody = hasJsonBody(raw, route);
+    if (this.#waiting.has(raw) && !announcesTooMuch(raw)) reply.raw.writeContinue();
+    if (!hasBody) {
       this.#answer(passage);
       return;
     }

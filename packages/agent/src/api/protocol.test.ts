@@ -4,7 +4,7 @@ import t from 'tap';
 import { call, FLAKE_SPEC, serve } from './test-cluster.ts';
 
 /** Sends bytes and gives all that comes back until the end. */
-async function raw(socketPath: string, bytes: string): Promise<string> {
+async function raw(socketPath: string, bytes: string | Buffer): Promise<string> {
   const socket = connect(socketPath);
   socket.write(bytes);
   return await text(socket);
@@ -94,6 +94,30 @@ t.test('a body may be missing or come in chunks, and has the same limit then', a
   t.match(await post(pieces, 'Application/JSON; charset=utf-8'), /^HTTP\/1\.1 201 /);
   t.match(await post(pieces, 'application/json5'), /^HTTP\/1\.1 415 /);
   t.match(await post(chunked(' '.repeat(1_048_577))), /^HTTP\/1\.1 413 /);
+});
+
+t.test('bodies as other programs send them', async (t) => {
+  const { socket } = await serve(t);
+  const head = (path: string, lines: string) =>
+    `POST ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n${lines}\r\n\r\n`;
+  const post = (body: Buffer) => {
+    const lines = `content-type: application/json\r\ncontent-length: ${body.length}`;
+    return raw(socket, Buffer.concat([Buffer.from(head('/v1/vms', lines)), body]));
+  };
+  const vm = (name: string, folder: string) =>
+    JSON.stringify({ name, spec: { source: { ...FLAKE_SPEC.source, ref: `path:/${folder}` } } });
+  t.match(await post(Buffer.from(`\ufeff${vm('a', '\ufffd')}`)), /^HTTP\/1\.1 201 /, 'a byte order mark');
+  t.match(await post(Buffer.from(vm('b', '\u00e9'), 'latin1')), /^HTTP\/1\.1 400 [\s\S]*encoded as UTF-8/);
+
+  const stop = (lines: string, body = '') => raw(socket, head('/v1/vms/a/stop', lines) + body);
+  const form = 'content-type: application/x-www-form-urlencoded';
+  t.match(await stop(`${form}\r\ncontent-length: 0`), /^HTTP\/1\.1 200 /, "curl -d ''");
+  t.match(await stop('transfer-encoding: chunked', '0\r\n\r\n'), /^HTTP\/1\.1 200 /, 'no chunks');
+  t.match(await stop('transfer-encoding: chunked', '2\r\n{}\r\n0\r\n\r\n'), /^HTTP\/1\.1 415 /);
+
+  const asks = 'expect: 100-continue\r\ncontent-length: 2000000\r\n';
+  t.match(await stop(`${asks}content-type: application/json`), /^HTTP\/1\.1 413 /, 'a refused body is not asked for');
+  t.match(await stop(asks + form), /^HTTP\/1\.1 415 /);
 });
 
 t.test('HEAD is answered as GET is, without the body', async (t) => {

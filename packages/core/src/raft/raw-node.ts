@@ -82,7 +82,7 @@ export class RawNode {
     return this.#state.role;
   }
 
-  /** The target of the current leadership transfer; zero when there is none. */
+  /** The target of the current leadership transfer; zero without one. */
   get leadTransferee(): NodeId {
     return this.#state.leadTransferee;
   }

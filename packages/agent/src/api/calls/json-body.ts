@@ -1,4 +1,5 @@
 /** Reads the body of a request. The schemas decide which keys are accepted, so no key can do harm. */
+import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import type { Route } from '@n3x/core/api/route';
 import { N3xError } from '@n3x/core/base/errors';
@@ -10,14 +11,21 @@ const JSON_MEDIA_TYPE = /^application\/json\s*(?:;|$)/i;
 /** The bodies of all other methods are ignored. */
 const METHODS_WITH_BODY: ReadonlySet<string | undefined> = new Set(['POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']);
 
-/** Whether there is a JSON body to read. Throws {@link UnusableRequest} if a request sends another kind to a route. */
+/** Whether there is a body to read. Throws {@link UnusableRequest} if a request sends another kind than JSON to a route. */
 export function hasJsonBody({ method, headers }: IncomingMessage, route: Route | undefined): boolean {
   if (!METHODS_WITH_BODY.has(method)) return false;
   const { 'content-type': type, 'content-length': length = '0', 'transfer-encoding': encoding } = headers;
-  const isEmpty = length === '0' && encoding === undefined;
-  if (type === undefined ? isEmpty : JSON_MEDIA_TYPE.test(type)) return !isEmpty;
+  if (length === '0' && encoding === undefined) return false;
+  if (type !== undefined && JSON_MEDIA_TYPE.test(type)) return true;
   if (route === undefined) return false;
-  throw new UnusableRequest(415, 'the body must be JSON: send it with the header "content-type: application/json"');
+  // Some proxies send a missing body as no chunks.
+  if (type === undefined && encoding !== undefined) return true;
+  throw notJson();
+}
+
+/** Whether a request announces a body that {@link readJsonBody} refuses unread. */
+export function announcesTooMuch({ headers }: IncomingMessage): boolean {
+  return Number(headers['content-length']) > BODY_BYTES_MAX;
 }
 
 /**
@@ -32,7 +40,7 @@ export function readJsonBody(
 ): void {
   // The client may have left while its key was checked.
   if (request.socket.destroyed) return;
-  if (Number(request.headers['content-length']) > BODY_BYTES_MAX) {
+  if (announcesTooMuch(request)) {
     failed(tooLarge());
     return;
   }
@@ -42,13 +50,14 @@ export function readJsonBody(
     if (part !== null) {
       parts.push(part);
       bytes += part.length;
-      if (bytes > BODY_BYTES_MAX) failed(tooLarge());
-      return bytes <= BODY_BYTES_MAX;
+      const isUntyped = request.headers['content-type'] === undefined;
+      if (!isUntyped && bytes <= BODY_BYTES_MAX) return true;
+      failed(isUntyped ? notJson() : tooLarge());
+      return false;
     }
-    const text = (parts.length === 1 ? (parts[0] ?? '') : Buffer.concat(parts)).toString();
     let body: unknown;
     try {
-      if (text.trim() !== '') body = JSON.parse(text);
+      body = parsed((parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts));
     } catch (error) {
       const what = error instanceof SyntaxError ? error.message : String(error);
       failed(new N3xError('N3X_INVALID', route?.privateBody ?? `the body is not valid JSON: ${what.slice(0, 200)}`));
@@ -57,6 +66,15 @@ export function readJsonBody(
     done(body);
     return false;
   });
+}
+
+function parsed(bytes: Buffer): unknown {
+  const text = bytes.toString();
+  // Decoding replaces invalid bytes, which would store a damaged text.
+  if (text.includes('\ufffd') && !isUtf8(bytes)) throw new SyntaxError('it must be encoded as UTF-8');
+  if (text.trim() === '') return undefined;
+  // Some programs of Windows begin a file with a byte order mark.
+  return JSON.parse(text.startsWith('\ufeff') ? text.slice(1) : text);
 }
 
 /**
@@ -79,6 +97,10 @@ function takeParts(request: IncomingMessage, take: (part: Buffer | null) => bool
 
 function drop(): boolean {
   return true;
+}
+
+function notJson(): UnusableRequest {
+  return new UnusableRequest(415, 'the body must be JSON: send it with the header "content-type: application/json"');
 }
 
 function tooLarge(): UnusableRequest {
