@@ -157,16 +157,21 @@ export class NodeState {
     this.leadTransferee = NONE;
     this.leaseForfeited = false;
     this.tracker.resetVotes();
+    // Only a leader reads the progress, and a learner is reset again before it leads. Its group may have a thousand members.
+    if (this.tracker.progress.get(this.id)?.isLearner !== true) this.#resetProgress();
+    this.pendingConfIndex = 0;
+    this.uncommittedBytes = 0;
+    this.reads.reset();
+    this.leaseAcks.clear();
+  }
+
+  #resetProgress(): void {
     const last = this.log.lastIndex();
     const fresh = new Map(this.tracker.progress);
     for (const [id, old] of fresh) {
       fresh.set(id, this.tracker.newProgress(id === this.id ? last : 0, last + 1, old.isLearner));
     }
     this.tracker.progress = fresh;
-    this.pendingConfIndex = 0;
-    this.uncommittedBytes = 0;
-    this.reads.reset();
-    this.leaseAcks.clear();
   }
 
   becomeFollower(term: Term, leader: NodeId): void {
