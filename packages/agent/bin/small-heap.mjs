@@ -46,7 +46,7 @@ const MAGLEV = {
 const SAVING = { looks: 10, heapBytes: 128 * 1024 * 1024 };
 /**
  * A collection that saves memory forgets the shapes of objects that only requests have, and so discards their compiled code.
- * Once there is such code, saving waits for so many quiet looks, and the next burst finds it.
+ * So saving waits for so many looks after load, and the next burst finds that code.
  */
 const KEEPING = {
   looks: 60,
@@ -61,6 +61,9 @@ const FLAT_OUT = 0.5;
 
 /** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
 const YOUNG_BYTES = 24 * 1024 * 1024;
+
+/** Short buffers share a block of this size. One that lasts, such as the address of a connection, keeps its whole block. */
+const POOL_BYTES = { usual: 8 * 1024, underLoad: Buffer.poolSize };
 
 function youngBytes() {
   return getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
@@ -92,6 +95,7 @@ function flag(on, off) {
 /** To be called before anything large is loaded: starting makes the most garbage. */
 export function keepHeapSmallWhileIdle() {
   setFlagsFromString('--force-emit-interrupt-budget-checks');
+  Buffer.poolSize = POOL_BYTES.usual;
   let percent;
   const collectAfter = (wanted) => {
     if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${wanted}`);
@@ -112,6 +116,7 @@ export function keepHeapSmallWhileIdle() {
   let mostLooks = 0;
   let quietLooks = 0;
   let workLooks = 0;
+  let looksAfterLoad = KEEPING.looks;
   let idleBefore;
   let loadMs = 0;
   subscribe('n3xd.load', (tickMs) => {
@@ -123,6 +128,8 @@ export function keepHeapSmallWhileIdle() {
   const look = () => {
     const { user, system } = process.cpuUsage(before);
     const works = loadMs >= LOAD_MS || user + system > BUSY * LOOK_MS * 1_000;
+    looksAfterLoad = loadMs >= LOAD_MS ? 0 : looksAfterLoad + 1;
+    Buffer.poolSize = looksAfterLoad === 0 ? POOL_BYTES.underLoad : POOL_BYTES.usual;
     loadMs = 0;
     const isBusy = works && startLooks === 0;
     startLooks = works ? Math.max(0, startLooks - 1) : 0;
@@ -134,7 +141,7 @@ export function keepHeapSmallWhileIdle() {
     quietLooks = works ? 0 : quietLooks + 1;
     const hasWorked = mostLooks > 0 || coldLooks < COLD_LOOKS;
     const isSmall = hasWorked && getHeapStatistics().used_heap_size < SAVING.heapBytes;
-    const keeps = mostLooks >= LOOKS.maglev && quietLooks < KEEPING.looks;
+    const keeps = looksAfterLoad < KEEPING.looks;
     keeping?.(keeps);
     const saves = isSmall && !keeps && quietLooks >= SAVING.looks;
     saving?.(saves);

@@ -404,6 +404,7 @@ export class Daemon {
       stored,
       this.#info(),
     );
+    this.#data.releaseStored();
     // News that came during the start had no receiver, for example the result of the test of the dead-man's switch.
     this.#member.tell(this.#info());
     this.#driver.observeAgain();

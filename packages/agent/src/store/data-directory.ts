@@ -65,8 +65,10 @@ type KeyChange = Partial<Omit<Identity, 'cluster' | 'database'>>;
 export interface DataDirectory {
   readonly path: string;
   readonly store: LevelStore;
-  /** The content of the store; empty for a host that belongs to no cluster. */
+  /** The content of the store when it was last read; empty for a host that belongs to no cluster. */
   readonly stored: StoredState;
+  /** Frees the memory of {@link stored}, which must not be read afterwards. */
+  releaseStored(): void;
   readonly identity: Identity;
   readonly privateKey: PrivateKey;
   /**
@@ -148,7 +150,7 @@ class OpenDataDirectory implements DataDirectory {
   readonly #options: DataDirectoryOptions;
   #format: number;
   #store: LevelStore;
-  #stored: StoredState;
+  #stored: StoredState | undefined;
   #identity: Identity;
 
   constructor(
@@ -177,7 +179,12 @@ class OpenDataDirectory implements DataDirectory {
   }
 
   get stored(): StoredState {
+    assert(this.#stored !== undefined, 'the content of the store is not released');
     return this.#stored;
+  }
+
+  releaseStored(): void {
+    this.#stored = undefined;
   }
 
   get identity(): Identity {

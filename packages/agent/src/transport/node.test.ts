@@ -2,7 +2,7 @@ import t from 'tap';
 import { errorText } from './error-text.ts';
 import { createIdentity } from './identity.ts';
 import { PeerNode } from './node.ts';
-import { loopbackNode, stopAll } from './test-loopback.ts';
+import { loopbackNode, stopAll, until } from './test-loopback.ts';
 
 const log = (): void => undefined;
 
@@ -34,6 +34,18 @@ t.test('a node that is started again at the same place is found again', async (t
   again.letStrangersIn(true);
   const connection = await b.node.connect(again.peerId, place, signal);
   t.equal(connection.remotePeer.toString(), a.node.peerId);
+});
+
+t.test('libp2p keeps no record of a peer that is gone', async (t) => {
+  const [a, b] = [await loopbackNode(), await loopbackNode()];
+  t.teardown(() => stopAll(a, b));
+  a.node.letStrangersIn(true);
+  const connection = await b.node.connect(a.node.peerId, a.node.addresses(), AbortSignal.timeout(60_000));
+  const { peerStore } = Reflect.get(connection, 'components');
+  t.ok(await peerStore.has(connection.remotePeer));
+  connection.abort(new Error('enough'));
+  await until('the connection has ended', () => b.node.connections(a.node.peerId).length === 0);
+  while (await peerStore.has(connection.remotePeer)) await new Promise(setImmediate);
 });
 
 t.test('addresses that lead nowhere or to others do not keep a peer from being found', async (t) => {

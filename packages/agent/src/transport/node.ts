@@ -11,7 +11,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { createLibp2p } from 'libp2p';
 import { DirectLinks } from './direct-links.ts';
-import { asError } from './error-text.ts';
+import { asError, errorText } from './error-text.ts';
 import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
 import { noiseEncrypter } from './noise.ts';
@@ -147,11 +147,20 @@ export class PeerNode {
       const peerId = detail.remotePeer.toString();
       const others = this.connections(peerId).filter((one) => one !== detail);
       if (others.length > 0) this.#connections.set(peerId, others);
-      else this.#connections.delete(peerId);
+      else this.#forget(libp2p, detail.remotePeer);
       this.#gate.closed(detail);
     });
     for (const [protocol, [taker, limits]] of this.#served) await libp2p.handle(protocol, taker, limits);
     await libp2p.start();
+  }
+
+  /** libp2p would keep a record of every peer that it has ever met, also of strangers. n3x has its own addresses. */
+  #forget(libp2p: Libp2p, peer: PeerId): void {
+    const peerId = peer.toString();
+    this.#connections.delete(peerId);
+    libp2p.peerStore.delete(peer).catch((error: unknown) => {
+      this.#options.log('debug', 'transport.peerKept', { peerId, problem: errorText(error) });
+    });
   }
 
   /**
