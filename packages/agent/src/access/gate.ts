@@ -20,6 +20,8 @@ import { type Arrival, Caller, unauthenticated } from './caller.ts';
 import { CALLER_HEADER, type Entrance, FORWARDED_HEADER } from './entrance.ts';
 import { type Origin, Policies } from './policies.ts';
 
+/** A header with a key in any form, or with an empty variable for it. A proxy may also pass on its own credentials. */
+const MEANS_KEY = /\bn3xk_|^bearer[ "']*$/i;
 /** Requests per second that one key may send, on average over {@link BURST_SECONDS}. */
 export const REQUESTS_PER_SECOND = 50;
 const BURST_SECONDS = 5;
@@ -109,8 +111,7 @@ export class Gate {
     }
     if (entrance.via === 'tls') return this.#withKey(request, entrance, route);
     // A key limits its bearer on a socket too. Nobody should get more than they asked for.
-    if (authorization !== undefined && /^bearer +n3xk_/i.test(authorization))
-      return this.#withKey(request, entrance, route);
+    if (authorization !== undefined && MEANS_KEY.test(authorization)) return this.#withKey(request, entrance, route);
     const { user } = entrance;
     return user === undefined ? { via: 'socket', identity: 'socket' } : this.#asUser(request, user, route);
   }

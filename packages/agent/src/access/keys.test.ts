@@ -206,6 +206,15 @@ t.test('nobody gives more than they have', async (t) => {
   ]);
 });
 
+t.test('a key in a wrong form does not get the rights of the socket', async (t) => {
+  const lab = await guarded(t);
+  const { text } = lab.user('ops', ADMIN);
+  const status = async (authorization: string) =>
+    (await call(lab.one.socket, 'GET', '/v1/vms', undefined, { authorization })).status;
+  for (const header of [text, `Bearer "${text}"`, 'Bearer ', 'Bearer ""']) t.equal(await status(header), 401);
+  for (const header of [`Bearer ${text}`, 'Basic YTpi', 'Bearer of.a.proxy']) t.equal(await status(header), 200);
+});
+
 t.test('only the socket removes the last admin', async (t) => {
   const lab = await guarded(t);
   const ops = lab.user('ops', ADMIN);

@@ -154,6 +154,13 @@ t.test('bookmarks move the index on', async (t) => {
   answer.destroy();
 });
 
+t.test('an index that the cluster does not have ends the watch', async (t) => {
+  const { socket } = await serve(t, { watch: { bookmarkMs: 20 } });
+  const { lines } = await watch(socket, '?from=999999');
+  const [line] = await take(lines, 1);
+  t.match(line, { type: 'error', error: { code: 'N3X_COMPACTED', message: /no index 999999: list again/ } });
+});
+
 t.test('a host that leaves its cluster ends its watches', async (t) => {
   const { socket, cluster } = await serve(t, { watch: { bookmarkMs: 5 } });
   const { lines } = await watch(socket, '');

@@ -121,8 +121,25 @@ class Watch {
     });
     // The first bookmark tells the reader that the watch works, and its starting index.
     this.#bookmark();
-    this.#bookmarks = setInterval(() => this.#bookmark(), this.#limits.bookmarkMs);
+    this.#bookmarks = setInterval(() => {
+      this.#bookmark();
+      if (this.#isAhead) this.#checkStart();
+    }, this.#limits.bookmarkMs);
     this.#bookmarks.unref();
+  }
+
+  get #isAhead(): boolean {
+    return this.#from > (this.#backend.state()?.index ?? this.#from);
+  }
+
+  /** This host may only be behind. But from an index of another cluster, the watch would look healthy and send nothing. */
+  #checkStart(): void {
+    const timeoutMs = this.#limits.bookmarkMs;
+    this.#backend.readBarrier({ timeoutMs, signal: AbortSignal.timeout(timeoutMs) }).then(
+      () => this.#isAhead && this.end(compacted(`this cluster has no index ${this.#from}`).toBody()),
+      // Without a quorum nobody can tell. The next bookmark asks again.
+      () => undefined,
+    );
   }
 
   /** Ends the stream. If there is a reason, sends it as the last line. */
