@@ -60,7 +60,7 @@ export async function runRecover(
 export async function runForget(flags: PlaceFlags & Agreed, console: Console): Promise<void> {
   const archive = await forget({ ...flags, dataDir: await dataDirOf(flags) }, console);
   console.stdout.write(
-    `\nDone. The old database is kept in ${archive}.\n\nNext:\n  1. systemctl start n3xd, then n3xctl cluster join TOKEN\n`,
+    `\nDone. The old database is kept in ${archive}.\n\nNext:\n  1. systemctl start n3xd, then n3xctl cluster join TOKEN\n     Or restore a backup on this host first: n3xd restore FILE\n`,
   );
 }
 
