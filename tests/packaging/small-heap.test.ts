@@ -71,6 +71,13 @@ t.test('a host under load uses both compilers, however little of a core it takes
   t.ok(flagsAfter([5, 5, 5, 5], 500).includes('--turbofan'));
 });
 
+t.test('lasting work that leaves most of a core free gets only Maglev', async (t) => {
+  const flags = flagsAfter(Array(60).fill(40));
+  t.ok(flags.includes('--maglev'));
+  t.notOk(flags.includes('--turbofan'));
+  t.ok(flagsAfter([60, 60, 60, 60]).includes('--turbofan'));
+});
+
 t.test('without a spare core, only lasting work is worth TurboFan', async (t) => {
   const after = (seconds: number) => flagsAfter(Array(seconds).fill(60), 0, 100);
   t.ok(after(24).includes('--maglev'));

@@ -20,7 +20,7 @@ const BUSY = 0.2;
 const START_LOOKS = 5;
 /** So many of the first busy looks do not count, unless n3xd works flat out. Forming a cluster runs much code for the first time. */
 const COLD_LOOKS = 3;
-/** Looks in a row that find it busy before each compiler is used. */
+/** Looks in a row that find it busy before Maglev is used, and flat out before TurboFan is. Lighter work is not worth its memory. */
 const LOOKS = { maglev: 2, turbofan: 4 };
 /** Time in ms under load between two looks from which on both are used. A follower may then still take little of a core. */
 const LOAD_MS = 500;
@@ -56,7 +56,7 @@ const KEEPING = {
 
 /** Percent by which the old generation grows between two full collections. V8's default is up to 300. */
 const GROWTH = { saving: 10, usual: 60, flatOut: 150 };
-/** Share of a core from which on these collections hold up the work. */
+/** Share of a core from which on n3xd works flat out. These collections then hold up the work. */
 const FLAT_OUT = 0.5;
 
 /** Size from which on the young generation stops growing. V8 would let it grow to 128 MiB. */
@@ -114,6 +114,8 @@ export function keepHeapSmallWhileIdle() {
   let coldLooks = COLD_LOOKS;
   let busyLooks = 0;
   let mostLooks = 0;
+  let flatOutLooks = 0;
+  let isHeavy = false;
   let quietLooks = 0;
   let workLooks = 0;
   let looksAfterLoad = KEEPING.looks;
@@ -122,7 +124,8 @@ export function keepHeapSmallWhileIdle() {
   subscribe('n3xd.load', (tickMs) => {
     loadMs += tickMs;
     if (loadMs < LOAD_MS) return;
-    mostLooks = Math.max(mostLooks, LOOKS.turbofan);
+    mostLooks = Math.max(mostLooks, LOOKS.maglev);
+    isHeavy = true;
     maglev(true);
   });
   const look = () => {
@@ -138,6 +141,8 @@ export function keepHeapSmallWhileIdle() {
     if (isBusy && !isFlatOut && coldLooks > 0) coldLooks -= 1;
     else busyLooks = isBusy ? busyLooks + 1 : 0;
     mostLooks = Math.max(mostLooks, busyLooks);
+    flatOutLooks = isBusy && isFlatOut ? flatOutLooks + 1 : 0;
+    isHeavy ||= flatOutLooks >= LOOKS.turbofan;
     quietLooks = works ? 0 : quietLooks + 1;
     const hasWorked = mostLooks > 0 || coldLooks < COLD_LOOKS;
     const isSmall = hasWorked && getHeapStatistics().used_heap_size < SAVING.heapBytes;
@@ -152,7 +157,7 @@ export function keepHeapSmallWhileIdle() {
     const idle = isBusy && workLooks < SPARE.looks ? idleMs() : undefined;
     const hasSpare = idle !== undefined && idleBefore !== undefined && idle - idleBefore >= SPARE.core * LOOK_MS;
     idleBefore = idle;
-    turbofan(mostLooks >= LOOKS.turbofan && (hasSpare || workLooks >= SPARE.looks));
+    turbofan(isHeavy && (hasSpare || workLooks >= SPARE.looks));
   };
   setInterval(look, LOOK_MS).unref();
 }
