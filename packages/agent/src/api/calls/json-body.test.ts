@@ -12,7 +12,7 @@ t.test('a body that arrived while the caller was checked is read, unless its cli
   t.teardown(() => server.close());
   for (const hasLeft of [false, true]) {
     const client = connect(path);
-    client.write('POST / HTTP/1.1\r\nhost: n3x\r\ncontent-length: 3\r\n\r\n[1]');
+    client.write('POST / HTTP/1.1\r\nhost: n3x\r\ncontent-type: application/json\r\ncontent-length: 3\r\n\r\n[1]');
     const [request] = (await once(server, 'request')) as [IncomingMessage];
     while (!request.complete) await new Promise(setImmediate);
     if (hasLeft) {
