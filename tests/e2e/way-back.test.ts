@@ -78,7 +78,7 @@ await t.test('the released n3xd refuses the new format, and changes nothing', as
   t.match(refused.stderr, /in format 2, .* or newer on this host/);
   t.same(await contents(), before);
   await host.start();
-  t.same(await names(), all, 'this build reads values of all three runs');
+  t.same(await names(), all, 'this build still has the VMs of all three starts');
 });
 
 await t.test('after `recover forget`, the released n3xd restores its backup', async (t) => {

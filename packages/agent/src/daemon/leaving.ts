@@ -40,7 +40,7 @@ export async function removeHost(member: Member, name: string, options: RequestO
 /** Resolves when this host may forget its cluster. */
 export async function removeSelf(member: Member, options: RequestOptions): Promise<Removal> {
   const { leaderId, appliedIndex } = member.shell.status;
-  // It has joined but never heard from the others. Whatever they decide, it is not involved in anything yet.
+  // It has joined but never heard from the others, so it has no part in the cluster yet.
   if (member.shell.state.cluster === undefined) return { changed: true, index: 0 };
   if (leaderId === 0 && (await wasTakenOut(member))) return { changed: true, index: appliedIndex };
   return await removeHost(member, member.membership.name, options);

@@ -43,9 +43,10 @@ t.test('libp2p keeps no record of a peer that is gone', async (t) => {
   const connection = await b.node.connect(a.node.peerId, a.node.addresses(), AbortSignal.timeout(60_000));
   const { peerStore } = Reflect.get(connection, 'components');
   t.ok(await peerStore.has(connection.remotePeer));
+  const records = peerStore.store.datastore.data.size;
   connection.abort(new Error('enough'));
-  await until('the connection has ended', () => b.node.connections(a.node.peerId).length === 0);
-  while (await peerStore.has(connection.remotePeer)) await new Promise(setImmediate);
+  await until('its record is gone', () => peerStore.store.datastore.data.size === records - 1);
+  t.notOk(await peerStore.has(connection.remotePeer));
 });
 
 t.test('addresses that lead nowhere or to others do not keep a peer from being found', async (t) => {
