@@ -3,14 +3,15 @@
  * malformed and skips it, so a field must not be written before its format is in force. Until then `omit` fields are
  * left out, and a command with a `refuse` field is refused until all hosts are upgraded.
  *
- * If you add an optional field to a command, or to an object inside one, add a line here.
+ * Add no line here: a new field says `since` where it is declared.
  */
 import type { z } from 'zod';
 import { isFirstKind } from '../model/collection.ts';
 import { SHAPES } from '../model/link-profile.ts';
 import type { inlineSourceSchema } from '../model/vm.ts';
 import { stepsOf } from './collection/commands.ts';
-import type { Command } from './command.ts';
+import { COMMAND_FORMATS, type Command, commandSchema } from './command.ts';
+import { markedValues, withoutParts } from './marked-values.ts';
 import { hasParts } from './state/in-order.ts';
 
 /** One optional field of one command. */
@@ -228,7 +229,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   }),
 ];
 
-const NEWEST = Math.max(...FIELDS_SINCE.map(({ since }) => since));
+const NEWEST = COMMAND_FORMATS[1];
 
 function has(value: unknown, path: readonly string[], isNew?: FieldSince['isNew']): boolean {
   const [key, ...rest] = path;
@@ -259,6 +260,8 @@ export function newerFields(
   const own = fields.filter(
     (field) => field.since > format && field.command === command.type && has(command, field.path, field.isNew),
   );
+  for (const marked of markedValues(format, commandSchema, command))
+    own.push({ ...marked, command: command.type, path: marked.path.map(String) });
   if (command.type !== 'collectionApply') return own;
   // A plan is carried out as it was shown, so nothing may be left out.
   const newer = stepsOf(command).flatMap((step) => newerFields(format, step, fields));
@@ -272,5 +275,6 @@ export function writtenIn<C extends Command>(
   fields: readonly FieldSince[] = FIELDS_SINCE,
 ): C {
   const omitted = newerFields(format, command, fields).filter(({ before }) => before === 'omit');
-  return omitted.reduce((rest, { path }) => without(rest, path) as C, command);
+  const paths = omitted.map(({ path }) => path);
+  return paths.filter((path) => path.includes('*')).reduce(without, withoutParts(command, paths)) as C;
 }

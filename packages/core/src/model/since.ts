@@ -1,0 +1,35 @@
+/** Marks the parts of a schema that a later command format added. See `docs/decisions/command-format.md`. */
+import { z } from 'zod';
+
+/** What becomes of a value until its format is in force: its command is refused, or written without it. */
+export type Before = 'refuse' | 'omit';
+
+/** The values that are new: a list, or a test that also gets the object or list that holds the value. */
+type Only<T> = readonly T[] | ((value: T, owner: unknown) => boolean);
+
+/** What {@link since} has noted about a schema. */
+export interface Marker {
+  readonly since: number;
+  readonly before: Before;
+  readonly only: Only<unknown> | undefined;
+}
+
+/** The markers of `schema` itself, without those of the schemas inside it. */
+export function markersOf(schema: z.core.$ZodType): readonly Marker[] {
+  const def: z.core.$ZodTypeDef & { readonly markers?: readonly Marker[] } = schema._zod.def;
+  return def.markers ?? [];
+}
+
+/**
+ * A copy of `schema` whose values exist since command format `format`. With `only`, its other values are older. It
+ * parses as `schema` does. Schemas that are made from it, as with `max` or `extend`, keep the marker.
+ */
+export function since<S extends z.ZodType>(
+  format: number,
+  before: Before,
+  schema: S,
+  only?: Only<Exclude<z.output<S>, undefined>>,
+): S {
+  const markers = [...markersOf(schema), { since: format, before, only }];
+  return schema.clone(z.util.mergeDefs(schema.def, { markers }));
+}
