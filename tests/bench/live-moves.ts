@@ -3,8 +3,14 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, readlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Conversation } from '@n3x/agent/drivers/guests/conversation';
-import { Qemu, reaches } from '@n3x/agent/drivers/vm/live/qemu';
+import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
+import {
+  drivesOf,
+  enableCapabilities,
+  followMigration,
+  openMoveSocket,
+  reaches,
+} from '@n3x/agent/drivers/vm/live/qemu';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { START_ARGUMENTS } from '@n3x/core/model/live';
 import { tool } from '../compliance/pools/loop-disk.ts';
@@ -24,10 +30,8 @@ interface Times {
   readonly pauseMs: number;
 }
 
-async function watchIn(directory: string): Promise<Conversation> {
-  const watch = await until('QEMU listens', SLOW_MS, () => Conversation.open(join(directory, 'watch.sock')));
-  await watch.execute('qmp_capabilities', SLOW_MS);
-  return watch;
+async function watchIn(directory: string): Promise<Qmp> {
+  return await until('QEMU listens', SLOW_MS, () => Qmp.open(join(directory, 'watch.sock'), SLOW_MS));
 }
 
 /** From the start of the first mirror until the guest goes on, by the events of both QEMUs. */
@@ -40,31 +44,38 @@ async function timed(from: string, to: string, move: () => Promise<unknown>): Pr
   return { wholeMs: resumedMs - beganMs, pauseMs: resumedMs - stoppedMs };
 }
 
-async function migrate(source: Qemu, target: Qemu, speed: number): Promise<void> {
+async function migrate(source: Qmp, target: Qmp, speed: number): Promise<void> {
   const [disks, uri] = [{ host: '127.0.0.1', port: String(await testPort()) }, `tcp:127.0.0.1:${await testPort()}`];
-  const [drive] = await target.drives([{ name: 'bulk' }]);
-  await target.enable('late-block-activate');
-  await target.ask('nbd-server-start', { addr: { type: 'inet', data: disks } });
-  await target.ask('block-export-add', { type: 'nbd', id: 'e', 'node-name': drive?.node, name: 'e', writable: true });
-  await target.ask('migrate-incoming', { uri });
-  await source.enable('pause-before-switchover');
-  await source.ask('blockdev-add', {
+  const [drive] = await drivesOf(target, [{ name: 'bulk' }]);
+  if (drive === undefined) throw new Error('the guest has no drive');
+  await enableCapabilities(target, 'late-block-activate');
+  await target.execute('nbd-server-start', { addr: { type: 'inet', data: disks } });
+  await target.execute('block-export-add', {
+    type: 'nbd',
+    id: 'e',
+    'node-name': drive.node,
+    name: 'e',
+    writable: true,
+  });
+  await target.execute('migrate-incoming', { uri });
+  await enableCapabilities(source, 'pause-before-switchover');
+  await source.execute('blockdev-add', {
     driver: 'nbd',
     'node-name': 'e',
     export: 'e',
     server: { type: 'inet', ...disks },
   });
-  await source.ask('blockdev-mirror', { 'job-id': 'j', device: drive?.device, target: 'e', sync: 'full', speed });
-  await eventMs(source.control, 'BLOCK_JOB_READY');
-  await source.ask('migrate-set-parameters', { 'max-bandwidth': speed, 'downtime-limit': 50 });
-  await source.ask('migrate', { uri });
-  await source.until(reaches('pre-switchover'));
-  await source.ask('block-job-cancel', { device: 'j' });
-  while (JSON.stringify(await source.ask('query-block-jobs')) !== '[]');
-  await source.ask('migrate-continue', { state: 'pre-switchover' });
-  await target.until(reaches('completed'), 5);
-  await target.ask('nbd-server-stop');
-  await target.ask('cont');
+  await source.execute('blockdev-mirror', { 'job-id': 'j', device: drive.device, target: 'e', sync: 'full', speed });
+  await source.event('BLOCK_JOB_READY', SLOW_MS);
+  await source.execute('migrate-set-parameters', { 'max-bandwidth': speed, 'downtime-limit': 50 });
+  await source.execute('migrate', { uri });
+  await followMigration(source, reaches('pre-switchover'));
+  await source.execute('block-job-cancel', { device: 'j' });
+  while (JSON.stringify(await source.execute('query-block-jobs')) !== '[]');
+  await source.execute('migrate-continue', { state: 'pre-switchover' });
+  await followMigration(target, reaches('completed'), 5);
+  await target.execute('nbd-server-stop');
+  await target.execute('cont');
 }
 
 /** Runs the measurement. */
@@ -101,7 +112,7 @@ export async function benchLiveMoves(): Promise<Figure[]> {
       let said = '';
       child.stdout.on('data', (text) => (said += text));
       await until('the guest is ready', SLOW_MS, async () => isReceiver || said.includes('n3x-guest-ready'));
-      return { cwd, end, qemu: await Qemu.open({ name: 'db', pid: child.pid ?? 0 }) };
+      return { cwd, end, qemu: await openMoveSocket({ name: 'db', pid: child.pid ?? 0 }) };
     };
     let source = await start(false);
     const figures: Figure[] = [];

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Conversation } from '@n3x/agent/drivers/guests/conversation';
+import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import { loopDisk } from '../compliance/pools/loop-disk.ts';
 import { consoleOf, GUEST_FLAGS, items, keyFile, ok, SLOW_MS } from '../e2e/backup-tools.ts';
 import { Cluster, until } from '../e2e/cluster.ts';
@@ -13,17 +13,15 @@ const ROUNDS = 5;
 const DATA_MIB = 128;
 
 /** The time in ms of the next event with this name, by QEMU's clock. */
-export async function eventMs(watch: Conversation, name: string): Promise<number> {
-  for (;;) {
-    const { event, timestamp } = JSON.parse(await watch.line(performance.now() + SLOW_MS));
-    if (event === name) return timestamp.seconds * 1_000 + timestamp.microseconds / 1_000;
-  }
+export async function eventMs(watch: Qmp, name: string): Promise<number> {
+  const { timestamp } = await watch.event(name);
+  return timestamp.seconds * 1_000 + timestamp.microseconds / 1_000;
 }
 
 /** Runs the measurement in a loop file. Needs root. */
 export async function benchPauses(): Promise<Figure[]> {
   const [disk, cluster] = [await loopDisk('ext4', 2_048), await Cluster.create(1)];
-  let watch: Conversation | undefined;
+  let watch: Qmp | undefined;
   try {
     const host = cluster.host(0);
     await host.configure(`[[pools]]\nname = "default"\npath = "${disk.path}"\nreserve = "1M"\n`);
@@ -42,8 +40,7 @@ export async function benchPauses(): Promise<Figure[]> {
     // The guest does not mount this volume.
     const bulk = (await items<{ uid: string; name: string }>(host, 'volume list')).find(({ name }) => name === 'bulk');
     await writeFile(join(disk.path, bulk?.uid ?? '', 'volume.img'), randomBytes(DATA_MIB * 1_048_576), { flag: 'r+' });
-    watch = await Conversation.open(join(host.stateDirectory, 'db/watch.sock'));
-    await watch.execute('qmp_capabilities', SLOW_MS);
+    watch = await Qmp.open(join(host.stateDirectory, 'db/watch.sock'), SLOW_MS);
     const pauses: number[] = [];
     for (let turn = 0; turn < ROUNDS; turn += 1) {
       await ok(host, 'backup create db');

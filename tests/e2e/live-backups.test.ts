@@ -1,7 +1,7 @@
 /** Backups and exports of a guest that writes without a rest, in a pool on ext4. */
 import { copyFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Conversation } from '@n3x/agent/drivers/guests/conversation';
+import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import t, { type Test } from 'tap';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
@@ -81,15 +81,14 @@ t.test('a quiesced copy needs no replay of the journal', async (t) => {
 });
 
 t.test('a killed n3xd leaves no job, and the next one takes the snapshot', async (t) => {
-  const watch = await Conversation.open(join(host.stateDirectory, 'db/watch.sock'));
+  const watch = await Qmp.open(join(host.stateDirectory, 'db/watch.sock'), SLOW_MS);
   t.teardown(() => watch.close());
-  await watch.execute('qmp_capabilities', SLOW_MS);
-  const jobs = async () => JSON.stringify(await watch.execute('query-jobs', SLOW_MS));
+  const jobs = async () => JSON.stringify(await watch.execute('query-block-jobs'));
   let name = '';
   await until('n3xd is caught in a copy', SLOW_MS, async () => {
     name = `${name}x`;
     const asked = ctl(host, `vm snapshot db ${name} --no-wait`);
-    while (!(await watch.line(performance.now() + SLOW_MS)).includes('"created"'));
+    while ((await watch.event('JOB_STATUS_CHANGE')).data.status !== 'created');
     await host.kill('SIGSTOP');
     const isCaught = /"running"|"ready"/.test(await jobs());
     await host.kill(isCaught ? 'SIGKILL' : 'SIGCONT');
@@ -100,7 +99,7 @@ t.test('a killed n3xd leaves no job, and the next one takes the snapshot', async
   await until('the snapshot is taken again', SLOW_MS, async () => (await snapshot(name))?.state === 'ready');
   await isOneMoment(t, 'db', 'snapshots', (await snapshot(name))?.id ?? '');
   t.equal(await jobs(), '[]');
-  t.notMatch(JSON.stringify(await watch.execute('query-named-block-nodes', SLOW_MS)), /n3x-copy/);
+  t.notMatch(JSON.stringify(await watch.execute('query-named-block-nodes')), /n3x-copy/);
   t.notMatch((await readdir(join(host.stateDirectory, 'db'))).join(), /n3x-copying/);
 });
 

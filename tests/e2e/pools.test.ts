@@ -4,7 +4,7 @@
  */
 import { copyFile, mkdtemp, open, readdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Conversation } from '@n3x/agent/drivers/guests/conversation';
+import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import t, { type Test } from 'tap';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
@@ -122,15 +122,14 @@ t.test('a quiesced snapshot needs no replay of the journal', async (t) => {
 });
 
 t.test('the guest continues when n3xd is killed during the pause', async (t) => {
-  const watch = await Conversation.open(join(host.stateDirectory, 'db/watch.sock'));
+  const watch = await Qmp.open(join(host.stateDirectory, 'db/watch.sock'), WAIT_MS);
   t.teardown(() => watch.close());
-  await watch.execute('qmp_capabilities', WAIT_MS);
-  const isPaused = async () => JSON.stringify(await watch.execute('query-status', WAIT_MS)).includes('"paused"');
+  const isPaused = async () => (await watch.runState()) === 'paused';
   let name = '';
   await until('n3xd is caught in a pause', WAIT_MS, async () => {
     name = `${name}x`;
     const asked = call('vm', 'snapshot', 'db', name, '--no-wait');
-    while (!(await watch.line(performance.now() + WAIT_MS)).includes('"STOP"'));
+    await watch.event('STOP');
     await host.kill('SIGSTOP');
     const isCaught = (await isPaused()) && (await isPaused());
     await host.kill(isCaught ? 'SIGKILL' : 'SIGCONT');

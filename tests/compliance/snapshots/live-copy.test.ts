@@ -187,7 +187,7 @@ await t.test('a drop ends the copy, and the control socket is free during it', a
   const host = await hostOf(t);
   let dropped: Promise<VolumeOutcome> | undefined;
   host.hooks.copying = async () => {
-    t.match(await withControl(host.guest, (control) => control.execute('query-status', WAIT_MS)), { running: true });
+    t.match(await withControl(host.guest, (control) => control.execute('query-status')), { running: true });
     dropped = host.act({ type: 'drop', id: 's2' });
   };
   t.match(await host.take(), { reason: 'Cancelled' });

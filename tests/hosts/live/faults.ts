@@ -3,7 +3,8 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { withControl } from '../../../packages/agent/src/drivers/guests/guest-pause.ts';
-import { controlSocket, Monitor } from '../../../packages/agent/src/drivers/microvm/qemu-monitor.ts';
+import { controlSocket } from '../../../packages/agent/src/drivers/qmp/process-arguments.ts';
+import { Qmp } from '../../../packages/agent/src/drivers/qmp/qmp.ts';
 import { until } from '../../e2e/until.ts';
 import type { Host } from '../host.ts';
 import type { Login } from './login.ts';
@@ -38,11 +39,11 @@ async function outerPid(host: Host, unit: string): Promise<number> {
 /** False also for a process that has ended, or does not answer. */
 async function executes(pid: number): Promise<boolean> {
   const monitor = await controlSocket(pid)
-    .then((path) => Monitor.open(path ?? ''))
+    .then((path) => Qmp.open(path ?? ''))
     .catch(() => undefined);
-  const status = await monitor?.command('info status').catch(() => '');
+  const status = await monitor?.runState().catch(() => '');
   monitor?.close();
-  return status === 'VM status: running';
+  return status === 'running';
 }
 
 /** Moves the guest under a fault, and checks the outcome. Returns its login, which is new if a QEMU was killed. */
@@ -68,7 +69,7 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   else if (phase !== 'disks') {
     await withControl({ name: 'db', pid: source, hypervisor: 'qemu' }, async (control) => {
       const event = phase === 'switchover' ? '"STOP"' : '"completed"';
-      while (!(await control.line(performance.now() + PATIENCE_MS)).includes(event));
+      await control.event('STOP', PATIENCE_MS);
     });
   }
   if (fault === 'cut') await hosts[side].cable(false);

@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { Monitor } from '@n3x/agent/drivers/microvm/qemu-monitor';
+import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import { build } from 'esbuild';
 import t from 'tap';
 import { must } from '../run-command.ts';
@@ -52,8 +52,8 @@ await t.test('in a machine', { timeout: 2 * LIMIT_MS }, async (t) => {
       else t.pass(`${++steps}: ${step}`);
       const command = /please: (.*)/.exec(text)?.[1];
       if (command === undefined) continue;
-      const monitor = await Monitor.open(join(cwd, 'qmp.sock'));
-      t.equal(await monitor.command(command), '');
+      const monitor = await Qmp.open(join(cwd, 'qmp.sock'));
+      t.equal(await monitor.human(command), '');
       monitor.close();
     }
   } finally {

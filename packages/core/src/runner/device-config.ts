@@ -27,7 +27,10 @@ function place(slot: number, at = 0): Properties {
 
 /** The USB device at a position. After a replug it gets the same port in the guest. */
 export function usbDevice(at: number, node: string): { readonly id: string; readonly properties: Properties } {
-  return { id: `n3x-usb${at}`, properties: { driver: 'usb-host', bus: 'n3x-usb.0', port: at + 1, hostdevice: node } };
+  return {
+    id: `n3x-usb${at}`,
+    properties: { driver: 'usb-host', bus: 'n3x-usb.0', port: String(at + 1), hostdevice: node },
+  };
 }
 
 function* sections({ pci, usb, shares, hasPorts }: PreparedDevices): Generator<string> {

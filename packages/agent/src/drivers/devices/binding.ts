@@ -1,4 +1,5 @@
 /** Moves hardware between the drivers of the host and a VM (the kernel's driver-api/vfio). Each step may be repeated. */
+
 import { join } from 'node:path';
 import { usbDevice } from '@n3x/core/runner/device-config';
 import { readlink } from '../../base/disk.ts';
@@ -8,7 +9,9 @@ import { exists, namesIn, unlessGone } from '../../base/files.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { type Hardware, interfacesOf, linked } from '../host/hardware.ts';
 import { onPath } from '../host/qemu.ts';
-import { controlSocket, Monitor } from '../microvm/qemu-monitor.ts';
+import { controlSocket } from '../qmp/process-arguments.ts';
+import { Qmp } from '../qmp/qmp.ts';
+import { CommandRefused } from '../qmp/request.ts';
 import type { DeviceHost } from './host-needs.ts';
 import { IN_UNIT } from './shares.ts';
 
@@ -94,17 +97,13 @@ export async function hasOpen(pid: number, node: string): Promise<boolean> {
 export async function plugUsb(pid: number, at: number, node: string): Promise<boolean> {
   const socket = await controlSocket(pid);
   if (socket === undefined || !(await exists(socket))) return false;
-  const monitor = await Monitor.open(socket);
-  try {
-    if (await hasOpen(pid, node)) return false;
-    const { id, properties } = usbDevice(at, node);
-    // It complains if an earlier attempt has removed the device.
-    await monitor.command(`device_del ${id}`);
-    const words = Object.entries({ ...properties, id }).map(([key, value]) => `${key}=${value}`);
-    const said = await monitor.command(`device_add ${words.join(',')}`);
-    if (said !== '') throw new Error(said);
-    return true;
-  } finally {
-    monitor.close();
-  }
+  using qmp = await Qmp.open(socket);
+  if (await hasOpen(pid, node)) return false;
+  const { id, properties } = usbDevice(at, node);
+  await qmp.execute('device_del', { id }).catch((error: unknown) => {
+    // An earlier attempt may have removed the device.
+    if (!(error instanceof CommandRefused && error.errorClass === 'DeviceNotFound')) throw error;
+  });
+  await qmp.execute('device_add', { ...properties, id });
+  return true;
 }

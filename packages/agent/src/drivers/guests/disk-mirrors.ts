@@ -7,38 +7,27 @@
  *
  * Each function holds the control socket only briefly, because that serves one client.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
-import { z } from 'zod';
+import { assert } from '@n3x/core/base/assert';
 import { DriverFailure } from '../../base/failure.ts';
-import type { Conversation } from './conversation.ts';
+import type { Result } from '../qmp/commands.ts';
+import type { Qmp } from '../qmp/qmp.ts';
 import { findDisk } from './guest-disks.ts';
 import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
 /** The names of n3x's jobs and of their targets begin with this. */
 export const PREFIX = 'n3x-copy-';
-const ANSWER_MS = 10_000;
+/** Time in ms for cancelled jobs to end. */
+const END_MS = 10_000;
 /**
  * Unit of the copy in bytes: one sector, so that no write of a guest lies inside a unit. For zeros written there, some
  * versions of QEMU compute a negative length (`do_sync_target_write` in block/mirror.c).
  */
 export const GRANULARITY = 512;
 
-const jobsSchema = z.array(
-  z.object({
-    /** The id of the job. */
-    device: z.string(),
-    status: z.string(),
-    paused: z.boolean(),
-    /** Bytes that are done, and all bytes. */
-    offset: z.number(),
-    len: z.number(),
-    'io-status': z.string(),
-    error: z.string().optional(),
-  }),
-);
-const nodesSchema = z.array(z.object({ 'node-name': z.string() }));
-type Job = z.infer<typeof jobsSchema>[number];
+type Job = Result<'query-block-jobs'>[number];
 
 /** One image of a guest, and the file that gets its data. */
 export interface DiskMirror {
@@ -50,14 +39,14 @@ export interface DiskMirror {
 }
 
 /** The jobs of n3x. */
-export async function ownJobs(control: Conversation): Promise<Job[]> {
-  const all = jobsSchema.parse(await control.execute('query-block-jobs', ANSWER_MS));
+export async function ownJobs(control: Qmp): Promise<Job[]> {
+  const all = await control.execute('query-block-jobs');
   return all.filter(({ device }) => device.startsWith(PREFIX));
 }
 
 /** Waits until all jobs of n3x have ended, and returns them. */
-async function endedJobs(control: Conversation): Promise<Job[]> {
-  for (const deadline = performance.now() + ANSWER_MS; performance.now() < deadline; await sleep(1)) {
+async function endedJobs(control: Qmp): Promise<Job[]> {
+  for (const deadline = performance.now() + END_MS; performance.now() < deadline; await sleep(1)) {
     const jobs = await ownJobs(control);
     if (jobs.every(({ status }) => status === 'concluded')) return jobs;
   }
@@ -65,7 +54,7 @@ async function endedJobs(control: Conversation): Promise<Job[]> {
 }
 
 /** Whether every target has caught up with its disk. Rejects if a job has failed or ended. */
-export async function areReady(control: Conversation, count: number): Promise<boolean> {
+export async function areReady(control: Qmp, count: number): Promise<boolean> {
   const jobs = await ownJobs(control);
   const ended = jobs.find(({ status }) => status === 'concluded');
   if (ended !== undefined || jobs.length !== count) throw new Error(ended?.error ?? 'somebody has cancelled its job');
@@ -89,17 +78,21 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
     // The caller syncs the target. If QEMU did, it would do so while the guest is paused.
     const target = { driver: 'file', discard: 'unmap', 'detect-zeroes': 'unmap', cache: { 'no-flush': true } };
     await offer(disk.bytes, (filename) =>
-      withControl(guest, (control) =>
-        control.execute('blockdev-add', ANSWER_MS, { ...target, 'node-name': id, filename }),
-      ),
+      withControl(guest, (control) => control.execute('blockdev-add', { ...target, 'node-name': id, filename })),
     );
     await withControl(guest, (control) =>
-      control.execute('blockdev-mirror', ANSWER_MS, {
-        ...{ 'job-id': id, device: disk.device, target: id, sync: 'full', granularity: GRANULARITY },
+      control.execute('blockdev-mirror', {
+        'job-id': id,
+        device: disk.device,
+        target: id,
+        sync: 'full',
+        granularity: GRANULARITY,
         // Writes go to both files, so the job catches up with every guest.
         'copy-mode': 'write-blocking',
         // This stops only the job. With `report`, it would end while the guest runs.
-        ...{ 'on-source-error': 'stop', 'on-target-error': 'stop', 'auto-dismiss': false },
+        'on-source-error': 'stop',
+        'on-target-error': 'stop',
+        'auto-dismiss': false,
       }),
     );
   }
@@ -111,13 +104,13 @@ export function mirrorsAreReady(guest: RunningGuest, count: number): Promise<boo
 }
 
 /** Ends `count` ready jobs of a paused guest. If it resolves, each target has the data that its disk has now. */
-export async function detachMirrors(control: Conversation, count: number): Promise<void> {
+export async function detachMirrors(control: Qmp, count: number): Promise<void> {
   if (!(await areReady(control, count))) {
     throw new Error((await ownJobs(control)).find(({ error }) => error)?.error ?? 'its jobs are not ready');
   }
   // For a ready job, this command completes the target, and leaves the guest on its own disk.
   for (let at = 0; at < count; at += 1) {
-    await control.execute('block-job-cancel', ANSWER_MS, { device: `${PREFIX}${at}` });
+    await control.execute('block-job-cancel', { device: `${PREFIX}${at}` });
   }
   const jobs = await endedJobs(control);
   const failed = jobs.find(({ error }) => error !== undefined);
@@ -129,16 +122,16 @@ export async function removeMirrors(guest: RunningGuest): Promise<void> {
   const running = (await withControl(guest, ownJobs)).filter(({ status }) => status !== 'concluded');
   if (running.length > 0) {
     await whilePaused(guest, async (control) => {
+      assert(control !== undefined, 'only QEMU has jobs');
       // QEMU refuses if the job is just ending by itself. The next step finds a job that goes on.
-      for (const { device: id } of running)
-        await control.execute('job-cancel', ANSWER_MS, { id }).catch(() => undefined);
+      for (const { device: id } of running) await control.execute('job-cancel', { id }).catch(() => undefined);
       await endedJobs(control);
     });
   }
   await withControl(guest, async (control) => {
-    for (const { device: id } of await endedJobs(control)) await control.execute('job-dismiss', ANSWER_MS, { id });
-    for (const node of nodesSchema.parse(await control.execute('query-named-block-nodes', ANSWER_MS))) {
-      if (node['node-name'].startsWith(PREFIX)) await control.execute('blockdev-del', ANSWER_MS, node);
+    for (const { device: id } of await endedJobs(control)) await control.execute('job-dismiss', { id });
+    for (const node of await control.execute('query-named-block-nodes')) {
+      if (node['node-name'].startsWith(PREFIX)) await control.execute('blockdev-del', node);
     }
   });
 }

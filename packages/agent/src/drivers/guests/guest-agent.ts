@@ -1,8 +1,9 @@
 /** Freezes the file systems of a guest through qemu-ga, on a serial port of QEMU (qemu-ga-ref(7)). */
 import { describeError } from '@n3x/core/base/errors';
 import { AGENT_PORT } from '@n3x/core/guest/volume-care';
-import { pathOf, valuesOf } from '../microvm/qemu-monitor.ts';
-import { Conversation, commandText } from './conversation.ts';
+import { LineSocket } from '../qmp/line-socket.ts';
+import { pathOf, valuesOf } from '../qmp/process-arguments.ts';
+import { commandText, request } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
 import { type Guard, startGuard } from './undo-guard.ts';
 
@@ -40,16 +41,16 @@ async function agentSocket(pid: number): Promise<string | undefined> {
 }
 
 /** Connects to the agent, and thaws what an earlier attempt left frozen. */
-async function connectAgent({ pid, hypervisor }: RunningGuest): Promise<Conversation> {
+async function connectAgent({ pid, hypervisor }: RunningGuest): Promise<LineSocket> {
   if (hypervisor !== 'qemu') throw new Error(`n3x reaches a guest agent only on qemu, not on ${hypervisor}`);
   const path = await agentSocket(pid);
   if (path === undefined) throw new Error('its runner has no port for qemu-ga');
-  const conversation = await Conversation.open(path);
+  const conversation = await LineSocket.open(path);
   try {
-    const status = await conversation.execute('guest-fsfreeze-status', PING_MS).catch((error: unknown) => {
+    const status = await request(conversation, 'guest-fsfreeze-status', PING_MS).catch((error: unknown) => {
       throw new Error(`qemu-ga in the guest does not answer (${describeError(error)})`);
     });
-    if (status === 'frozen') await conversation.execute(THAW, ANSWER_MS);
+    if (status === 'frozen') await request(conversation, THAW, ANSWER_MS);
     return conversation;
   } catch (error) {
     conversation.close();
@@ -62,7 +63,7 @@ async function connectAgent({ pid, hypervisor }: RunningGuest): Promise<Conversa
  * latest, even if n3xd dies. Rejects only if `work` does.
  */
 export async function whileFrozen(guest: RunningGuest, work: () => Promise<void>, limitMs: number): Promise<Freeze> {
-  let conversation: Conversation | undefined;
+  let conversation: LineSocket | undefined;
   let guard: Guard | undefined;
   let frozen: unknown;
   let began = 0;
@@ -71,11 +72,11 @@ export async function whileFrozen(guest: RunningGuest, work: () => Promise<void>
     await guest.note('frozen', true);
     guard = await startGuard(conversation, { request: commandText(THAW, 'n3x-undo'), answer: 'n3x-undo' }, limitMs);
     began = performance.now();
-    frozen = await conversation
-      .execute('guest-fsfreeze-freeze', Math.min(ANSWER_MS, limitMs))
-      .catch((error: unknown) => {
+    frozen = await request(conversation, 'guest-fsfreeze-freeze', Math.min(ANSWER_MS, limitMs)).catch(
+      (error: unknown) => {
         throw new Error(`the guest did not freeze (${describeError(error)})`);
-      });
+      },
+    );
     if (typeof frozen !== 'number' || frozen === 0) throw new Error('the guest has no file system that can be frozen');
   } catch (error) {
     // A freeze that is late still happens. The guard's request follows it.
@@ -90,7 +91,7 @@ export async function whileFrozen(guest: RunningGuest, work: () => Promise<void>
     await work();
     wasInTime = guard.isWaiting();
   } finally {
-    thawed = await conversation.execute(THAW, ANSWER_MS).catch(() => undefined);
+    thawed = await request(conversation, THAW, ANSWER_MS).catch(() => undefined);
     guard.end(thawed !== undefined);
     conversation.close();
     if (thawed !== undefined) await guest.note('frozen', false);

@@ -1,25 +1,19 @@
 /** The drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
 
-import { z } from 'zod';
 import { realpath } from '../../base/disk.ts';
-import { pathOf } from '../microvm/qemu-monitor.ts';
-import type { Conversation } from './conversation.ts';
+import { pathOf } from '../qmp/process-arguments.ts';
+import type { Qmp } from '../qmp/qmp.ts';
 import { withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
-const ANSWER_MS = 30_000;
-
-const insertedSchema = z.object({ file: z.string(), image: z.object({ 'virtual-size': z.number() }) });
-const disksSchema = z.array(z.object({ device: z.string(), inserted: insertedSchema.optional() }));
-
 /** The name of the drive that has an image, and the size that the guest sees. Undefined when there is none. */
 export async function findDisk(
-  control: Conversation,
+  control: Qmp,
   guest: Pick<RunningGuest, 'pid'>,
   image: string,
 ): Promise<{ readonly device: string; readonly bytes: number } | undefined> {
   const target = await realpath(image);
-  for (const { device, inserted } of disksSchema.parse(await control.execute('query-block', ANSWER_MS))) {
+  for (const { device, inserted } of await control.execute('query-block')) {
     if (inserted === undefined) continue;
     // The runner knows the image by a link, whose name may be an earlier name of the volume.
     const file = await realpath(pathOf(guest.pid, inserted.file)).catch(() => undefined);
@@ -33,6 +27,6 @@ export async function announceSize(guest: RunningGuest, image: string, bytes: nu
   if (guest.hypervisor !== 'qemu') return;
   await withControl(guest, async (control) => {
     const disk = await findDisk(control, guest, image);
-    if (disk !== undefined) await control.execute('block_resize', ANSWER_MS, { device: disk.device, size: bytes });
+    if (disk !== undefined) await control.execute('block_resize', { device: disk.device, size: bytes });
   });
 }

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { execPiped } from '../../base/exec.ts';
+import { Qmp } from '../qmp/qmp.ts';
 import { eventually, inlineVm, TestHost } from '../vm/test-host.ts';
-import { Conversation } from './conversation.ts';
 import { whileFrozen } from './guest-agent.ts';
 import { whilePaused } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
@@ -34,10 +34,9 @@ t.test('QEMU', async (t) => {
   ]);
   // This also waits for the sockets, as for a guest that has just started.
   t.ok((await whilePaused(guest, async () => undefined)) > 0);
-  const watch = await Conversation.open(join(directory, 'watch'));
+  const watch = await Qmp.open(join(directory, 'watch'), WAIT_MS);
   t.teardown(() => watch.close());
-  await watch.execute('qmp_capabilities', WAIT_MS);
-  const runs = async () => JSON.stringify(await watch.execute('query-status', WAIT_MS)).includes('"running":true');
+  const runs = async () => (await watch.runState()) === 'running';
 
   await whilePaused(guest, async () => void t.notOk(await runs(), 'it is paused during the work'));
   t.ok(await runs());
@@ -52,7 +51,7 @@ t.test('QEMU', async (t) => {
     'the guard ends a pause that is too long',
   );
   await eventually(runs);
-  await watch.execute('stop', WAIT_MS);
+  await watch.execute('stop');
   await whilePaused(guest, async () => undefined);
   t.notOk(await runs(), 'a guest that somebody else has paused stays so');
 

@@ -2,12 +2,15 @@
  * Pauses a guest through its hypervisor's control socket. Sources: qemu-qmp-ref(7), cloud-hypervisor's docs/api.md,
  * firecracker's docs/snapshotting/snapshot-support.md, and microvm.nix's lib/runners for the sockets.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import { DriverFailure } from '../../base/failure.ts';
 import { readProcess } from '../../base/process-identity.ts';
-import { controlSocket, pathOf, valuesOf } from '../microvm/qemu-monitor.ts';
-import { Conversation, commandText } from './conversation.ts';
+import { LineSocket } from '../qmp/line-socket.ts';
+import { controlSocket, pathOf, valuesOf } from '../qmp/process-arguments.ts';
+import { Qmp } from '../qmp/qmp.ts';
+import { commandText } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
 import { startGuard, type Undo } from './undo-guard.ts';
 
@@ -15,30 +18,45 @@ import { startGuard, type Undo } from './undo-guard.ts';
 export const PAUSE_LIMIT_MS = 30_000;
 /** Time in ms to get the socket. A runner that has just started has none yet, and another client may hold it. */
 const CONNECT_MS = 20_000;
-const ANSWER_MS = 10_000;
+const ANSWER_MS = 30_000;
+/** Time in ms to let a guest continue. Then its guard tries. */
+const RESUME_MS = 10_000;
 const RETRY_MS = 200;
 
+/** A ready connection to a hypervisor. */
+interface Connection {
+  readonly lines: LineSocket;
+  readonly qmp?: Qmp;
+  /** False when the guest stands still already, and must stay so. */
+  runs(): Promise<boolean>;
+  pause(timeoutMs: number): Promise<unknown>;
+  resume(): Promise<unknown>;
+}
+
 /** How one hypervisor is paused. */
-interface Control {
+interface Control<Ready extends Connection = Connection> {
   socket(pid: number): Promise<string | undefined>;
-  /** Makes a new connection ready. False when the guest is paused already, and must stay so. */
-  greet(conversation: Conversation, timeoutMs: number): Promise<boolean>;
-  pause(conversation: Conversation, timeoutMs: number): Promise<unknown>;
-  resume(conversation: Conversation): Promise<unknown>;
+  /** Makes a new connection ready, or closes it and rejects. */
+  greet(lines: LineSocket, timeoutMs: number): Promise<Ready>;
   readonly undo: Undo;
 }
 
-const QEMU: Control = {
+const QEMU: Control<Required<Connection>> = {
   socket: controlSocket,
-  async greet(conversation, timeoutMs) {
-    // Requests that are sent before the greeting would be run after this side has given up.
-    await conversation.line(performance.now() + timeoutMs);
-    await conversation.execute('qmp_capabilities', ANSWER_MS);
-    const status = await conversation.execute('query-status', ANSWER_MS);
-    return typeof status === 'object' && status !== null && 'running' in status && status.running === true;
+  async greet(lines, turnMs) {
+    const qmp = await Qmp.greet(lines, ANSWER_MS, turnMs);
+    return {
+      lines,
+      qmp,
+      runs: async () => (await qmp.runState()) === 'running',
+      pause: (timeoutMs) => qmp.execute('stop', undefined, timeoutMs),
+      async resume() {
+        // QEMU may have stopped the guest just before n3x did. `cont` would hide that.
+        const { status } = await qmp.execute('query-status', undefined, RESUME_MS);
+        if (status === 'paused') await qmp.execute('cont', undefined, RESUME_MS);
+      },
+    };
   },
-  pause: (conversation, timeoutMs) => conversation.execute('stop', timeoutMs),
-  resume: (conversation) => conversation.execute('cont', ANSWER_MS),
   undo: { request: commandText('cont', 'n3x-undo'), answer: 'n3x-undo' },
 };
 
@@ -48,12 +66,12 @@ function httpText(start: string, body = ''): string {
 }
 
 function overHttp(flag: string, pause: string, resume: string): Control {
-  const ask = async (conversation: Conversation, request: string, timeoutMs: number): Promise<void> => {
+  const ask = async (lines: LineSocket, request: string, timeoutMs: number): Promise<void> => {
     const deadline = performance.now() + timeoutMs;
-    conversation.send(request);
+    lines.send(request);
     for (;;) {
       // The body of an earlier answer may precede it on its line.
-      const status = /HTTP\/1\.[01] (\d{3})/.exec(await conversation.line(deadline))?.[1];
+      const status = /HTTP\/1\.[01] (\d{3})/.exec(await lines.line(deadline))?.[1];
       if (status?.startsWith('2')) return;
       if (status !== undefined) throw new Error(`it answered with the status ${status}`);
     }
@@ -63,14 +81,17 @@ function overHttp(flag: string, pause: string, resume: string): Control {
       const [value] = await valuesOf(pid, flag);
       return value === undefined ? undefined : pathOf(pid, value.replace(/^path=/, ''));
     },
-    greet: () => Promise.resolve(true),
-    pause: (conversation, timeoutMs) => ask(conversation, pause, timeoutMs),
-    resume: (conversation) => ask(conversation, resume, ANSWER_MS),
+    greet: async (lines) => ({
+      lines,
+      runs: () => Promise.resolve(true),
+      pause: (timeoutMs) => ask(lines, pause, timeoutMs),
+      resume: () => ask(lines, resume, RESUME_MS),
+    }),
     undo: { request: resume, answer: 'HTTP/1' },
   };
 }
 
-const CONTROLS: ReadonlyMap<string, Control> = new Map([
+const CONTROLS: ReadonlyMap<string, Control> = new Map<string, Control>([
   ['qemu', QEMU],
   ['cloud-hypervisor', overHttp('--api-socket', httpText('PUT /api/v1/vm.pause'), httpText('PUT /api/v1/vm.resume'))],
   [
@@ -91,21 +112,18 @@ function controlOf({ name, hypervisor }: Omit<RunningGuest, 'note'>): Control {
   throw new DriverFailure('Unsupported', message, false);
 }
 
-/** A ready connection to a guest's control socket, and whether the guest runs. Rejects with a `DriverFailure`. */
-async function connectControl(
+/** A ready connection to a guest's control socket. Rejects with a `DriverFailure`. */
+async function connect<Ready extends Connection>(
   guest: Omit<RunningGuest, 'note'>,
-): Promise<{ conversation: Conversation; runs: boolean }> {
-  const control = controlOf(guest);
+  control: Control<Ready>,
+): Promise<Ready> {
   const deadline = performance.now() + CONNECT_MS;
   for (;;) {
-    let conversation: Conversation | undefined;
     try {
       const path = await control.socket(guest.pid);
       if (path === undefined) throw new Error('its runner has none, so set microvm.socket');
-      conversation = await Conversation.open(path);
-      return { conversation, runs: await control.greet(conversation, deadline - performance.now()) };
+      return await control.greet(await LineSocket.open(path), deadline - performance.now());
     } catch (error) {
-      conversation?.close();
       const hasEnded = (await readProcess(guest.pid)) === undefined;
       if (hasEnded) throw new DriverFailure('HostError', `${guest.name} has just ended: try again`, true);
       if (performance.now() + RETRY_MS >= deadline) {
@@ -117,17 +135,13 @@ async function connectControl(
   }
 }
 
-/** Runs `work` with a connection to a guest's control socket, and closes that. No other client is served meanwhile. */
+/** Runs `work` with a connection to the control socket of a QEMU, and closes that. No other client is served meanwhile. */
 export async function withControl<T>(
   guest: Omit<RunningGuest, 'note'>,
-  work: (control: Conversation) => Promise<T>,
+  work: (control: Qmp) => Promise<T>,
 ): Promise<T> {
-  const { conversation } = await connectControl(guest);
-  try {
-    return await work(conversation);
-  } finally {
-    conversation.close();
-  }
+  using qmp = (await connect(guest, QEMU)).qmp;
+  return await work(qmp);
 }
 
 /**
@@ -136,23 +150,23 @@ export async function withControl<T>(
  */
 export async function whilePaused(
   guest: RunningGuest,
-  work: (control: Conversation) => Promise<void>,
+  work: (control: Qmp | undefined) => Promise<void>,
   limitMs = PAUSE_LIMIT_MS,
 ): Promise<number> {
   const control = controlOf(guest);
-  const { conversation, runs } = await connectControl(guest);
+  const connection = await connect(guest, control);
   try {
-    if (!runs) return await work(conversation).then(() => 0);
+    if (!(await connection.runs())) return await work(connection.qmp).then(() => 0);
     await guest.note('paused', true);
-    const guard = await startGuard(conversation, control.undo, limitMs);
+    const guard = await startGuard(connection.lines, control.undo, limitMs);
     const began = performance.now();
     let isPaused = false;
     try {
-      await control.pause(conversation, limitMs).catch((error: unknown) => {
+      await connection.pause(limitMs).catch((error: unknown) => {
         throw new DriverFailure('HostError', `${guest.name} could not be paused: ${describeError(error)}`, true);
       });
       isPaused = true;
-      await work(conversation);
+      await work(connection.qmp);
       if (!guard.isWaiting()) {
         const message = `the snapshot took more than ${limitMs / 1000} s, so ${guest.name} has continued without it: stop it first, or take snapshots of single volumes`;
         throw new DriverFailure('HostError', message, false);
@@ -161,7 +175,7 @@ export async function whilePaused(
       // If this fails, the guard tries, and waits longer for the answer.
       const isUndone =
         isPaused &&
-        (await control.resume(conversation).then(
+        (await connection.resume().then(
           () => true,
           () => false,
         ));
@@ -170,11 +184,12 @@ export async function whilePaused(
     }
     return performance.now() - began;
   } finally {
-    conversation.close();
+    connection.lines.close();
   }
 }
 
 /** Lets a guest continue that an earlier n3xd has paused. */
 export async function resumeGuest(guest: RunningGuest): Promise<void> {
-  await withControl(guest, (conversation) => controlOf(guest).resume(conversation));
+  const connection = await connect(guest, controlOf(guest));
+  await connection.resume().finally(() => connection.lines.close());
 }

@@ -1,11 +1,13 @@
 /** For tests: a real QEMU without a machine. Its monitor writes to its drives, as a guest would. */
+
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { machine, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execPiped } from '../../base/exec.ts';
 import { readProcess } from '../../base/process-identity.ts';
-import { Conversation } from './conversation.ts';
+import { Qmp } from '../qmp/qmp.ts';
+import { request } from '../qmp/request.ts';
 import { withControl } from './guest-pause.ts';
 import type { Held, RunningGuest } from './running-guests.ts';
 
@@ -40,12 +42,11 @@ export async function diskGuest(images: readonly string[], wrapper: readonly str
   const guest = { name: 'db', pid, hypervisor: 'qemu', note };
   while (!(await readFile(`/proc/${pid}/cmdline`, 'utf8')).includes(directory)) await sleep(5);
   await withControl(guest, async () => undefined);
-  const watch = await Conversation.open(join(directory, 'watch'));
-  await watch.execute('qmp_capabilities', WAIT_MS);
-  // A conversation has one question at a time.
+  const watch = await Qmp.open(join(directory, 'watch'), WAIT_MS);
+  // Tests also use commands and fields that n3x does not. Such requests must take turns here.
   let last: Promise<unknown> = Promise.resolve();
   const ask = (command: string, given?: object): Promise<unknown> => {
-    const run = () => watch.execute(command, WAIT_MS, given);
+    const run = () => request(watch.lines, command, WAIT_MS, given);
     last = last.then(run, run);
     return last;
   };

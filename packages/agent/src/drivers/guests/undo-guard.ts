@@ -1,7 +1,7 @@
 /** A process that undoes a pause or a freeze when n3xd dies or hangs. See undo.sh. */
 import { execSharing, signalGroup } from '../../base/exec.ts';
 import { inlineScript } from '../../base/inline-script.ts';
-import type { Conversation } from './conversation.ts';
+import type { LineSocket } from '../qmp/line-socket.ts';
 
 const SCRIPT = inlineScript(new URL('./undo.sh', import.meta.url));
 
@@ -20,10 +20,10 @@ export interface Guard {
 }
 
 /** Starts a guard that sends `undo` after `limitMs`, or when n3xd dies. Rejects when it cannot start. */
-export async function startGuard(conversation: Conversation, undo: Undo, limitMs: number): Promise<Guard> {
+export async function startGuard(lines: LineSocket, undo: Undo, limitMs: number): Promise<Guard> {
   const deadline = performance.now() + limitMs;
   const seconds = String(Math.ceil(limitMs / 1000));
-  const child = await execSharing([...SCRIPT, seconds, undo.request, undo.answer], conversation.socket);
+  const child = await execSharing([...SCRIPT, seconds, undo.request, undo.answer], lines.socket);
   const lives = () => child.exitCode === null && child.signalCode === null;
   return {
     isWaiting: () => lives() && performance.now() < deadline,

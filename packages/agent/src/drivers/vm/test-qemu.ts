@@ -9,11 +9,10 @@ export const QEMU_ON_FULL_DISK = `
     socket.on('error', () => socket.destroy());
     socket.write('{"QMP": {"version": {}}}\\n');
     require('node:readline').createInterface({ input: socket }).on('line', (line) => {
-      const { arguments: given = {} } = JSON.parse(line);
-      const asked = given['command-line'];
-      if (asked === 'cont') paused = !existsSync('room');
-      const said = asked === 'info status' ? 'VM status: ' + (paused ? 'paused (io-error)' : 'running') : '';
-      socket.write(JSON.stringify({ return: said }) + '\\n');
+      const { execute, id } = JSON.parse(line);
+      if (execute === 'cont') paused = !existsSync('room');
+      const said = execute === 'query-status' ? { status: paused ? 'io-error' : 'running', running: !paused } : [];
+      socket.write(JSON.stringify({ return: said, id }) + '\\n');
     });
   }).listen('vm.sock', () => console.log('ready'));
 `;

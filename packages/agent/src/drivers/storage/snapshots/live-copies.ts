@@ -6,9 +6,9 @@ import { isFull } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
-import type { Conversation } from '../../guests/conversation.ts';
 import { detachMirrors, mirrorsAreReady, removeMirrors, startMirrors } from '../../guests/disk-mirrors.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
+import type { Qmp } from '../../qmp/qmp.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { FoundVolume } from '../volumes/volume-store.ts';
 import { CopyTarget } from './copy-target.ts';
@@ -28,7 +28,7 @@ export interface LiveCopy<T> {
   /** Rejects unless a pool can spare so many more bytes. */
   checkRoom(pool: string, bytes: number): Promise<void>;
   /** Called once the copies follow every write. It must pause the guest and call `detach`, which fixes their moment. */
-  finish(detach: (control: Conversation) => Promise<void>): Promise<T>;
+  finish(detach: (control: Qmp) => Promise<void>): Promise<T>;
   readonly signal: AbortSignal;
 }
 

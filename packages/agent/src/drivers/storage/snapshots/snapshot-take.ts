@@ -1,15 +1,16 @@
 /** Takes one snapshot of some volumes, at one moment of their guest. */
 
+import { assert } from '@n3x/core/base/assert';
 import { isMachineVolume, TPM_VOLUME } from '@n3x/core/model/boot-limits';
 import type { Moment } from '@n3x/core/model/snapshot';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import type { Conversation } from '../../guests/conversation.ts';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-agent.ts';
 import { findDisk } from '../../guests/guest-disks.ts';
 import { PAUSE_LIMIT_MS, refuseWithoutPause, whilePaused, withControl } from '../../guests/guest-pause.ts';
 import type { Guests, RunningGuest } from '../../guests/running-guests.ts';
+import type { Qmp } from '../../qmp/qmp.ts';
 import type { ImagePair, PoolDriver } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
@@ -186,7 +187,7 @@ async function ofRunning(
   { volumes, quiesce }: Take,
   estimateMs: number,
   clone: () => Promise<void>,
-  detach?: (control: Conversation) => Promise<void>,
+  detach?: (control: Qmp) => Promise<void>,
 ): Promise<Moment> {
   // The instant snapshot of a single image is always one moment.
   const mustPause = volumes.length > 1 || detach !== undefined;
@@ -200,7 +201,10 @@ async function ofRunning(
     atMs = Date.now();
     if (!mustPause) return await clone();
     pausedMs = await whilePaused(guest, async (control) => {
-      await detach?.(control);
+      if (detach !== undefined) {
+        assert(control !== undefined, 'only QEMU copies its disks');
+        await detach(control);
+      }
       await clone();
     });
   };

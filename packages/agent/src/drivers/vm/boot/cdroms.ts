@@ -9,7 +9,6 @@ import { readCdroms, writeCdroms } from '../../microvm/cdroms-file.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import type { VolumeDriver } from '../../storage/volume-driver.ts';
 
-const ANSWER_MS = 30_000;
 /** The record of a drive during its change. It is no id, so a change that n3xd did not finish is made again. */
 const UNKNOWN = '';
 
@@ -45,8 +44,8 @@ export async function changeCdroms(host: Host, name: string, pid: number, cdroms
     const { id, link: filename } = cdromNames(drive);
     await withControl({ name, pid, hypervisor: 'qemu' }, (control) =>
       image === null
-        ? control.execute('eject', ANSWER_MS, { id, force: true })
-        : control.execute('blockdev-change-medium', ANSWER_MS, { id, filename, format: 'raw', force: true }),
+        ? control.execute('eject', { id, force: true })
+        : control.execute('blockdev-change-medium', { id, filename, format: 'raw', force: true }),
     ).catch((error: unknown) => {
       throw new DriverFailure('HostError', `QEMU did not change a CD-ROM of ${name}: ${describeError(error)}`, true);
     });

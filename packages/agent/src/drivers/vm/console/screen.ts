@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import { hasCode } from '../../../base/files.ts';
 import { connectOwned } from '../../microvm/owned-socket.ts';
-import { valuesOf } from '../../microvm/qemu-monitor.ts';
+import { valuesOf } from '../../qmp/process-arguments.ts';
 
 /**
  * Connects to the screen of the VM `name`, whose process runs in `directory`. Rejects with `N3X_UNREACHABLE` while QEMU

@@ -4,17 +4,17 @@
  */
 
 import type { HostVolume } from '@n3x/core/model/volume';
-import { z } from 'zod';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
 import { pause } from '../../../base/waiting.ts';
 import { areReady, detachMirrors, GRANULARITY, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
+import type { Qmp } from '../../qmp/qmp.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { decode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { sendRanges } from '../../storage/copy/range-sender.ts';
 import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
 import { PATIENCE_MS, type Peer } from './peer.ts';
-import type { Drive, Qemu } from './qemu.ts';
+import type { Drive } from './qemu.ts';
 import { MIB, type Sending } from './sending.ts';
 
 const LOOK_MS = 100;
@@ -28,12 +28,12 @@ type Disk = HostVolume & Drive & { readonly id: string };
 /** The jobs of one move. `removeMirrors` removes them. */
 export class DiskSender {
   readonly #sending: Sending;
-  readonly #qemu: Qemu;
+  readonly #qemu: Qmp;
   readonly #peer: Peer;
   readonly #disks: readonly Disk[];
   #hasBraked = false;
 
-  constructor(sending: Sending, qemu: Qemu, peer: Peer, drives: readonly (HostVolume & Drive)[]) {
+  constructor(sending: Sending, qemu: Qmp, peer: Peer, drives: readonly (HostVolume & Drive)[]) {
     this.#sending = sending;
     this.#qemu = qemu;
     this.#peer = peer;
@@ -48,27 +48,26 @@ export class DiskSender {
     for (const { id, uid } of this.#disks) {
       const server = { type: 'unix', path: await this.#sending.offer(uid) };
       const holes = { discard: 'unmap', 'detect-zeroes': 'unmap' };
-      await qemu.ask('blockdev-add', { driver: 'nbd', 'node-name': id, export: uid, server, ...holes });
+      await qemu.execute('blockdev-add', { driver: 'nbd', 'node-name': id, export: uid, server, ...holes });
     }
     peer.patienceMs = PATIENCE_MS.long;
     const similar = based.flatMap((uid) => this.#disks.find((one) => one.uid === uid) ?? []);
     // A paused job notes each write. So it later repairs whatever the comparison has read too early.
     for (const disk of similar) {
       await this.#mirror(disk, 'none');
-      await qemu.ask('job-pause', { id: disk.id });
+      await qemu.execute('job-pause', { id: disk.id });
     }
     const lift = this.#sending.session.limit(STUCK_MS, 'QEMU does not pause the copy of its disks');
-    while ((await ownJobs(qemu.control)).some(({ status }) => status !== 'paused' && status !== 'standby'))
-      await this.#rest();
+    while ((await ownJobs(qemu)).some(({ status }) => status !== 'paused' && status !== 'standby')) await this.#rest();
     lift();
     peer.say({ word: 'compare' });
     for (const disk of similar) await this.#sending.session.within(this.#compare(disk));
     await peer.hear('compared');
     for (const disk of this.#disks) {
-      await (similar.includes(disk) ? qemu.ask('job-resume', { id: disk.id }) : this.#mirror(disk, 'full'));
+      await (similar.includes(disk) ? qemu.execute('job-resume', { id: disk.id }) : this.#mirror(disk, 'full'));
     }
     if (this.#disks.length > 0) await this.#catchUp();
-    for (const { id } of this.#disks) await qemu.ask('block-job-set-speed', { device: id, speed: 0 });
+    for (const { id } of this.#disks) await qemu.execute('block-job-set-speed', { device: id, speed: 0 });
   }
 
   /** Call this now and then during the copy of the memory. Rejects if a job has failed. */
@@ -78,7 +77,7 @@ export class DiskSender {
 
   /** Sends the rest of a paused guest. */
   async finish(): Promise<void> {
-    if (this.#disks.length > 0) await detachMirrors(this.#qemu.control, this.#disks.length);
+    if (this.#disks.length > 0) await detachMirrors(this.#qemu, this.#disks.length);
   }
 
   #rest(): Promise<void> {
@@ -88,11 +87,17 @@ export class DiskSender {
   async #mirror({ id, device, bytes }: Disk, sync: 'none' | 'full'): Promise<void> {
     const share = bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
     // The small unit costs memory. So only QEMU 10 gets it, which could otherwise crash under the brake.
-    const { qemu } = z.object({ qemu: z.object({ major: z.number() }) }).parse(await this.#qemu.ask('query-version'));
-    await this.#qemu.ask('blockdev-mirror', {
+    const { qemu } = await this.#qemu.execute('query-version');
+    await this.#qemu.execute('blockdev-mirror', {
       ...(qemu.major === 10 && sync === 'full' && { granularity: GRANULARITY }),
-      ...{ 'job-id': id, device, target: id, sync, speed: Math.ceil(this.#sending.order.mibPerSecond * MIB * share) },
-      ...{ 'on-source-error': 'stop', 'on-target-error': 'stop', 'auto-dismiss': false },
+      'job-id': id,
+      device,
+      target: id,
+      sync,
+      speed: Math.ceil(this.#sending.order.mibPerSecond * MIB * share),
+      'on-source-error': 'stop',
+      'on-target-error': 'stop',
+      'auto-dismiss': false,
     });
   }
 
@@ -111,14 +116,13 @@ export class DiskSender {
   }
 
   async #look(): Promise<{ isReady: boolean; doneBytes: number; leftBytes: number }> {
-    const { control } = this.#qemu;
     const { to } = this.#sending.order;
-    const isReady = await areReady(control, this.#disks.length).catch((cause: unknown) => {
+    const isReady = await areReady(this.#qemu, this.#disks.length).catch((cause: unknown) => {
       throw new Error(isFull(cause) ? `the pool of ${to} is full` : `the copy of its disks to ${to} broke off`, {
         cause,
       });
     });
-    const jobs = await ownJobs(control);
+    const jobs = await ownJobs(this.#qemu);
     const doneBytes = jobs.reduce((sum, { offset }) => sum + offset, 0);
     return { isReady, doneBytes, leftBytes: jobs.reduce((sum, { len }) => sum + len, 0) - doneBytes };
   }
@@ -145,10 +149,10 @@ export class DiskSender {
   async #brake(): Promise<void> {
     if (this.#hasBraked) return;
     this.#hasBraked = true;
-    if (!JSON.stringify(await this.#qemu.ask('query-commands')).includes('"block-job-change"')) return;
+    if (!(await this.#qemu.execute('query-commands')).some(({ name }) => name === 'block-job-change')) return;
     this.#peer.patienceMs = PATIENCE_MS.short;
     for (const { id } of this.#disks) {
-      await this.#qemu.ask('block-job-change', { id, type: 'mirror', 'copy-mode': 'write-blocking' });
+      await this.#qemu.execute('block-job-change', { id, type: 'mirror', 'copy-mode': 'write-blocking' });
     }
   }
 }

@@ -5,14 +5,22 @@ import { describeError } from '@n3x/core/base/errors';
 import { open } from '../../../base/disk.ts';
 import { pause } from '../../../base/waiting.ts';
 import { connectOwned } from '../../microvm/owned-socket.ts';
-import { pathOf } from '../../microvm/qemu-monitor.ts';
+import { pathOf } from '../../qmp/process-arguments.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { CopyLink, type VolumeSource } from '../../storage/copy/copy-link.ts';
 import { decode, encode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { type Received, receiveRanges } from '../../storage/copy/range-receiver.ts';
 import type { IncomingCopy } from '../../storage/volumes/incoming-copy.ts';
 import { Peer } from './peer.ts';
-import { Qemu, reaches } from './qemu.ts';
+import {
+  cpuFeatures,
+  drivesOf,
+  enableCapabilities,
+  followMigration,
+  openMoveSocket,
+  reaches,
+  storeDiskOf,
+} from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
 import { relay } from './relay.ts';
 import type { Guest, Session } from './session.ts';
@@ -98,17 +106,26 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   const join = async (link: Duplex, socket: string): Promise<void> =>
     relay(link, await connectOwned(guest.name, pathOf(guest.pid, socket), guest.pid), session);
   const endGuard = guardReceiver(guest, session);
-  const qemu = await Qemu.open(guest, session);
+  const qemu = await openMoveSocket(guest, session);
   const last = new AbortController();
   const synced = Promise.all(copies.map((copy) => keepSynced(copy, session, last.signal)));
   synced.catch((error: unknown) => session.end(error));
-  await qemu.enable('late-block-activate');
-  await qemu.ask('nbd-server-start', { addr: { type: 'unix', data: { path: DISKS_SOCKET } } });
-  const drives = await qemu.drives(copies.map(({ volume }) => volume));
+  await enableCapabilities(qemu, 'late-block-activate');
+  await qemu.execute('nbd-server-start', { addr: { type: 'unix', data: { path: DISKS_SOCKET } } });
+  const drives = await drivesOf(
+    qemu,
+    copies.map(({ volume }) => volume),
+  );
   for (const { uid, node } of drives) {
-    await qemu.ask('block-export-add', { type: 'nbd', id: `n3x-${uid}`, 'node-name': node, name: uid, writable: true });
+    await qemu.execute('block-export-add', {
+      type: 'nbd',
+      id: `n3x-${uid}`,
+      'node-name': node,
+      name: uid,
+      writable: true,
+    });
   }
-  await qemu.ask('migrate-incoming', { uri: `unix:${MEMORY_SOCKET}` });
+  await qemu.execute('migrate-incoming', { uri: `unix:${MEMORY_SOCKET}` });
 
   const peer = new Peer(await dial(order, session, 'words'), order.source.name, session);
   const memory = await dial(order, session, 'memory');
@@ -116,8 +133,13 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   for (const { uid } of drives) links.push(await dial(order, session, uid));
   for (const link of links) await join(link, DISKS_SOCKET);
   const based = copies.filter(({ isBased }) => isBased);
-  const storeDisk = await session.within(storeDiskHash(await qemu.storeDisk(), session.signal));
-  peer.say({ word: 'ready', storeDisk, features: await qemu.features(), based: based.map(({ volume }) => volume.uid) });
+  const storeDisk = await session.within(storeDiskHash(await storeDiskOf(qemu), session.signal));
+  peer.say({
+    word: 'ready',
+    storeDisk,
+    features: await cpuFeatures(qemu),
+    based: based.map(({ volume }) => volume.uid),
+  });
   await peer.hear('compare');
   for (const copy of based) await session.within(compare(order, session, copy));
   // Only the hand-over makes a copy count. So its record need not wait, and is no part of the pause.
@@ -133,13 +155,13 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   const { pausedMs } = await peer.hear('letGo');
   session.pausedAtMs = performance.now() - pausedMs;
   const isFinished = session.limit(FINISH_MS, 'its copies did not reach the disk in time');
-  await qemu.until(reaches('completed'), 5);
-  await qemu.ask('nbd-server-stop');
+  await followMigration(qemu, reaches('completed'), 5);
+  await qemu.execute('nbd-server-stop');
   last.abort();
   await session.within(synced);
   endGuard();
   // The guard may have struck while this process stood still.
-  await qemu.status();
+  await qemu.runState();
   isFinished();
   session.signal.throwIfAborted();
   session.tell({ phase: 'whole' });

@@ -3,9 +3,19 @@
 import { bootMs } from '../../../base/boot-clock.ts';
 import { removeMirrors } from '../../guests/disk-mirrors.ts';
 import { withControl } from '../../guests/guest-pause.ts';
+import type { Qmp } from '../../qmp/qmp.ts';
 import { DiskSender } from './disk-sender.ts';
 import { PATIENCE_MS, Peer } from './peer.ts';
-import { Qemu, reaches } from './qemu.ts';
+import {
+  cpuFeatures,
+  drivesOf,
+  enableCapabilities,
+  followMigration,
+  openMoveSocket,
+  reaches,
+  resumeMoved,
+  storeDiskOf,
+} from './qemu.ts';
 import { MIB, type Sending } from './sending.ts';
 import type { Guest } from './session.ts';
 import { storeDiskHash } from './store-disk.ts';
@@ -13,7 +23,7 @@ import { storeDiskHash } from './store-disk.ts';
 /** Time limits in ms: for the target to clone its replicas and start, for memory that does not flow, and for the pause. */
 const [READY_MS, STUCK_MS, PAUSE_MS] = [600_000, 30_000, 10_000];
 /** Time in ms that the last memory may take. It rises each time that the guest's size has been sent. Then the move fails. */
-const DOWNTIMES_MS = [50, 200, 500, 1_000, 1_000, 1_000];
+const DOWNTIMES_MS = [50, 200, 500, 1_000, 1_000, 1_000] as const;
 /** QEMU's own limit is 128 MiB per second. */
 const UNLIMITED_MIB = 1_048_576;
 const ENDED = ['none', 'completed', 'failed', 'cancelled'];
@@ -30,15 +40,17 @@ function refuseSmallerCpu(own: Record<string, number>, theirs: Record<string, nu
 }
 
 /** Resolves when QEMU has paused the guest for the rest. */
-async function sendMemory(sending: Sending, qemu: Qemu, disks: DiskSender): Promise<void> {
-  await qemu.enable('pause-before-switchover', 'auto-converge');
-  await qemu.ask('migrate-set-parameters', {
+async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promise<void> {
+  await enableCapabilities(qemu, 'pause-before-switchover', 'auto-converge');
+  await qemu.execute('migrate-set-parameters', {
     'max-bandwidth': (sending.order.mibPerSecond || UNLIMITED_MIB) * MIB,
-    ...{ 'downtime-limit': DOWNTIMES_MS[0], 'cpu-throttle-initial': 30, 'cpu-throttle-increment': 20 },
+    'downtime-limit': DOWNTIMES_MS[0],
+    'cpu-throttle-initial': 30,
+    'cpu-throttle-increment': 20,
   });
-  await qemu.ask('migrate', { uri: `unix:${await sending.offer('memory')}` });
+  await qemu.execute('migrate', { uri: `unix:${await sending.offer('memory')}` });
   let [sentBytes, sentAtMs, lookedAtMs] = [0, performance.now(), 0];
-  await qemu.until(async (migration) => {
+  await followMigration(qemu, async (migration) => {
     if (reaches('pre-switchover')(migration)) return true;
     const nowMs = performance.now();
     if (nowMs - sentAtMs > STUCK_MS) throw new Error(`${sending.order.to} takes no more memory`);
@@ -53,7 +65,7 @@ async function sendMemory(sending: Sending, qemu: Qemu, disks: DiskSender): Prom
         'the guest changes its memory faster than that is copied: try when it is quieter, or with more bandwidth',
       );
     }
-    await qemu.ask('migrate-set-parameters', { 'downtime-limit': downtimeMs });
+    await qemu.execute('migrate-set-parameters', { 'downtime-limit': downtimeMs });
     await disks.keepUp();
     return false;
   });
@@ -64,17 +76,17 @@ export async function send(sending: Sending): Promise<void> {
   const { session, order } = sending;
   // The guard of a snapshot keeps that socket until it has let the guest go on.
   await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, () => Promise.resolve()));
-  const qemu = await Qemu.open(order.guest, session);
-  const status = await qemu.status();
+  const qemu = await openMoveSocket(order.guest, session);
+  const status = await qemu.runState();
   if (status !== 'running') throw new Error(`its guest does not execute (${status})`);
-  const drives = await qemu.drives(order.volumes);
+  const drives = await drivesOf(qemu, order.volumes);
 
   const isReady = session.limit(READY_MS, `${order.to} did not get ready`);
   const peer = new Peer(await sending.link('words'), order.to, session);
-  const ownDisk = await session.within(storeDiskHash(await qemu.storeDisk(), session.signal));
+  const ownDisk = await session.within(storeDiskHash(await storeDiskOf(qemu), session.signal));
   const { features, based, storeDisk } = await peer.hear('ready');
   isReady();
-  refuseSmallerCpu(await qemu.features(), features, order.to);
+  refuseSmallerCpu(await cpuFeatures(qemu), features, order.to);
   if (storeDisk !== ownDisk) throw new Error(`${order.to} has another build of its store disk: move it cold`);
   const disks = new DiskSender(sending, qemu, peer, drives);
   await disks.copy(based);
@@ -84,8 +96,8 @@ export async function send(sending: Sending): Promise<void> {
   await sendMemory(sending, qemu, disks);
   session.limit(PAUSE_MS, `the guest stood still for ${PAUSE_MS / 1000} s`);
   await disks.finish();
-  await qemu.ask('migrate-continue', { state: 'pre-switchover' });
-  const { downtime: pausedMs = 0 } = await qemu.until(reaches('completed'), 5);
+  await qemu.execute('migrate-continue', { state: 'pre-switchover' });
+  const { downtime: pausedMs = 0 } = await followMigration(qemu, reaches('completed'), 5);
   if (!order.hasQuorum()) throw new Error('the cluster had no quorum for the hand-over');
   session.signal.throwIfAborted();
   session.tell({ phase: 'letGo', sinceMs: bootMs() });
@@ -94,14 +106,14 @@ export async function send(sending: Sending): Promise<void> {
 
 /** Undoes all that any sender has done, and lets the guest go on. Its links must be closed, or QEMU may wait for them. */
 export async function takeBack(guest: Guest): Promise<void> {
-  using qemu = await Qemu.open(guest);
-  await qemu.ask('migrate_cancel');
+  using qemu = await openMoveSocket(guest);
+  await qemu.execute('migrate_cancel');
   const deadline = performance.now() + STUCK_MS;
-  await qemu.until(async ({ status }) => {
+  await followMigration(qemu, async ({ status }) => {
     if (performance.now() > deadline) throw new Error(`its migration is still ${status}`);
-    return ENDED.includes(status) && (await qemu.status()) !== 'finish-migrate';
+    return ENDED.includes(status) && (await qemu.runState()) !== 'finish-migrate';
   });
-  await qemu.resume();
+  await resumeMoved(qemu);
   // The note of the transfer also covers the pause.
   await removeMirrors({ ...guest, hypervisor: 'qemu', note: () => Promise.resolve() });
 }

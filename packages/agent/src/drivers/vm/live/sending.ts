@@ -6,7 +6,7 @@ import type { Duplex } from 'node:stream';
 import type { LiveProgress } from '@n3x/core/model/live';
 import type { HostVolume } from '@n3x/core/model/volume';
 import { rm } from '../../../base/disk.ts';
-import { pathOf } from '../../microvm/qemu-monitor.ts';
+import { pathOf } from '../../qmp/process-arguments.ts';
 import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
 import { isDrive } from './qemu.ts';
 import { relay, withOneBuffer } from './relay.ts';

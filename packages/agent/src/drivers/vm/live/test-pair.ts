@@ -1,4 +1,5 @@
 /** For tests: two real QEMUs without a system, joined by a sender and a receiver. Their monitors write as a guest would. */
+
 import { once } from 'node:events';
 import { mkdir, readFile } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
@@ -10,6 +11,7 @@ import { exec, execPiped } from '../../../base/exec.ts';
 import { Pace } from '../../../base/pace.ts';
 import { scratch } from '../../../base/test-scratch.ts';
 import { withControl } from '../../guests/guest-pause.ts';
+import { request } from '../../qmp/request.ts';
 import { IMAGE_FILE } from '../../storage/pools/pool-driver.ts';
 import { createIncomingCopy } from '../../storage/volumes/incoming-copy.ts';
 import { VolumeServer } from '../../storage/volumes/volume-server.ts';
@@ -47,7 +49,7 @@ async function startQemu(t: Test, directory: string, words: readonly string[]) {
   const guest = { name: 'db', pid: child.pid ?? 0, hypervisor: 'qemu' };
   while (!(await readFile(`/proc/${guest.pid}/cmdline`, 'utf8')).includes('qmp.sock')) await sleep(5);
   const ask = (command: string, given?: object) =>
-    withControl(guest, (control) => control.execute(command, 60_000, given));
+    withControl(guest, (control) => request(control.lines, command, 60_000, given));
   const write = (offsetKib: number, kib: number, value: number) =>
     ask('human-monitor-command', { 'command-line': `qemu-io vd "aio_write -q -P ${value} ${offsetKib}k ${kib}k"` });
   return { ...guest, ask, write, image: () => readFile(join(directory, 'data.img')) };

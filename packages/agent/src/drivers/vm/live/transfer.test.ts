@@ -11,7 +11,7 @@ import t, { type Test } from 'tap';
 import { execPiped } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';
 import { usableModels } from '../../host/processor.ts';
-import { Qemu } from './qemu.ts';
+import { openMoveSocket, resumeMoved } from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
 import { takeBack } from './sender.ts';
 import { Session } from './session.ts';
@@ -60,9 +60,9 @@ for (const isBased of [false, true]) {
       );
       if (isBased) t.ok((links.at(-1)?.bytesRead ?? Number.NaN) < 4 * 1_048_576, 'less than half of the data was sent');
       receiver.end('it has arrived');
-      using qemu = await Qemu.open(target);
-      await qemu.resume();
-      t.equal(await qemu.status(), 'running');
+      using qemu = await openMoveSocket(target);
+      await resumeMoved(qemu);
+      t.equal(await qemu.runState(), 'running');
     },
   );
 }

@@ -185,8 +185,9 @@ export class Transfers {
     // QEMU may open its images again. After a delay, their links may be from before the copies became volumes.
     const pausedAtMs = session?.pausedAtMs;
     if (pausedAtMs === undefined || performance.now() - pausedAtMs > KILL_MS) await settle();
-    using qemu = await (await import('./qemu.ts')).Qemu.open(guest);
-    const atMs = await qemu.resume();
+    const { openMoveSocket, resumeMoved } = await import('./qemu.ts');
+    using qemu = await openMoveSocket(guest);
+    const atMs = await resumeMoved(qemu);
     await settle();
     await rm(layout.path(name, START_ARGUMENTS), { force: true });
     await layout.noteMarker(name, (marker) => ({

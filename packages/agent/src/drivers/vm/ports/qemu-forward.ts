@@ -7,7 +7,8 @@ import { randomInt } from 'node:crypto';
 import { connect, createServer, type Socket } from 'node:net';
 import { hasCode } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
-import { controlSocket, Monitor, valuesOf } from '../../microvm/qemu-monitor.ts';
+import { controlSocket, valuesOf } from '../../qmp/process-arguments.ts';
+import { Qmp } from '../../qmp/qmp.ts';
 import { descriptorOf, type HostSocket, hostSockets } from './host-sockets.ts';
 
 /** Number of ports to try, because another process may take a free port first. */
@@ -40,20 +41,20 @@ export async function connectThroughQemu(ways: QemuWays, guestPort: number): Pro
 }
 
 async function forwardOnce(ways: QemuWays, guestPort: number): Promise<Socket> {
-  const monitor = await Monitor.open(ways.socket);
+  const monitor = await Qmp.open(ways.socket);
   try {
     for (let attempt = 1; ; attempt++) {
       const port = await freePort();
-      const said = await monitor.command(`hostfwd_add ${ways.netdev} tcp:127.0.0.1:${port}-:${guestPort}`);
+      const said = await monitor.human(`hostfwd_add ${ways.netdev} tcp:127.0.0.1:${port}-:${guestPort}`);
       if (said !== '' && attempt < ATTEMPTS) continue;
       if (said !== '') throw new Error(`QEMU did not forward the port: ${said}`);
       try {
         const socket = await fromNextSource(port);
         // Removing the port resets a connection that QEMU has not accepted yet. Any answer gives it a turn to do so.
-        await monitor.command('info usernet').catch(() => socket.destroy());
+        await monitor.human('info usernet').catch(() => socket.destroy());
         return socket;
       } finally {
-        await monitor.command(`hostfwd_remove ${ways.netdev} tcp:127.0.0.1:${port}`);
+        await monitor.human(`hostfwd_remove ${ways.netdev} tcp:127.0.0.1:${port}`);
       }
     }
   } finally {
@@ -72,9 +73,9 @@ export async function guestAccepted(pid: number, hostPort: number, clientPort: n
     const mine = (one: HostSocket) => one.port === hostPort && one.remotePort === clientPort;
     const descriptor = await descriptorOf(pid, (await hostSockets()).filter(mine));
     if (descriptor === undefined) return false;
-    const monitor = await Monitor.open(ways.socket);
+    const monitor = await Qmp.open(ways.socket);
     try {
-      const connections = await monitor.command('info usernet');
+      const connections = await monitor.human('info usernet');
       return new RegExp(`^ *TCP\\[ESTABLISHED\\] +${descriptor} `, 'm').test(connections);
     } finally {
       monitor.close();

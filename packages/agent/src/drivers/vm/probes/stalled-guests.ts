@@ -3,7 +3,8 @@
  * for later. It only tries again when it is told to. A full disk can also end swtpm, and QEMU runs on without it.
  */
 import { pause } from '../../../base/waiting.ts';
-import { controlSocket, Monitor } from '../../microvm/qemu-monitor.ts';
+import { controlSocket } from '../../qmp/process-arguments.ts';
+import { Qmp } from '../../qmp/qmp.ts';
 
 /** Time in ms after which a write that fails again has paused the guest again. */
 const RETRY_MS = 200;
@@ -18,15 +19,16 @@ const never = new AbortController().signal;
 async function continueStalled(pid: number): Promise<string | undefined> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return undefined;
-  const monitor = await Monitor.open(socket);
-  const isStalled = async () => (await monitor.command('info status')).includes('(io-error)');
+  const monitor = await Qmp.open(socket);
+  const isStalled = async () => (await monitor.runState()) === 'io-error';
   try {
     if (await isStalled()) {
-      await monitor.command('cont');
+      await monitor.execute('cont');
       await pause(RETRY_MS, never);
       if (await isStalled()) return STALLED;
     }
-    return /^swtpm: filename=disconnected:/m.test(await monitor.command('info chardev')) ? TPM_LOST : undefined;
+    const tpm = (await monitor.execute('query-chardev')).find(({ label }) => label === 'swtpm');
+    return tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
   } finally {
     monitor.close();
   }

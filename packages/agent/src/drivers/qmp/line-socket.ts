@@ -1,0 +1,67 @@
+/** Lines on a Unix socket of a hypervisor or a guest agent. Their length and every wait have a limit. */
+import { connect, type Socket } from 'node:net';
+
+/** Most unread characters. More end the connection: a guest writes some of these lines, so they are not trusted. */
+const UNREAD_MAX = 1_048_576;
+
+/** One connection, for one reader at a time. */
+export class LineSocket {
+  readonly socket: Socket;
+  #unread = '';
+  #whyEnded = 'the connection has ended';
+  #wake: () => void = () => undefined;
+
+  constructor(socket: Socket) {
+    this.socket = socket;
+    socket.setEncoding('utf8').on('data', (chunk: string) => {
+      this.#unread += chunk;
+      if (this.#unread.length > UNREAD_MAX) {
+        this.#unread = '';
+        this.#whyEnded = 'it has sent more than 1 MiB at once';
+        socket.destroy();
+      }
+      this.#wake();
+    });
+    socket.on('error', () => socket.destroy());
+    socket.on('close', () => this.#wake());
+  }
+
+  /** Connects. Rejects with the system's error. */
+  static open(path: string): Promise<LineSocket> {
+    return new Promise((resolve, reject) => {
+      const socket = connect(path);
+      socket.once('error', reject);
+      socket.once('connect', () => resolve(new LineSocket(socket)));
+    });
+  }
+
+  send(text: string): void {
+    this.socket.write(text);
+  }
+
+  /** The next line. Rejects when the connection ends, or at `deadline` on the clock of `performance.now()`. */
+  async line(deadline: number): Promise<string> {
+    for (;;) {
+      const end = this.#unread.indexOf('\n');
+      if (end >= 0) {
+        const line = this.#unread.slice(0, end).trim();
+        this.#unread = this.#unread.slice(end + 1);
+        return line;
+      }
+      if (this.socket.destroyed) throw new Error(this.#whyEnded);
+      if (performance.now() >= deadline) throw new Error('no answer came in time');
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, Math.max(0, deadline - performance.now()));
+        this.#wake = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+  }
+
+  /** Closes this process's end. A guard that shares the connection keeps it. */
+  close(): void {
+    this.socket.destroy();
+  }
+}

@@ -1,0 +1,21 @@
+/** Finds the sockets and files of a hypervisor through the arguments of its process. */
+
+import { readFile } from '../../base/disk.ts';
+
+/** The values of a flag in the arguments of a process. */
+export async function valuesOf(pid: number, flag: string): Promise<string[]> {
+  const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0');
+  return words.flatMap((word, at) => (word === flag ? (words[at + 1] ?? []) : []));
+}
+
+/** Path of the control socket of a process. Undefined when it has none. */
+export async function controlSocket(pid: number): Promise<string | undefined> {
+  const qmp = (await valuesOf(pid, '-qmp')).find((value) => value.startsWith('unix:'));
+  const path = qmp?.slice('unix:'.length).split(',')[0];
+  return path === undefined || path === '' ? undefined : pathOf(pid, path);
+}
+
+/** A path in the arguments of a process, for use by this one. The result is short enough for a socket address. */
+export function pathOf(pid: number, path: string): string {
+  return path.startsWith('/') ? path : `/proc/${pid}/cwd/${path}`;
+}
