@@ -68,8 +68,8 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   if (phase === 'memory') await copies('memory');
   else if (phase !== 'disks') {
     await withControl({ name: 'db', pid: source, hypervisor: 'qemu' }, async (control) => {
-      const event = phase === 'switchover' ? '"STOP"' : '"completed"';
-      await control.event('STOP', PATIENCE_MS);
+      if (phase === 'switchover') await control.event('STOP', PATIENCE_MS);
+      else while ((await control.event('MIGRATION', PATIENCE_MS)).data.status !== 'completed');
     });
   }
   if (fault === 'cut') await hosts[side].cable(false);
