@@ -1,24 +1,21 @@
 /** A real Debian with cloud-init stays the same machine through a move, a failover and a restore, under systemd. */
-import { mkdir } from 'node:fs/promises';
+import { copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { loopDisk } from '../compliance/pools/loop-disk.ts';
+import { debianImage } from '../debian/image.ts';
 import { until } from '../e2e/until.ts';
-import { CHECKOUT, PACKAGE } from '../hosts/host-root.ts';
 import { Lab } from '../hosts/lab.ts';
-import { debianImage } from './debian-image.ts';
 
 const timeoutMs = 20 * 60_000;
-/** In the checkout, which the hosts see. */
-const CACHE = 'node_modules/.n3x-debian';
 const VARIABLE = '/sys/firmware/efi/efivars/Mine-12345678-1234-1234-1234-123456789abc';
 const HASH = `$6$salt$${'a'.repeat(86)}`;
 const FACTS = `cat /etc/ssh/ssh_host_ed25519_key.pub /sys/class/dmi/id/product_uuid /runs /data/note /run/n3x/secrets/word
 tail -c 4 ${VARIABLE}; tpm2_nvread -C o -s 3 1`;
 
 t.setTimeout(6 * timeoutMs);
-await debianImage(join(CHECKOUT, CACHE));
+const image = await debianImage();
 const disk = await loopDisk('xfs', 24_576);
 await mkdir(join(disk.path, 'lab'));
 const lab = await Lab.start({ directory: join(disk.path, 'lab') });
@@ -36,10 +33,11 @@ let facts = '';
 
 await t.test('it goes from an image to a login, and its root fills the disk', async (t) => {
   await n1.write({ 'srv/init.yaml': '#cloud-config\nruncmd: ["echo ran >>/runs"]\n' });
+  await copyFile(image, join(lab.place.directory, 'n1/srv/debian.raw'));
   await n1.must(['sh', '-ec', 'ssh-keygen -q -t ed25519 -N "" -f /srv/key; echo sesame | n3xctl secret set word']);
   await ctl('network create lan --ipv4 10.88.0.0/24 --vxlan auto');
   await ctl('cluster set lease-ttl=20s');
-  const guest = `--image ${PACKAGE}/lib/n3x/${CACHE}/disk.raw --disk 2G --tpm --volume data:32M:/data --net network=lan`;
+  const guest = '--image /srv/debian.raw --disk 2G --tpm --volume data:32M:/data --net network=lan';
   const seed = `--user-data /srv/init.yaml --ssh-key /srv/key.pub --secret word --password-hash ${HASH}`;
   await ctl(
     `vm create deb ${guest} ${seed} --max-loss 1h --ready console:login: --ready-timeout 20m --stop-timeout 10m --wait`,
