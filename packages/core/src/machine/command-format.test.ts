@@ -3,7 +3,6 @@ import { hostsWithoutFormat, nextFormat } from './cluster/formats.ts';
 import { COMMAND_FORMATS, commandSchema } from './command.ts';
 import { unreadable } from './command-format.ts';
 import { COMMAND_SINCE } from './command-since.ts';
-import { FIELDS_SINCE } from './fields-since.ts';
 import { SampleCluster, sampleFacts, sampleSettings } from './sample.ts';
 
 /** This build's newest format, and that of a later build. */
@@ -84,21 +83,20 @@ t.test('a client is told which hosts could not read its command', async (t) => {
 
 t.test('a command waits for a field that not all hosts read', async (t) => {
   const made = cluster();
-  const field = { command: 'hostUndrain', path: ['name'], since: 9, before: 'refuse' } as const;
-  const command = { type: 'hostUndrain', name: 'n1' } as const;
-  t.match(unreadable(made.state, 3, command, [field]), {
+  report(made, 2, [2, 3]);
+  const command = { type: 'hostRemove', name: 'n3', force: true, compromised: true } as const;
+  t.match(unreadable(made.state, 3, command), {
     error: {
-      message:
-        /^hostUndrain with name needs command format 9, but format 3 is in force: install .* on n1, n2, n3 first$/,
+      message: /^hostRemove with compromised needs command format 4, but format 3 is in force: install .* on n2 first$/,
     },
   });
-  t.equal(unreadable(made.state, 9, command, [field]), undefined);
-  t.equal(unreadable(made.state, 3, command, [{ ...field, before: 'omit' }]), undefined);
+  t.equal(unreadable(made.state, 4, command), undefined);
+  const hint = { type: 'hostReachable', hostId: 3, reachable: false, inOutage: true } as const;
+  t.equal(unreadable(made.state, 3, hint), undefined, 'a field that can be left out holds nothing back');
 });
 
-t.test('every command and every field is of a format that this build reads', async (t) => {
-  const newest = [...COMMAND_SINCE.values(), ...FIELDS_SINCE.map(({ since }) => since)];
-  t.ok(Math.max(...newest) <= COMMAND_FORMATS[1]);
+t.test('every command is of a format that this build reads', async (t) => {
+  t.ok(Math.max(...COMMAND_SINCE.values()) <= COMMAND_FORMATS[1]);
   const types = commandSchema.options.map(({ shape }) => shape.type.value);
   t.same([...COMMAND_SINCE.keys()].sort(), types.sort());
 });

@@ -1,33 +1,37 @@
 import t from 'tap';
-import { type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { inlineSourceSchema, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
 import type { Command } from './command.ts';
-import { type FieldSince, newerFields, writtenIn } from './fields-since.ts';
+import { newerFields, writtenIn } from './fields-since.ts';
 import { sampleFacts, sampleSettings } from './sample.ts';
 
-const report: Command = {
-  ...{ type: 'hostReport', hostId: 1, addresses: [] },
-  ...{ settings: sampleSettings({ cost: 2 }), facts: sampleFacts() },
-};
-const cost: FieldSince = { command: 'hostReport', path: ['settings', 'cost'], since: 4, before: 'omit' };
-const fence: FieldSince = { command: 'hostReport', path: ['facts', 'fence'], since: 3, before: 'refuse' };
-
 t.test('a field is left out until its format is in force', async (t) => {
-  t.same(writtenIn(3, report, [cost]), { ...report, settings: sampleSettings() });
-  t.equal(writtenIn(4, report, [cost]), report);
-  t.equal(writtenIn(2, report, [fence]), report, 'what is refused is not left out in silence');
-  t.same(newerFields(2, report, [cost, fence]), [cost, fence]);
-  t.same(newerFields(3, report, [cost, fence]), [cost]);
+  const bare: Command = {
+    type: 'hostReport',
+    hostId: 1,
+    addresses: [],
+    settings: sampleSettings(),
+    facts: sampleFacts(),
+  };
+  const report = { ...bare, facts: sampleFacts({ policyLanguage: 1 }) };
+  t.strictSame(writtenIn(3, report), bare);
+  t.equal(writtenIn(4, report), report);
 });
 
-t.test('a field may be in every entry of a list, in some, or in none', async (t) => {
-  const move = { name: 'web', uid: 'u', epoch: 3, targetId: 2 };
-  const rebalance: Command = { type: 'clusterRebalance', moves: [move, { ...move, name: 'db' }] } as Command;
-  const uid: FieldSince = { command: 'clusterRebalance', path: ['moves', '*', 'uid'], since: 3, before: 'omit' };
-  const { uid: _, ...bare } = move;
-  t.match(writtenIn(2, rebalance, [uid]), { moves: [bare, { ...bare, name: 'db' }] });
-  t.notOk(JSON.stringify(writtenIn(2, rebalance, [uid])).includes('uid'));
-  t.equal(writtenIn(2, rebalance, [{ ...uid, path: ['moves', '*', 'none'] }]), rebalance);
-  t.equal(writtenIn(2, report, [uid]), report, 'another command has no such field');
+t.test('what is refused is not left out in silence', async (t) => {
+  const remove: Command = { type: 'hostRemove', name: 'n2', force: true, compromised: true };
+  t.strictSame(newerFields(3, remove), [{ path: ['compromised'], since: 4, before: 'refuse' }]);
+  t.equal(writtenIn(3, remove), remove);
+});
+
+t.test('ssh keys are left out only of a new VM, and never of a plan', async (t) => {
+  const source = { ...inlineSourceSchema.parse({ kind: 'inline' }), sshKeys: ['key'] };
+  const spec = { ...vmSpecSchema.parse({ source: { kind: 'inline' } }), source };
+  const create = { type: 'vmCreate', name: 'web', uid: 'u', power: 'running', spec } as const;
+  const items = [{ kind: 'vm' as const, name: 'web', steps: [create], owns: true }];
+  const fate = (command: Command) => newerFields(2, command).map(({ before }) => before);
+  t.strictSame(fate(create), ['omit']);
+  t.strictSame(fate({ type: 'vmUpdate', name: 'web', spec, rebuild: false }), ['refuse']);
+  t.strictSame(fate({ type: 'collectionApply', name: 'all', request: 1, base: 1, items }), ['refuse']);
 });
 
 t.test('ports of a VM without user networking wait for their format', async (t) => {

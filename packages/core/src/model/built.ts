@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { machineTypeSchema } from './boot.ts';
 import { flakeRefSchema } from './names.ts';
+import { since } from './since.ts';
 
 /** Most flake references of one VM: its modules, nixpkgs and microvm.nix. */
 export const PINS_MAX = 18;
@@ -15,7 +16,7 @@ export const SOURCE_ROLES = ['nixpkgs', 'microvm'] as const;
 export type SourceRole = (typeof SOURCE_ROLES)[number];
 
 /** The confined host that has reported something for which no server vouches; see `machine/vm/vouching.ts`. */
-export const agentIdSchema = z.int().min(1).optional();
+export const agentIdSchema = since(6, 'omit', z.int().min(1).optional());
 
 /** A flake reference and what it resolved to. */
 export const pinSchema = z.strictObject({
@@ -29,7 +30,7 @@ export const pinSchema = z.strictObject({
   /** The copy in the Nix store: a `path:` reference with its hash. */
   stored: flakeRefSchema.optional(),
   /** The default that it stands for. Absent if the VM's spec names the reference. */
-  role: z.enum(SOURCE_ROLES).optional(),
+  role: since(6, 'omit', z.enum(SOURCE_ROLES).optional()),
   agentId: agentIdSchema,
 });
 /** A flake reference and what it resolved to. */
@@ -43,14 +44,18 @@ const fields = {
   runner: z.string().max(512),
   pins: z.array(pinSchema).max(PINS_MAX),
   /** Of a guest that n3x describes. Its later builds keep it. */
-  stateVersion: stateVersionSchema.optional(),
+  stateVersion: since(6, 'omit', stateVersionSchema.optional()),
   /** Of a VM that boots its own system. Its later builds keep it. */
-  machineType: machineTypeSchema.optional(),
+  machineType: since(6, 'omit', machineTypeSchema.optional()),
   /** Hash of the flake of its template, if it was made from one. VMs with the same hash can use that template. */
-  template: z
-    .string()
-    .regex(/^[0-9a-f]{32}$/)
-    .optional(),
+  template: since(
+    6,
+    'omit',
+    z
+      .string()
+      .regex(/^[0-9a-f]{32}$/)
+      .optional(),
+  ),
 } as const;
 
 /** A runner and the inputs it was built from. */

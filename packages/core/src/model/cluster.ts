@@ -9,6 +9,7 @@ import type { Project } from './project.ts';
 import { restartLeaseSchema } from './restarting.ts';
 import { recipientSchema } from './secret.ts';
 import { ownProfileSchema, PROFILES_MAX } from './shaping.ts';
+import { since } from './since.ts';
 import { clusterSourcesSchema } from './sources.ts';
 
 /** Settings for voters, leases and placement. */
@@ -31,11 +32,11 @@ export const clusterSettingsSchema = z.strictObject({
   /** Lifetime in seconds of the lease for a planned restart of n3xd, 0 for none; see `restart-lease.ts`. */
   restartLeaseSeconds: restartLeaseSchema.optional(),
   /** Seconds for which agents keep their VMs if most of them are lost, 0 for none; see `outage.ts`. */
-  outageWaitSeconds: z.int().min(0).max(3_600).optional(),
+  outageWaitSeconds: since(6, 'refuse', z.int().min(0).max(3_600).optional()),
   /** Virtual CPUs per thread, on hosts that configure neither `overcommit.vcpu` nor `capacity.vcpu`. 1 when absent. */
-  vcpuOvercommit: overcommitSchema.optional(),
+  vcpuOvercommit: since(6, 'refuse', overcommitSchema.optional()),
   /** The address that follows the leader. Absent or empty for none. */
-  address: z.union([z.literal(''), addressSchema]).optional(),
+  address: since(3, 'refuse', z.union([z.literal(''), addressSchema]).optional()),
 });
 /** Settings for voters, leases and placement. */
 export type ClusterSettings = z.infer<typeof clusterSettingsSchema>;

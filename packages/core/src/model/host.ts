@@ -15,6 +15,7 @@ import { qemuFactsSchema } from './qemu.ts';
 import { restartingSchema } from './restarting.ts';
 import { sealKeysSchema } from './secret.ts';
 import { hostShapeSchema } from './shaping.ts';
+import { since } from './since.ts';
 import { sourceRefsSchema } from './sources.ts';
 import { trunkSchema } from './trunk.ts';
 import { vcpuFactor } from './vcpu-factor.ts';
@@ -47,29 +48,33 @@ export const hostFactsSchema = z.strictObject({
   /**
    * Leftovers of another cluster or host on its disks: microVMs by name, volumes by number. Absent if there are none.
    */
-  others: z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
+  others: since(
+    3,
+    'omit',
+    z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
+  ),
   /** Why its own firewall stops VMs on networks. Absent if it does not. */
-  firewall: z.string().max(256).optional(),
+  firewall: since(3, 'omit', z.string().max(256).optional()),
   /** Why it cannot shape the links of its VMs. Absent if it can, or need not. */
-  shaping: z.string().max(256).optional(),
+  shaping: since(3, 'omit', z.string().max(256).optional()),
   /** Absent if its configuration names none. */
-  trunk: trunkSchema.optional(),
+  trunk: since(3, 'omit', trunkSchema.optional()),
   /** Its bridges that n3x has not made. Absent if it cannot list them, and from older builds. */
-  bridges: z.array(z.string().max(15)).max(BRIDGES_MAX).optional(),
+  bridges: since(6, 'omit', z.array(z.string().max(15)).max(BRIDGES_MAX).optional()),
   /** As of the start of its n3xd. Absent from older builds. */
-  hardware: hostHardwareSchema.optional(),
+  hardware: since(6, 'omit', hostHardwareSchema.optional()),
   /** Its remote API. Absent if it does not listen. */
-  api: endpointSchema.optional(),
+  api: since(4, 'omit', endpointSchema.optional()),
   /** The version of the Cedar language that it reads. Absent: 4.5, the first in n3x. */
-  policyLanguage: z.int().optional(),
+  policyLanguage: since(4, 'omit', z.int().optional()),
   /** Its `nix.nixpkgs` and `nix.microvm`. */
-  sources: sourceRefsSchema.optional(),
+  sources: since(6, 'omit', sourceRefsSchema.optional()),
   /** Absent if it cannot run VMs that boot their own system. */
-  qemu: qemuFactsSchema.optional(),
+  qemu: since(6, 'omit', qemuFactsSchema.optional()),
   /** Absent if it cannot take part in live moves. */
-  processor: processorSchema.optional(),
+  processor: since(6, 'omit', processorSchema.optional()),
   /** Its graphics cards, as text for people. Absent if it has none. */
-  gpus: z.array(z.string().max(64)).max(16).optional(),
+  gpus: since(6, 'omit', z.array(z.string().max(64)).max(16).optional()),
 });
 /** The capability of a host whose system n3x can change. */
 export const NIXOS = 'nixos';

@@ -1,6 +1,7 @@
 /** What the log knows of live moves. docs/decisions/live-migration.md has the protocol. */
 
 import { z } from 'zod';
+import { since } from './since.ts';
 
 /** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can move live. */
 export const START_ARGUMENTS = 'n3x.args';
@@ -41,9 +42,9 @@ export const moveWaySchema = z.enum(['live', 'cold']);
 
 /** What a user may ask of a move. Without a way, it is live where that is possible. */
 export const MOVE_WISHES = {
-  way: moveWaySchema.optional(),
+  way: since(6, 'refuse', since(6, 'omit', moveWaySchema.optional(), ['cold']), ['live']),
   /** Limits a live move. */
-  mibPerSecond: z.int().min(1).max(1_048_576).optional(),
+  mibPerSecond: since(6, 'omit', z.int().min(1).max(1_048_576).optional()),
 } as const;
 
 /** How far a live move is. Both figures may grow while the guest writes. */

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { parseRange } from './ip.ts';
 import { labelsSchema, nameSchema } from './names.ts';
+import { since } from './since.ts';
 import type { Vm } from './vm.ts';
 import { projectOf, vmNameSchema } from './vm-name.ts';
 
@@ -39,7 +40,7 @@ export const networkRuleSchema = z
     from: guestSelectorSchema,
     to: guestSelectorSchema,
     /** In place of `to`. A VM that fits `from` of such rules reaches only those machines outside that they name. */
-    outside: outsideSchema.optional(),
+    outside: since(6, 'refuse', outsideSchema.optional()),
     /** Absent: everything. */
     ports: z.array(rulePortsSchema).min(1).max(PORTS_MAX).optional(),
   })

@@ -12,10 +12,15 @@ import { bridgeNameSchema } from './bridge.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { contains, FAMILIES, type Family, formatAddress, only, parseAddress, parseRange, parseSubnet } from './ip.ts';
 import { addressSchema, rangeSchema, subnetSchema } from './ip-schema.ts';
+import { SHAPES } from './link-profile.ts';
 import { annotationsSchema, nameSchema } from './names.ts';
 import { DEFAULT_MTU, DEFAULT_VLAN_MTU, MTU_RANGE, VLAN_MAX, VXLAN_MAX } from './network-limits.ts';
 import { type NetworkRule, networkRuleSchema, networkRulesSchema } from './network-rule.ts';
+import { since } from './since.ts';
 import { vmNameSchema } from './vm-name.ts';
+
+/** The name of a link profile. Earlier formats know only the built-in ones. */
+export const shapeNameSchema = since(6, 'refuse', nameSchema, (name) => !SHAPES.some((one) => one === name));
 
 /** Most networks of a cluster. */
 export const NETWORK_LIMIT = 1024;
@@ -78,7 +83,7 @@ export const networkLinkSchema = z
     /** Number of the VLAN on the hosts' trunks, in place of a VXLAN. */
     vlan: z.int().min(1).max(VLAN_MAX).optional(),
     /** A bridge that the hosts already have, in place of both. n3x only adds the taps of guests to it. */
-    bridge: bridgeNameSchema.optional(),
+    bridge: since(6, 'refuse', bridgeNameSchema.optional()),
     /** With `bridge`, and its default: a DHCP server behind the bridge gives the guests their addresses. */
     dhcp: z.literal('external').optional(),
     /** `external`: a router on the VLAN has the gateway's address. Absent: every host is the gateway of its guests. */
@@ -112,13 +117,13 @@ export const networkSpecSchema = z
     /** How long, in s, a released address is held back. */
     holdSeconds: holdSchema.default(DEFAULT_HOLD_SECONDS),
     /** Absent: somebody else connects the guests, for example with a bridge of the host. */
-    link: networkLinkSchema.optional(),
+    link: since(3, 'refuse', networkLinkSchema.optional()),
     /** Who may open connections to whom. Absent: everybody to everybody. Only with `link`. */
-    rules: networkRulesSchema.optional(),
+    rules: since(3, 'refuse', networkRulesSchema.optional()),
     /** The rules are kept but not enforced. */
-    open: z.literal(true).optional(),
+    open: since(3, 'refuse', z.literal(true).optional()),
     /** The profile of the links to its guests. Only with `link`. */
-    shape: nameSchema.optional(),
+    shape: since(3, 'refuse', shapeNameSchema.optional()),
   })
   .superRefine((spec, context) => {
     if (spec.link?.bridge !== undefined) {
@@ -155,17 +160,17 @@ export const networkChangesSchema = z
     exclude: z.array(rangeSchema).max(128).optional(),
     holdSeconds: holdSchema.optional(),
     /** Null removes the rules: everything is allowed again. */
-    rules: networkRulesSchema.nullable().optional(),
+    rules: since(3, 'refuse', networkRulesSchema.nullable().optional()),
     /** Adds one rule. */
-    addRule: networkRuleSchema.optional(),
+    addRule: since(3, 'refuse', networkRuleSchema.optional()),
     /** Without this, a new rule is refused if one of its ends matches no VM on the network. */
-    force: z.literal(true).optional(),
+    force: since(3, 'refuse', z.literal(true).optional()),
     /** Removes one rule. The network stays closed without its last one. */
-    removeRule: networkRuleSchema.optional(),
+    removeRule: since(3, 'refuse', networkRuleSchema.optional()),
     /** What happens to connections that no rule allows. */
-    default: z.enum(['open', 'closed']).optional(),
+    default: since(3, 'refuse', z.enum(['open', 'closed']).optional()),
     /** Null ends the shaping. */
-    shape: nameSchema.nullable().optional(),
+    shape: since(3, 'refuse', shapeNameSchema.nullable().optional()),
   })
   .refine((changes) => Object.keys(changes).length > 0, 'name at least one change');
 /** Changes to a network. */

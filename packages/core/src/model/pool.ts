@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { mirrorEngineSchema } from './mirror.ts';
 import { nameSchema } from './names.ts';
 import { intervalSecondsSchema, replicaCountSchema } from './protection.ts';
+import { since } from './since.ts';
 import { DEFAULT_POOL } from './volume.ts';
 
 /** Factor by which a pool may be overcommitted. Images are sparse. */
@@ -24,11 +25,11 @@ export const poolSettingsSchema = z.strictObject({
   /** 1 when absent. */
   overcommit: poolOvercommitSchema.optional(),
   /** Seconds between two replicas of its volumes, unless a volume has its own setting. Absent: no replicas. */
-  replicateSeconds: intervalSecondsSchema.optional(),
+  replicateSeconds: since(5, 'omit', intervalSecondsSchema.optional()),
   /** Number of other hosts that hold a replica. 1 when absent. */
-  replicas: replicaCountSchema.optional(),
+  replicas: since(5, 'omit', replicaCountSchema.optional()),
   /** Set when other hosts can use its volumes without a copy. */
-  mirror: mirrorEngineSchema.optional(),
+  mirror: since(5, 'omit', mirrorEngineSchema.optional()),
 });
 /** Settings of a pool from the host's configuration file. */
 export type PoolSettings = z.infer<typeof poolSettingsSchema>;
@@ -62,11 +63,11 @@ export const poolFactsSchema = z.strictObject({
   /** Size of its file system in MiB. */
   sizeMib: z.int().min(0),
   /** Absent when the host has not tried yet. */
-  can: poolAbilitiesSchema.optional(),
+  can: since(5, 'omit', poolAbilitiesSchema.optional()),
   /** Absent while it works. */
-  failure: poolFailureSchema.optional(),
+  failure: since(6, 'omit', poolFailureSchema.optional()),
   /** Set while it has volumes, and less free space than its reserve. */
-  isFull: z.literal(true).optional(),
+  isFull: since(6, 'omit', z.literal(true).optional()),
 });
 /** Facts that the host detected about a pool. */
 export type PoolFacts = z.infer<typeof poolFactsSchema>;

@@ -5,6 +5,7 @@ import { annotationsSchema, attributeSchema, flakeRefSchema, nameSchema } from '
 import { strategySchema } from './placement.ts';
 import { DEFAULT_RETENTION } from './protection.ts';
 import { mostRetained } from './retention.ts';
+import { since } from './since.ts';
 import type { Snapshot } from './snapshot.ts';
 import { type Vm, type VmSpec, vmResources } from './vm.ts';
 import { DEFAULT_PROJECT, projectNameSchema } from './vm-name.ts';
@@ -48,7 +49,7 @@ export const quotasSchema = z.strictObject({
   diskMib: quotaSchema.optional(),
   vms: quotaSchema.optional(),
   /** It has no guarantee. */
-  snapshotMib: quotaSchema.optional(),
+  snapshotMib: since(6, 'refuse', quotaSchema.optional()),
 });
 /** The quotas of a project. */
 export type Quotas = z.infer<typeof quotasSchema>;
@@ -64,7 +65,7 @@ export const quotaChangesSchema = z.strictObject({
   memoryMib: quotaChangeSchema.optional(),
   diskMib: quotaChangeSchema.optional(),
   vms: quotaChangeSchema.optional(),
-  snapshotMib: quotaChangeSchema.optional(),
+  snapshotMib: since(6, 'refuse', quotaChangeSchema.optional()),
 });
 /** Changes of quotas. */
 export type QuotaChanges = z.infer<typeof quotaChangesSchema>;

@@ -1,6 +1,7 @@
 /** Which build a VM should run, and whether that build has proved itself. */
 import { z } from 'zod';
 import { agentIdSchema, knownBuildSchema } from './built.ts';
+import { since } from './since.ts';
 
 /** How many past revisions are kept of one VM, and of one set. */
 export const REVISIONS_MAX = 5;
@@ -22,7 +23,7 @@ export const evaluatedSchema = z.strictObject({
   /** Number of volumes and host directories that it keeps data in. Absent when this was not evaluated. */
   disks: z.int().min(0).optional(),
   /** In the order of its interfaces. Absent when there are none, or when this was not evaluated. */
-  taps: z.array(evaluatedTapSchema).max(TAPS_MAX).optional(),
+  taps: since(3, 'omit', z.array(evaluatedTapSchema).max(TAPS_MAX).optional()),
 });
 /** Resources, as evaluated from a configuration. */
 export type Evaluated = z.infer<typeof evaluatedSchema>;

@@ -5,6 +5,7 @@ import { PINS_MAX, pinSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { LABELS_MAX } from './names.ts';
 import { REVISIONS_MAX } from './revision.ts';
+import { since } from './since.ts';
 import { type Vm, type VmSpec, vmSpecSchema } from './vm.ts';
 import { localName, vmNameSchema } from './vm-name.ts';
 
@@ -27,7 +28,7 @@ export const maxUnavailableSchema = z.int().min(1).max(REPLICAS_MAX);
  * What happens when an update fails on a member. `rollback`: all members go back. `pause`: only that one does. `keep`: not
  * even that one, because its new programs may have converted its data.
  */
-export const onFailureSchema = z.enum(['pause', 'rollback', 'keep']);
+export const onFailureSchema = since(6, 'refuse', z.enum(['pause', 'rollback', 'keep']), ['keep']);
 /** What happens when an update fails on a member. */
 export type OnFailure = z.infer<typeof onFailureSchema>;
 

@@ -6,6 +6,7 @@ import { machineVolumes } from './boot-limits.ts';
 import { deviceNameSchema, FUNCTIONS_MAX } from './device.ts';
 import { macProblem } from './mac.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
+import { since } from './since.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
 import { networkChoiceSchema } from './vm-address.ts';
@@ -35,7 +36,7 @@ export const volumeSchema = z.strictObject({
     .regex(/^\/[^\s"'`$\\]*$/, 'a mount point is an absolute path without spaces, quotes, $ or backslashes')
     .max(255)
     .optional(),
-  fsType: fileSystemSchema.default('ext4'),
+  fsType: since(6, 'refuse', fileSystemSchema.default('ext4'), ['none']),
   /** Pool on its host that holds the image; the default pool when absent. */
   pool: nameSchema.optional(),
   /** Whether it is kept when the VM is deleted. */
@@ -43,9 +44,9 @@ export const volumeSchema = z.strictObject({
   /** Uid of an existing volume without a VM to use here. Its size, file system and pool stay as they are. */
   from: volumeUidSchema.optional(),
   /** The image that it begins as a copy of. Only with `boot`. Its file system is then `none`. */
-  image: imageRefSchema.optional(),
+  image: since(6, 'refuse', imageRefSchema.optional()),
   /** Only with `boot`. Default: its `diskBus`. */
-  bus: diskBusSchema.optional(),
+  bus: since(6, 'refuse', diskBusSchema.optional()),
 });
 
 /** Most volumes of one VM. */
@@ -62,13 +63,17 @@ const interfaceName = z
 const onNetwork = networkChoiceSchema.partial().shape;
 
 /** The guest's MAC, unique in the cluster. Absent: the cluster allocates one. */
-const mac = z
-  .string()
-  .superRefine((text, context) => {
-    const message = macProblem(text);
-    if (message !== undefined) context.addIssue({ code: 'custom', message });
-  })
-  .optional();
+const mac = since(
+  6,
+  'refuse',
+  z
+    .string()
+    .superRefine((text, context) => {
+      const message = macProblem(text);
+      if (message !== undefined) context.addIssue({ code: 'custom', message });
+    })
+    .optional(),
+);
 
 /** A network interface (`microvm.interfaces`). The cluster allocates its tap name and addresses. */
 export const interfaceSchema = z.discriminatedUnion('type', [
@@ -108,7 +113,7 @@ export const forwardSchema = z.strictObject({
   hostPort: portSchema.optional(),
   guestPort: portSchema,
   /** This port of the cluster's address also leads to the guest, on any host. Unique in the cluster. */
-  clusterPort: portSchema.optional(),
+  clusterPort: since(6, 'refuse', portSchema.optional()),
 });
 
 /** A host port that is forwarded to the guest. */
@@ -155,6 +160,11 @@ function devicesProblem(source: {
   return twice && `something else is mounted at ${twice.mountPoint} too`;
 }
 
+/** Whether these are ports of a source without user networking. */
+function arePublished(forwards: readonly Forward[], source: unknown): boolean {
+  return forwards.length > 0 && !forwardsItself(source as InlineSource);
+}
+
 /** A guest described inline. n3x writes its flake, or with `boot` its runner. */
 export const inlineSourceSchema = z
   .strictObject({
@@ -162,19 +172,19 @@ export const inlineSourceSchema = z
     hypervisor: hypervisorSchema.default('qemu'),
     volumes: z.array(volumeSchema).max(VOLUMES_MAX).default([]),
     interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).default([]),
-    forwards: z.array(forwardSchema).max(32).default([]),
+    forwards: since(3, 'refuse', z.array(forwardSchema).max(32).default([]), arePublished),
     modules: z.array(guestModuleSchema).max(16).default([]),
     /** PCI and USB devices, by their names in the cluster. */
-    devices: z.array(deviceNameSchema).min(1).max(FUNCTIONS_MAX).optional(),
+    devices: since(6, 'refuse', z.array(deviceNameSchema).min(1).max(FUNCTIONS_MAX).optional()),
     /** Folders of its host, by the names of their devices. */
-    shares: z.array(shareSchema).min(1).max(FUNCTIONS_MAX).optional(),
+    shares: since(6, 'refuse', z.array(shareSchema).min(1).max(FUNCTIONS_MAX).optional()),
     /** Keys that may log in as root by ssh. Absent: n3x adds no ssh server to the guest. */
-    sshKeys: z.array(sshKeySchema).min(1).max(SSH_KEYS_MAX).optional(),
+    sshKeys: since(3, 'refuse', z.array(sshKeySchema).min(1).max(SSH_KEYS_MAX).optional()),
     /** Flake references that override those in the host's configuration. */
     nixpkgs: flakeRefSchema.optional(),
     microvm: flakeRefSchema.optional(),
     /** Set if the guest boots its own system. The volumes of its firmware and TPM are added if they are missing. */
-    boot: bootSchema.optional(),
+    boot: since(6, 'refuse', bootSchema.optional()),
   })
   .overwrite((source) => {
     const { boot } = source;

@@ -14,6 +14,7 @@ import { placementSchema } from './placement.ts';
 import { maxLossSecondsSchema, replicationSchema } from './protection.ts';
 import { evaluatedSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
 import { vmSecretsSchema } from './secret.ts';
+import { since } from './since.ts';
 import { standbyHostsSchema } from './standby.ts';
 import { allocatedAddressSchema, seenAddressSchema } from './vm-address.ts';
 import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
@@ -45,7 +46,7 @@ export const vmSpecSchema = z
       .default(512),
     labels: labelsSchema.default({}),
     /** Secrets of its project that the guest gets as files. */
-    secrets: vmSecretsSchema.optional(),
+    secrets: since(4, 'refuse', vmSecretsSchema.optional()),
     placement: placementSchema.default({ requireLabels: {} }),
     /** When resources are short, VMs with a higher priority go first and may preempt others. 0 when absent. */
     priority: z.int().min(-1000).max(1000).optional(),
@@ -58,7 +59,7 @@ export const vmSpecSchema = z
      */
     hostLossGraceSeconds: z.int().min(0).max(86_400).optional(),
     /** With `failover: restart`: it fails over automatically if its newest replica is at most this many seconds old. */
-    maxLossSeconds: maxLossSecondsSchema.optional(),
+    maxLossSeconds: since(5, 'refuse', maxLossSecondsSchema.optional()),
     /** How n3x detects that the guest has booted. */
     readiness: probeSchema.default(DEFAULT_READINESS),
     /**
@@ -170,15 +171,15 @@ export const vmStatusSchema = z.strictObject({
   /** Resources that the built configuration needs, read from its evaluation. */
   evaluated: evaluatedSchema.optional(),
   /** Inputs of its last build. */
-  built: knownBuildSchema.optional(),
+  built: since(3, 'omit', knownBuildSchema.optional()),
   /** How often it was restarted recently after its process had ended. */
   startedAgain: z.int().min(1).optional(),
   /** Set when n3x has given up starting it although it should run. */
   halt: haltSchema.optional(),
   /** Set when its last stop on this host had to kill it. */
-  killed: killedSchema.optional(),
+  killed: since(6, 'omit', killedSchema.optional()),
   /** Set while it has a process that can move live. */
-  bootState: bootStateSchema.optional(),
+  bootState: since(6, 'omit', bootStateSchema.optional()),
 });
 /** The state that the VM's host last reported. */
 export type VmStatus = z.infer<typeof vmStatusSchema>;

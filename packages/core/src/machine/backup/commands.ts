@@ -6,6 +6,7 @@ import { targetSettingsSchema } from '../../model/backup-target.ts';
 import { bootIdentitySchema } from '../../model/boot.ts';
 import { stateVersionSchema } from '../../model/built.ts';
 import { nameSchema } from '../../model/names.ts';
+import { since } from '../../model/since.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
 import { backupIdSchema } from '../../model/vm-backups.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
@@ -46,20 +47,20 @@ export const BACKUP_COMMANDS = [
     ...{ name, uid, spec: vmSpecSchema, on: hostId, of: stored.optional() },
     labels: z.array(nameSchema).max(VOLUMES_MAX),
     after: z.enum(['start', 'stay', 'test']),
-    stateVersion: stateVersionSchema.optional(),
+    stateVersion: since(6, 'omit', stateVersionSchema.optional()),
     /** Of a VM that boots its own system. */
-    identity: bootIdentitySchema.optional(),
+    identity: since(6, 'refuse', bootIdentitySchema.optional()),
     /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */
-    specSizes: z.array(volumeSizeSchema).max(VOLUMES_MAX).optional(),
+    specSizes: since(6, 'omit', z.array(volumeSizeSchema).max(VOLUMES_MAX).optional()),
     /** The host gets only the volumes, because it cannot run the VM. */
-    dataOnly: yes,
-    leftOut: leftOutSchema.optional(),
+    dataOnly: since(6, 'refuse', yes),
+    leftOut: since(6, 'omit', leftOutSchema.optional()),
   }),
   z.strictObject({ type: z.literal('backupCancel'), job }),
   /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Void unless it is due. */
   z.strictObject({ type: z.literal('backupDue'), hostId, name, schedule: name, slotMs: z.number() }),
   /** The host begins a job. Refused while the job must wait for others. Void unless it has `starts` so far. */
-  z.strictObject({ type: z.literal('backupStart'), hostId, job, starts: z.int().min(0).optional() }),
+  z.strictObject({ type: z.literal('backupStart'), hostId, job, starts: since(6, 'omit', z.int().min(0).optional()) }),
   z.strictObject({ type: z.literal('backupProgress'), hostId, job, bytes }),
   /** The VM of a test has its data, and starts. */
   z.strictObject({ type: z.literal('backupBoot'), hostId, job }),
@@ -70,17 +71,27 @@ export const BACKUP_COMMANDS = [
    */
   z.strictObject({
     type: z.literal('backupEnd'),
-    ...{ hostId, job, bytes, ok: z.boolean(), message: z.string().max(512), isUntidy: yes, isPoolFull: yes },
-    isUnreadable: yes,
+    hostId,
+    job,
+    bytes,
+    ok: z.boolean(),
+    message: z.string().max(512),
+    isUntidy: yes,
+    isPoolFull: since(6, 'omit', yes),
+    isUnreadable: since(6, 'omit', yes),
     /** The last good backups that a prune has not found. */
-    vanished: z
-      .array(stored.omit({ target: true }))
-      .max(VANISHED_MAX)
-      .optional(),
+    vanished: since(
+      6,
+      'omit',
+      z
+        .array(stored.omit({ target: true }))
+        .max(VANISHED_MAX)
+        .optional(),
+    ),
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
   /** The leader ends the jobs of lost hosts, and deletes unneeded snapshots of backups. */
-  z.strictObject({ type: z.literal('backupSweep'), lost: z.array(hostId).max(4096).optional() }),
+  z.strictObject({ type: z.literal('backupSweep'), lost: since(6, 'omit', z.array(hostId).max(4096).optional()) }),
   /** The leader has an untidy target pruned. */
   z.strictObject({ type: z.literal('backupTidy'), on: hostId, name: target }),
   /** The leader notes that a schedule has made no good backup of a VM for too long. */

@@ -1,9 +1,16 @@
 /** The command that carries out a plan. */
 import { z } from 'zod';
 import { assert } from '../../base/assert.ts';
-import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX, type DeclaredKind } from '../../model/collection.ts';
+import {
+  collectionNameSchema,
+  DECLARED_KINDS,
+  DECLARED_MAX,
+  type DeclaredKind,
+  isFirstKind,
+} from '../../model/collection.ts';
 import { nameSchema } from '../../model/names.ts';
 import { protectionChangesSchema } from '../../model/protection.ts';
+import { since } from '../../model/since.ts';
 import { VOLUMES_MAX } from '../../model/vm.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { volumeSizeSchema } from '../../model/volume.ts';
@@ -61,6 +68,13 @@ assert(first !== undefined, 'there are steps');
 /** One command within a plan. */
 export type Step = z.infer<StepSchema>;
 
+const stepSchema = since(
+  6,
+  'refuse',
+  z.discriminatedUnion('type', [first, ...others]),
+  ({ type }) => type === 'vmProtect' || !isFirstKind(STEP_KINDS[type]),
+);
+
 const volumeChangeSchema = z.strictObject({
   name: nameSchema,
   sizeMib: volumeSizeSchema.optional(),
@@ -71,11 +85,11 @@ export type VolumeChange = z.infer<typeof volumeChangeSchema>;
 
 const itemSchema = z
   .strictObject({
-    kind: z.enum(DECLARED_KINDS),
+    kind: since(6, 'refuse', z.enum(DECLARED_KINDS), ['backuptarget', 'backupschedule', 'image', 'device']),
     name: vmNameSchema,
-    steps: z.array(z.discriminatedUnion('type', [first, ...others])).max(4),
+    steps: z.array(stepSchema).max(4),
     /** Of a VM. They change after the steps. */
-    volumes: z.array(volumeChangeSchema).max(VOLUMES_MAX).optional(),
+    volumes: since(6, 'refuse', z.array(volumeChangeSchema).max(VOLUMES_MAX).optional()),
     /** Whether the object belongs to the collection afterwards. If not, it keeps its owner. */
     owns: z.boolean(),
   })

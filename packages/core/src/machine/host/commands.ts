@@ -7,6 +7,7 @@ import { hostTroubleSchema } from '../../model/host-trouble.ts';
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
 import { powerMethodSchema } from '../../model/power-method.ts';
 import { restartCauseSchema } from '../../model/restarting.ts';
+import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
@@ -34,7 +35,7 @@ export const HOST_COMMANDS = [
     secretHash: z.string().max(128),
     peerId,
     /** The key under which a recovered cluster knows this host. It has signed the way to `peerId`. */
-    formerPeerId: peerId.optional(),
+    formerPeerId: since(4, 'refuse', peerId.optional()),
     uid,
     name: nameSchema,
     addresses,
@@ -56,15 +57,15 @@ export const HOST_COMMANDS = [
     type: z.literal('hostReachable'),
     hostId,
     reachable: z.boolean(),
-    trouble: hostTroubleSchema.optional(),
-    inOutage: z.literal(true).optional(),
+    trouble: since(6, 'omit', hostTroubleSchema.optional()),
+    inOutage: since(6, 'omit', z.literal(true).optional()),
   }),
   /** The host asks for a restart lease: its n3xd is about to stop for a planned restart, unless there is another `cause`. */
   z.strictObject({
     type: z.literal('hostRestarting'),
     hostId,
     bootId: z.string().min(1).max(64),
-    cause: restartCauseSchema.optional(),
+    cause: since(6, 'omit', restartCauseSchema.optional()),
   }),
   /**
    * The restart lease that was promised at `index` is over. `back`: the host has armed its dead-man's switch for a
@@ -75,7 +76,7 @@ export const HOST_COMMANDS = [
     type: z.literal('hostRestartOver'),
     hostId,
     index: z.int().min(1),
-    cause: z.enum(['back', 'overdue', 'off']),
+    cause: since(6, 'refuse', z.enum(['back', 'overdue', 'off']), ['off']),
   }),
   /** Changes the settings of a host. A null label removes one that was set through the API. */
   z.strictObject({
@@ -93,7 +94,7 @@ export const HOST_COMMANDS = [
     mode: drainModeSchema,
     parallel: drainParallelSchema,
     deadlineMs: z.number().optional(),
-    isOff: z.literal(true).optional(),
+    isOff: since(6, 'omit', z.literal(true).optional()),
   }),
   /** Ends a drain, and lets the host take VMs again. */
   z.strictObject({ type: z.literal('hostUndrain'), name: nameSchema }),
@@ -120,7 +121,7 @@ export const HOST_COMMANDS = [
     name: nameSchema,
     force: z.boolean(),
     /** Also revokes everything that it may have seen. It may have left already. */
-    compromised: z.literal(true).optional(),
+    compromised: since(4, 'refuse', z.literal(true).optional()),
   }),
   /** Replaces the power method of a host. Null deletes it. */
   z.strictObject({ type: z.literal('hostPowerMethod'), name: nameSchema, method: powerMethodSchema.nullable() }),

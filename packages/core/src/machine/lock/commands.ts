@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { lockHolderSchema, lockReasonSchema, lockSlotsSchema, lockTtlSchema } from '../../model/lock.ts';
 import { nameSchema } from '../../model/names.ts';
+import { since } from '../../model/since.ts';
 import { hostId } from '../command-fields.ts';
 
 const lockToken = z.int().min(1);
@@ -20,7 +21,7 @@ export const LOCK_COMMANDS = [
     /** Whether to queue when no slot is free. */
     wait: z.boolean(),
     /** The member that will be away from service under this claim. It never queues, and must be one to spare. */
-    hostId: hostId.optional(),
+    hostId: since(3, 'refuse', hostId.optional()),
   }),
   /** `token` is the fencing token or the ticket of the claim. A waiting claim has only a ticket. */
   z.strictObject({ type: z.literal('lockRenew'), name: nameSchema, holder: lockHolderSchema, token: lockToken }),

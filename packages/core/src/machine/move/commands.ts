@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { liveProgressSchema, MOVE_WISHES } from '../../model/live.ts';
 import { moveCauseSchema, TOGETHER_MAX } from '../../model/move.ts';
+import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { volumeUidSchema } from '../../model/volume.ts';
 import { weighingSchema } from '../../model/weighing.ts';
@@ -52,7 +53,7 @@ export const MOVE_COMMANDS = [
     index: z.int(),
     failure: z.string().max(256).optional(),
     /** For a live move: the runner that it has. */
-    runner: z.string().max(512).optional(),
+    runner: since(6, 'omit', z.string().max(512).optional()),
   }),
   /** One of the two hosts of a live move reports progress, or ends the move with a failure. */
   z.strictObject({

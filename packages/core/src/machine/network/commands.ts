@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
-import { networkChangesSchema, networkSpecSchema } from '../../model/network.ts';
+import { networkChangesSchema, networkSpecSchema, shapeNameSchema } from '../../model/network.ts';
 import { linkFiguresSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/shaping.ts';
 import { seenAddressSchema } from '../../model/vm-address.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
@@ -27,7 +27,7 @@ export const NETWORK_COMMANDS = [
   /** Every host gets an address on the network, and addresses of former hosts become free. Only with `link`. */
   z.strictObject({ type: z.literal('networkHosts'), name: nameSchema, createdIndex: z.int().min(1) }),
   /** Gives the links of a VM a profile. With null they follow their networks again. */
-  z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: nameSchema.nullable() }),
+  z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: shapeNameSchema.nullable() }),
   /** Changes nothing if the profile exists with the same figures. */
   z.strictObject({ type: z.literal('linkProfileCreate'), name: nameSchema, links: linkFiguresSchema }),
   /** Refused while it is in use. */

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { strategySchema } from '../../model/placement.ts';
 import { approvedSchema, quotaChangesSchema, quotasSchema } from '../../model/project.ts';
+import { since } from '../../model/since.ts';
 import { projectNameSchema } from '../../model/vm-name.ts';
 
 /** Commands about projects. */
@@ -22,8 +23,8 @@ export const PROJECT_COMMANDS = [
     name: projectNameSchema,
     quotas: quotaChangesSchema,
     strategy: strategySchema.nullable().optional(),
-    approve: approvedSchema.optional(),
-    withdraw: approvedSchema.optional(),
+    approve: since(4, 'refuse', approvedSchema.optional()),
+    withdraw: since(4, 'refuse', approvedSchema.optional()),
     ifModifiedIndex: z.int().optional(),
   }),
   /** Refused while the project has VMs or volumes. */

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { flakeRefSchema, labelsSchema, nameSchema } from '../../model/names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../../model/rollout.ts';
 import { rolloutWaySchema, systemPathSchema } from '../../model/rollout-host.ts';
+import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
@@ -40,7 +41,7 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
     message,
     interrupted: z.literal(true).optional(),
     /** The host has kept its new system, and its hook has failed. */
-    ill: z.literal(true).optional(),
+    ill: since(6, 'omit', z.literal(true).optional()),
   }),
   /** The host has the new system, and does not pass its checks any more. */
   z.strictObject({ type: z.literal('ill'), message }),
@@ -59,18 +60,22 @@ export const rolloutControlSchema = z.discriminatedUnion('type', [
   /** Hosts have failed, so a user must decide. `failures`: how many. */
   z.strictObject({ type: z.literal('pause'), message }),
   /** The only voter is next, so its vote should move. */
-  z.strictObject({ type: z.literal('yield'), hostId }),
+  since(6, 'refuse', z.strictObject({ type: z.literal('yield'), hostId })),
   /** Moves a VM to a host that has rebooted. */
-  z.strictObject({ type: z.literal('send'), hostId, name: vmNameSchema, uid, epoch }),
+  since(6, 'refuse', z.strictObject({ type: z.literal('send'), hostId, name: vmNameSchema, uid, epoch })),
   /** The VMs of a host that has rebooted are ready, and have returned as far as they will. */
-  z.strictObject({ type: z.literal('settle'), hostId }),
+  since(6, 'refuse', z.strictObject({ type: z.literal('settle'), hostId })),
   /** `vms` are not ready in time, or a set keeps `hostId` from rebooting. A user must decide. */
-  z.strictObject({
-    type: z.literal('overdue'),
-    vms: z.array(vmNameSchema).max(OVERDUE_MAX),
-    hostId: hostId.optional(),
-    message,
-  }),
+  since(
+    6,
+    'refuse',
+    z.strictObject({
+      type: z.literal('overdue'),
+      vms: z.array(vmNameSchema).max(OVERDUE_MAX),
+      hostId: hostId.optional(),
+      message,
+    }),
+  ),
   /** All hosts are through. */
   z.strictObject({ type: z.literal('finish') }),
 ]);

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { REPLICAS_MAX } from '../../model/protection.ts';
+import { since } from '../../model/since.ts';
 import { momentSchema } from '../../model/snapshot.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { snapshotIdSchema, volumeUidSchema } from '../../model/volume.ts';
@@ -70,10 +71,14 @@ export const SNAPSHOT_COMMANDS = [
     hostId,
     id,
     moment: momentSchema,
-    used: z
-      .array(z.strictObject({ uid: volumeUidSchema, mib: z.int().min(0) }))
-      .max(16)
-      .optional(),
+    used: since(
+      6,
+      'omit',
+      z
+        .array(z.strictObject({ uid: volumeUidSchema, mib: z.int().min(0) }))
+        .max(16)
+        .optional(),
+    ),
   }),
   /** The host cannot take a snapshot. */
   z.strictObject({ type: z.literal('snapshotFailed'), hostId, id, failure: z.string().max(256) }),
@@ -85,7 +90,7 @@ export const SNAPSHOT_COMMANDS = [
     since: z.int().min(1),
     problem: z.string().max(256).optional(),
     /** Set when the problem is a lack of room. */
-    isFull: z.literal(true).optional(),
+    isFull: since(6, 'omit', z.literal(true).optional()),
   }),
   /** A holder has lost sight of a snapshot, or has found it again. */
   z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),

@@ -1,6 +1,7 @@
 /** Commands about VMs. */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
+import { since } from '../../model/since.ts';
 import { powerSchema, vmSpecSchema, vmStatusSchema } from '../../model/vm.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { snapshotIdSchema } from '../../model/volume.ts';
@@ -47,7 +48,7 @@ export const VM_COMMANDS = [
     /** Build again even if the spec is unchanged, since the flake's inputs may have moved. */
     rebuild: z.boolean(),
     /** Starts or stops the VM in the same step. */
-    power: powerSchema.optional(),
+    power: since(4, 'refuse', powerSchema.optional()),
     ifModifiedIndex: z.int().optional(),
     /** Like `ifModifiedIndex`, but ignores reports of hosts. */
     ifGeneration: z.int().optional(),
@@ -116,7 +117,7 @@ export const VM_COMMANDS = [
     epoch,
     term: z.int().min(1),
     /** The grace that the leader has waited for. Absent: any grace counts. */
-    graceSeconds: z.int().min(0).optional(),
+    graceSeconds: since(6, 'omit', z.int().min(0).optional()),
   }),
   /** A host reports the state of its VMs. */
   z.strictObject({ type: z.literal('vmReport'), hostId, reports: z.array(vmReportSchema).min(1).max(256) }),
