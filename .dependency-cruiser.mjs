@@ -117,7 +117,7 @@ export default {
           '^packages/web/',
           '^packages/core/src/api/key-text\\.ts$',
           'node_modules/(preact|uplot|@xterm|@novnc)/',
-          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|boot-limits|image-names|screen|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
+          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|boot-limits|hardware-revision|image-names|screen|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
           '^packages/cli/src/(client/(operations|operation-paths)|commands/manual/search|output/(age|control-filter|host-absence|machine-text|move-text|standby-text|work))\\.ts$',
         ],
       },

@@ -81,8 +81,12 @@ if [ -n "$hook" ]; then
   add_program "$agent" qemu-ga
   install -m 755 "$hook" $root/etc/freeze-hook
 fi
-# Devices and folders from n3x are on PCI.
-case " $* " in *" -readconfig "*) drivers='virtiofs xhci-pci' no_pci= ;; *) drivers= no_pci=pci=off ;; esac
+# Devices, folders and the balloon from n3x are on PCI. A scan of that bus slows an emulated boot.
+case " $* "@kernelParams@" " in
+  *" -readconfig "*) drivers='virtiofs xhci-pci virtio_balloon' no_pci= ;;
+  *" tiny.pci "*) drivers=virtio_balloon no_pci= ;;
+  *) drivers= no_pci=pci=off ;;
+esac
 [ @arch@ = x86_64 ] || drivers="$drivers gpio_keys crc32c_generic ext4"
 order=
 if [ -r "$modules/modules.dep" ]; then

@@ -1,5 +1,6 @@
 /** Every flag of a VM: its help, its place in a spec, its parser, and the word that removes it. A new flag is one row. */
 import { DISK_BUSES, FIRMWARES, GUEST_SYSTEMS, NIC_MODELS } from '@n3x/core/model/boot-limits';
+import { DISK_CACHES, FIRST_HARDWARE, NET_QUEUES_MAX, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
 import { parseBootOrder, parsePasswordHash } from './boot.ts';
 import { FAILOVER_MODES, HYPERVISORS, PROBE_FORMS, RESTART_POLICIES, STRATEGIES, SYSTEMS } from './choices.ts';
 import { parseSeconds } from './duration.ts';
@@ -145,6 +146,23 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     ),
     flag('--disk-bus <bus>', 'bus of its disks (default: virtio)').sets('boot', 'diskBus', oneOf(DISK_BUSES)),
     flag('--nic <model>', 'model of its network cards (default: virtio)').sets('boot', 'nic', oneOf(NIC_MODELS)),
+    flag('--net-queues <n>', 'queues of each network card (default: one for each vCPU, up to 8)')
+      .sets('boot', 'netQueues', whole(1, NET_QUEUES_MAX))
+      .removedBy('default'),
+  ].map((row) => row.ofGuest()),
+  'Hardware, with qemu:': [
+    flag('--hardware <revision>', `revision of its virtual hardware (new VMs: ${NEWEST_HARDWARE})`)
+      .sets('source', 'hardware', whole(FIRST_HARDWARE, NEWEST_HARDWARE))
+      .removedBy('default'),
+    flag('--disk-cache <mode>', "writeback uses the host's page cache (default: none, which is direct I/O)")
+      .sets('source', 'diskCache', oneOf(DISK_CACHES))
+      .removedBy('default'),
+    flag('--disk-rate <size>', 'most data that all its volumes read and write in a second, for example 100M')
+      .sets('source', 'diskMibPerSecond', one(parseSize))
+      .removedBy('none'),
+    flag('--disk-iops <n>', 'most reads and writes of all its volumes in a second')
+      .sets('source', 'diskIops', whole(1, 10_000_000))
+      .removedBy('none'),
   ].map((row) => row.ofGuest()),
   'Network:': [
     flag(

@@ -1,6 +1,7 @@
 /** The machine of a VM in words. The web page shows them too. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { Boot } from '@n3x/core/model/boot';
+import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
 
 /** The name of each firmware. */
 export const FIRMWARE_NAMES = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' } as const;
@@ -20,6 +21,31 @@ export function machineFields({ identity }: VmView, boot: Boot): [string, string
         : 'off',
     ],
   ];
+}
+
+const IO_NAMES = { 'direct-io': 'direct I/O', io_uring: 'io_uring', iothread: 'I/O thread', 'vhost-net': 'vhost-net' };
+
+/** The fields of `vm show` for the hardware of a guest on QEMU, and for how its host serves that. */
+export function hardwareFields(vm: VmView): [string, string][] {
+  const { source } = vm.spec;
+  if (source.kind !== 'inline' || source.hypervisor !== 'qemu') return [];
+  const { diskCache, diskMibPerSecond, diskIops, boot } = source;
+  const revision = hardwareOf(vm);
+  const upgrade = ` (\`n3xctl vm update ${vm.name} --hardware ${NEWEST_HARDWARE}\` upgrades it)`;
+  const settings = [
+    `revision ${revision}${revision < NEWEST_HARDWARE ? upgrade : ''}`,
+    diskCache && `disk cache ${diskCache}`,
+    diskMibPerSecond && `at most ${diskMibPerSecond} MiB/s`,
+    diskIops && `at most ${diskIops} IOPS`,
+    boot?.netQueues && `network queues: ${boot.netQueues}`,
+  ];
+  const { uses = [], fallbacks = [] } = vm.status.io ?? {};
+  const fields: [string, string][] = [
+    ['Hardware', settings.filter(Boolean).join(', ')],
+    ['Runs with', uses.map((one) => IO_NAMES[one]).join(', ')],
+    ['Slower I/O', fallbacks.join('; ')],
+  ];
+  return fields.filter(([, text]) => text !== '');
 }
 
 /** Whether `vm import` has made the image. It deletes such an image once the disk exists. */

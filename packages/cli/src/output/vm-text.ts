@@ -13,7 +13,7 @@ import { annotationFields } from './annotation-fields.ts';
 import { backupFields } from './backup-text.ts';
 import { filesText, keysText, sourceText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
-import { machineFields } from './machine-text.ts';
+import { hardwareFields, machineFields } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
 import { moveFields } from './move-text.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
@@ -163,6 +163,7 @@ function inlineFields(vm: VmView): (readonly [string, string])[] {
     ...(source.boot === undefined
       ? [['Files', filesText(source, `\`n3xctl volume create ${vm.name} root:SIZE:/\``)] as const]
       : machineFields(vm, source.boot)),
+    ...hardwareFields(vm).map(([name, text]) => [name, printable(text)] as const),
     ...builtFrom(vm),
     ...(vm.stateVersion === undefined ? [] : [['State version', vm.stateVersion] as const]),
     ...source.modules.map((module): readonly [string, string] => [

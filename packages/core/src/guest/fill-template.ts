@@ -5,6 +5,7 @@
  */
 import { localName } from '../model/vm-name.ts';
 import { type FlakeInput, inlineOf } from './flake-writer.ts';
+import { bootableMemoryMib } from './hardware.ts';
 import { backend, interfaceFiles, openMacvtaps, type Port, portsOf } from './interfaces.ts';
 import { nixString, nixValue } from './nix-text.ts';
 import type { RunnerNotes } from './runner-modules.ts';
@@ -77,7 +78,7 @@ function replacer({ name, uid, spec, allocation }: FlakeInput): (text: string) =
     [PLACEHOLDERS.uid, uid],
     [PLACEHOLDERS.machineId, machineId],
     [PLACEHOLDERS.machineId.replaceAll('-', ''), machineId.replaceAll('-', '')],
-    [String(PLACEHOLDERS.memoryMib), String(spec.memoryMib)],
+    [String(PLACEHOLDERS.memoryMib), String(bootableMemoryMib(spec))],
     [String(PLACEHOLDERS.vcpu), String(spec.vcpu)],
     [String(PLACEHOLDERS.cid), String(allocation.cid)],
   ]);

@@ -8,6 +8,7 @@
 import { assert } from '../base/assert.ts';
 import { usedDevices } from '../model/device-uses.ts';
 import { emulatedOn } from '../model/emulation.ts';
+import { FIRST_HARDWARE, hardwareOf } from '../model/hardware-revision.ts';
 import type { NixSystem } from '../model/names.ts';
 import {
   type Allocation,
@@ -20,6 +21,7 @@ import {
 import { localName } from '../model/vm-name.ts';
 import { type AttachedVolume, fileSystemLabel } from '../model/volume.ts';
 import { devicesModule } from './devices.ts';
+import { bootableMemoryMib, FIRECRACKER_MODULE, HARDWARE_MODULE } from './hardware.ts';
 import { HYPERVISOR_SUPPORT, hasRoomForSettings } from './hypervisor-support.ts';
 import { LOGIN_MODULE } from './login.ts';
 import { routeCommands } from './network.ts';
@@ -53,6 +55,8 @@ export interface FlakeInput {
   readonly microvm: string;
   /** NixOS's `system.stateVersion`, unless a module sets it. Default: the release of nixpkgs. */
   readonly stateVersion?: string | undefined;
+  /** The hardware revision that the VM was created with. */
+  readonly hardware?: number | undefined;
 }
 
 /** A flake as files. */
@@ -96,6 +100,10 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     file('settings', SETTINGS_MODULE),
     file('live', LIVE_MODULE),
     ...(isEmulated ? [file('emulation', EMULATION_MODULE, `inputs.nixpkgs.legacyPackages.${input.system}`)] : []),
+    ...(source.hypervisor === 'qemu' && hardwareOf(input) !== FIRST_HARDWARE
+      ? [file('hardware', HARDWARE_MODULE)]
+      : []),
+    ...(source.hypervisor === 'firecracker' ? [file('firecracker', FIRECRACKER_MODULE)] : []),
     lastingOptions(input),
     portsOfFirewalld(source),
     ...(routes.length === 0 ? [] : [afterTapUp(routes)]),
@@ -187,7 +195,7 @@ function microvmOptions({ name, uid, spec, allocation }: FlakeInput): NixValue {
   return {
     hypervisor,
     vcpu: spec.vcpu,
-    mem: spec.memoryMib,
+    mem: bootableMemoryMib(spec),
     interfaces: source.interfaces.map((entry, index) => ({
       type: entry.type,
       id: allocated(allocation.interfaceNames, index),

@@ -56,15 +56,20 @@ t.test('what one should know', async (t) => {
   t.match(notes('firecracker'), [/shut down on n2: each stop/]);
   t.match(notes('firecracker', [arm]), [/shut down: each stop/]);
   t.same(hypervisorNotes(spec({ hypervisor: 'firecracker' }, { placement: { host: 'n1' } }), [x86, arm]), []);
-  t.match(hypervisorNotes(spec({}, { memoryMib: 2048 }), []), [/exactly 2G.*2049M/]);
-  t.same(hypervisorNotes(spec({}, { memoryMib: 2049 }), []), []);
-  t.same(hypervisorNotes(spec({ hypervisor: 'cloud-hypervisor' }, { memoryMib: 2048 }), []), []);
   const bridged = spec({ interfaces: [{ type: 'bridge', bridge: 'br0' }] });
-  t.match(hypervisorNotes(bridged, [x86, arm]), [/bridge need qemu-bridge-helper, which is missing on n2$/]);
+  t.match(hypervisorNotes(bridged, [x86, arm]), [
+    /bridge need a setuid qemu-bridge-helper, which is missing on n1, n2$/,
+  ]);
   const helped = { name: 'n3', facts: sampleFacts({ features: ['bridge-helper'] }) };
-  t.same(hypervisorNotes(bridged, [x86, helped]), []);
+  t.same(hypervisorNotes(bridged, [helped]), []);
   const notified = spec({ hypervisor: 'cloud-hypervisor' }, { readiness: { type: 'notify' } });
   t.match(hypervisorNotes(notified, [x86, helped]), [
     /notify needs microvm.nix's host module, which is missing on n3$/,
   ]);
+});
+
+t.test('firecracker takes at most 32 vCPUs', async (t) => {
+  const problems = (vcpu: number) => findImpossible(spec({ hypervisor: 'firecracker' }, { vcpu }));
+  t.same(problems(32), []);
+  t.same(problems(33), ['firecracker supports at most 32 vCPUs, but the VM has 33']);
 });

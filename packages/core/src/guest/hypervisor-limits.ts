@@ -10,8 +10,6 @@ import { HYPERVISOR_SUPPORT } from './hypervisor-support.ts';
 
 /** microvm.nix finds the disk with the guest's store by this label (nixos-modules/microvm/mounts.nix). */
 const STORE_LABEL = 'nix-store';
-/** QEMU guests with exactly this memory, in MiB, hang while they boot on some hosts (microvm.nix, issue 171). */
-const QEMU_HANGS_MIB = 2048;
 /** Hosts named in one note. */
 const NAMED_HOSTS = 4;
 
@@ -20,7 +18,7 @@ export function findImpossible(spec: VmSpec): string[] {
   const { source } = spec;
   if (source.kind !== 'inline') return [];
   const { hypervisor, volumes, interfaces } = source;
-  const { volumes: volumesMax, interfacesMax, slots, notify } = HYPERVISOR_SUPPORT[hypervisor];
+  const { volumes: volumesMax, interfacesMax, slots, notify, vcpuMax } = HYPERVISOR_SUPPORT[hypervisor];
   const found = findUnsupported(spec);
   for (const { name, fsType } of volumes) {
     if (fileSystemLabel(name, fsType) !== STORE_LABEL) continue;
@@ -36,6 +34,9 @@ export function findImpossible(spec: VmSpec): string[] {
     found.push(
       `${hypervisor} supports at most ${interfacesMax} network interfaces, but the VM has ${interfaces.length}`,
     );
+  }
+  if (vcpuMax !== undefined && spec.vcpu > vcpuMax) {
+    found.push(`${hypervisor} supports at most ${vcpuMax} vCPUs, but the VM has ${spec.vcpu}`);
   }
   const devices = volumes.length + interfaces.length;
   if (slots !== undefined && devices > slots.max && spec.placement.system !== otherThan(slots.system)) {
@@ -88,15 +89,11 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
       `the guest gets ${bare.join(', ')} as a disk that is not mounted: a mount point changes that (NAME:SIZE:/PATH)`,
     );
   }
-  if (hypervisor === 'qemu' && spec.memoryMib === QEMU_HANGS_MIB && boot === undefined) {
-    notes.push('on some hosts QEMU hangs with exactly 2G of memory: if the guest does not boot, give it 2049M');
-  }
   const without = (...features: string[]) =>
     candidates.filter(({ facts }) => !features.some((feature) => facts?.features.includes(feature)));
-  // microvm.nix's host module installs the helper, and so does n3x's own module.
-  const bridgeless = without('bridge-helper', 'microvm');
+  const bridgeless = without('bridge-helper');
   if (interfaces.some(({ type }) => type === 'bridge') && bridgeless.length > 0) {
-    notes.push(`interfaces of type bridge need qemu-bridge-helper, which is missing on ${named(bridgeless)}`);
+    notes.push(`interfaces of type bridge need a setuid qemu-bridge-helper, which is missing on ${named(bridgeless)}`);
   }
   const slow = boot === undefined ? [] : without('kvm');
   if (slow.length > 0) notes.push(`there is no KVM on ${named(slow)}, so the guest is emulated there, and very slow`);

@@ -18,6 +18,8 @@ interface Support {
   readonly notify: boolean;
   /** Its guests boot with NixOS's scripted initrd, because microvm.nix cannot use the one with systemd there. */
   readonly scriptedInitrd?: true;
+  /** Most vCPUs. */
+  readonly vcpuMax?: number;
   /** Most volumes, not counting the guest's store. */
   readonly volumes?: number;
   /** Most network interfaces. */
@@ -42,6 +44,7 @@ export const HYPERVISOR_SUPPORT: Readonly<Record<Hypervisor, Support>> = {
   },
   firecracker: {
     interfaces: ['tap'],
+    vcpuMax: 32,
     // Its shutdown request (SendCtrlAltDel) needs a keyboard controller, which only x86 has.
     ...{ vsock: true, volumeSerial: false, shutdown: ['x86_64-linux'], notify: false },
   },

@@ -6,6 +6,9 @@ import type { RunnerNotes } from './runner-modules.ts';
 
 type Wired = Pick<FlakeInput, 'spec' | 'allocation'>;
 
+/** Connects QEMU to bridges. Runners name the path that it has on NixOS. */
+export const BRIDGE_HELPER = '/run/wrappers/bin/qemu-bridge-helper';
+
 /** File descriptors of macvtaps begin after the standard streams. */
 const FIRST_FD = 3;
 
@@ -46,7 +49,7 @@ export function backend(port: Port, input: Wired, queues: number): string {
       return `user,id=${id}${forwards.join('')}`;
     }
     case 'bridge':
-      return `bridge,id=${id},br=${port.bridge},helper=/run/wrappers/bin/qemu-bridge-helper`;
+      return `bridge,id=${id},br=${port.bridge},helper=${BRIDGE_HELPER}`;
     case 'tap':
       return `tap,id=${id},ifname=${id},script=no,downscript=no${queues > 1 ? `,queues=${queues}` : ''}`;
     case 'macvtap':

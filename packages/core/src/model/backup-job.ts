@@ -7,6 +7,7 @@ import { protectionSchema } from './protection.ts';
 import { consistencySchema } from './snapshot.ts';
 import { VOLUMES_MAX, vmSpecSchema } from './vm.ts';
 import { backupIdSchema } from './vm-backups.ts';
+import { hardwareRevisionSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema } from './volume.ts';
 
@@ -18,6 +19,8 @@ const savedFields = {
   pins: z.array(pinSchema).max(32),
   /** Its data has the formats of this release of NixOS. */
   stateVersion: stateVersionSchema.optional(),
+  /** The hardware revision that the VM was created with. */
+  hardware: hardwareRevisionSchema.optional(),
   /** Of a VM that boots its own system. */
   identity: bootIdentitySchema.optional(),
   /** The volumes that had settings of their own. A restore names them, and does not apply them. */

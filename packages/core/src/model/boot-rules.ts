@@ -41,6 +41,8 @@ function* ofDevices({ volumes, interfaces }: InlineSource, boot: Boot): Generato
   }
   if (interfaces.filter(({ type }) => type === 'macvtap').length > MACVTAPS_MAX)
     yield `it can have ${MACVTAPS_MAX} interfaces of type macvtap: use a bridge for the others`;
+  if ((boot.netQueues ?? 1) > 1 && (boot.nic !== 'virtio' || interfaces.some(({ type }) => type !== 'tap')))
+    yield 'only virtio cards on taps have several queues: use --nic virtio and networks of n3x, or leave out --net-queues';
   if (new Set(boot.order).size < boot.order.length) yield 'its boot order has a device twice: name each once';
   if (boot.order.includes('net') && interfaces.length === 0)
     yield 'it cannot boot from the network without an interface: add --net';
@@ -50,6 +52,9 @@ function* ofDevices({ volumes, interfaces }: InlineSource, boot: Boot): Generato
 function* problems(source: InlineSource): Generator<string> {
   const { boot, volumes, hypervisor, modules, nixpkgs, microvm, sshKeys } = source;
   for (const volume of volumes) yield* ofVolume(volume, boot);
+  const { hardware, diskCache, diskMibPerSecond, diskIops } = source;
+  if (hypervisor !== 'qemu' && (hardware ?? diskCache ?? diskMibPerSecond ?? diskIops) !== undefined)
+    yield `--hardware, --disk-cache, --disk-rate and --disk-iops need qemu: leave them out with ${hypervisor}`;
   if (boot === undefined) return;
   if (hypervisor !== 'qemu')
     yield `only qemu boots a system from an image, an ISO or the network: leave --hypervisor out`;

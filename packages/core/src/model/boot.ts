@@ -10,6 +10,8 @@ import {
   PASSWORD_HASH,
   USER_DATA_MAX,
 } from './boot-limits.ts';
+import { NET_QUEUES_MAX } from './hardware-revision.ts';
+import { since } from './since.ts';
 
 /** An image of the VM's project by its name there, or an entry of the catalogue such as `debian/13`. */
 export const imageRefSchema = z
@@ -40,6 +42,8 @@ export const bootSchema = z.strictObject({
   /** For the volumes that name no bus. */
   diskBus: diskBusSchema.default('virtio'),
   nic: z.enum(NIC_MODELS).default('virtio'),
+  /** The queues of each virtio card on a tap. Default: one for each vCPU, up to 8; with hardware revision 1, one. */
+  netQueues: since(7, 'refuse', z.int().min(1).max(NET_QUEUES_MAX)).optional(),
   /** The uuid in its SMBIOS tables. Default: its instance id. */
   uuid: z.guid().optional(),
   /** What the firmware tries. Disks come in the order of the volumes. */

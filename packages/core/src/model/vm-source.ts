@@ -10,6 +10,7 @@ import { since } from './since.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
 import { networkChoiceSchema } from './vm-address.ts';
+import { diskSettingFields, hardwareRevisionSchema } from './vm-io.ts';
 import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
 
 /** Hypervisors that microvm.nix supports on Linux. */
@@ -183,6 +184,9 @@ export const inlineSourceSchema = z
     /** Flake references that override those in the host's configuration. */
     nixpkgs: flakeRefSchema.optional(),
     microvm: flakeRefSchema.optional(),
+    /** The revision of its virtual hardware. Default: the one that the VM was created with. */
+    hardware: hardwareRevisionSchema.optional(),
+    ...diskSettingFields,
     /** Set if the guest boots its own system. The volumes of its firmware and TPM are added if they are missing. */
     boot: since(6, 'refuse', bootSchema.optional()),
   })

@@ -18,6 +18,7 @@ import { since } from './since.ts';
 import { standbyHostsSchema } from './standby.ts';
 import { allocatedAddressSchema, seenAddressSchema } from './vm-address.ts';
 import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
+import { hardwareRevisionSchema, vmIoSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX, type Volume } from './vm-source.ts';
 import { vmVolumeSchema } from './volume.ts';
@@ -178,6 +179,8 @@ export const vmStatusSchema = z.strictObject({
   halt: haltSchema.optional(),
   /** Set when its last stop on this host had to kill it. */
   killed: since(6, 'omit', killedSchema.optional()),
+  /** How its host serves the disks and network cards of its process. */
+  io: since(7, 'omit', vmIoSchema).optional(),
   /** Set while it has a process that can move live. */
   bootState: since(6, 'omit', bootStateSchema.optional()),
 });
@@ -271,6 +274,8 @@ export const vmSchema = z.strictObject({
   revisions: z.array(pastRevisionSchema).max(REVISIONS_MAX).optional(),
   /** NixOS's `system.stateVersion` of a guest that n3x describes. Its first build or its backup sets it. */
   stateVersion: stateVersionSchema.optional(),
+  /** The hardware revision that it was created with; the first when absent. Its spec may name another. */
+  hardware: hardwareRevisionSchema.optional(),
   /** Of a VM that boots its own system. */
   identity: bootIdentitySchema.optional(),
   /** Generation at which the cluster last changed its host ports. Older builds forward the old ports. */

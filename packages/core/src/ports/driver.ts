@@ -12,6 +12,7 @@ import type { BootState } from '../model/live.ts';
 import type { Evaluated } from '../model/revision.ts';
 import type { Allocation, InlineSource, Power, VmSpec } from '../model/vm.ts';
 import type { SeenAddress } from '../model/vm-address.ts';
+import type { VmIo } from '../model/vm-io.ts';
 import type { Need } from '../model/vm-pins.ts';
 import type { AttachedVolume } from '../model/volume.ts';
 import type { Incoming, LiveAction, Transfer } from './live.ts';
@@ -64,6 +65,8 @@ export interface DriverVm {
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
   readonly stateVersion?: string;
+  /** The hardware revision that it was created with; see `hardwareOf`. */
+  readonly hardware?: number;
   /** For the runner and the seed that n3x writes. */
   readonly identity?: BootIdentity;
   /** Whether its guest must stop executing when the host's dead-man's switch fires. */
@@ -216,6 +219,8 @@ export interface ObservedVm {
   /** Set while it has a process that can move live. */
   readonly bootState?: BootState;
   readonly transfer?: Transfer;
+  /** How this host serves the disks and network cards of its process. */
+  readonly io?: VmIo;
 }
 
 /** How a process exited. `atMs` counts as in {@link ObservedVm}. */

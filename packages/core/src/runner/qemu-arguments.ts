@@ -4,14 +4,16 @@
  */
 
 import { DEVICES_FILE, sharedMemory } from '../guest/devices.ts';
+import { BALLOON } from '../guest/hardware.ts';
 import { backend, type Port } from '../guest/interfaces.ts';
 import { SECRETS_DISK } from '../guest/secrets.ts';
 import type { Boot } from '../model/boot.ts';
 import { CDROMS, EFI_VOLUME, isMachineVolume, VARIABLES_BYTES } from '../model/boot-limits.ts';
 import { usedDevices } from '../model/device-uses.ts';
+import { FIRST_HARDWARE } from '../model/hardware-revision.ts';
 import { diskSerial } from '../model/hot-plug.ts';
 import { machineIdOf } from '../model/machine-id.ts';
-import { chipsetOf } from '../model/qemu.ts';
+import { chipsetOf, versionRank } from '../model/qemu.ts';
 import type { Allocation, InlineSource, VmSpec, Volume } from '../model/vm.ts';
 
 /** A VM with all that the cluster has decided about its machine. */
@@ -22,6 +24,8 @@ export interface Machine {
   readonly boot: Boot;
   readonly allocation: Allocation;
   readonly machineType: string;
+  /** Its hardware revision. */
+  readonly hardware: number;
   readonly instanceId: string;
   readonly isClone?: boolean;
 }
@@ -43,9 +47,29 @@ const SLOTS = {
   seed: 10,
   secrets: 11,
   vsock: 12,
+  balloon: 27,
+  watchdog: 28,
   late: 30,
   nics: 18,
 };
+
+/** The id of the thread that serves the disks on virtio and SCSI. */
+export const IO_THREAD = 'n3x-io';
+/** The id of the device by which a guest learns that its disks were restored or copied. Each start sets its value. */
+export const GENERATION_DEVICE = 'generation';
+/** Each queue takes a thread of the host, and more of them help only routers. */
+const DEFAULT_QUEUES_MAX = 8;
+
+/** Options that the first hardware revision lacks. */
+function later({ hardware }: Machine, options: string): string {
+  return hardware === FIRST_HARDWARE ? '' : options;
+}
+
+/** The queues of each card on a tap. */
+export function tapQueues({ boot, spec, hardware }: Machine): number {
+  const hasSeveral = hardware !== FIRST_HARDWARE && boot.nic === 'virtio';
+  return boot.netQueues ?? (hasSeveral ? Math.min(spec.vcpu, DEFAULT_QUEUES_MAX) : 1);
+}
 
 function address(slot: number): string {
   return `addr=0x${slot.toString(16)}`;
@@ -73,7 +97,7 @@ function idePlace({ machineType }: Machine, place: number): string {
 function diskDevice(machine: Machine, bus: Boot['diskBus'], place: number): string {
   switch (bus) {
     case 'virtio':
-      return `virtio-blk-pci,${address(SLOTS.disks + Math.floor(place / 8))}.${place % 8},multifunction=on`;
+      return `virtio-blk-pci,${address(SLOTS.disks + Math.floor(place / 8))}.${place % 8},multifunction=on${later(machine, `,iothread=${IO_THREAD}`)}`;
     case 'scsi':
       return `scsi-hd,bus=scsi.0,scsi-id=${place}`;
     case 'sata':
@@ -95,16 +119,18 @@ type Device = { readonly id: string } & Readonly<Record<string, string>>;
 export function lateDisk(
   source: InlineSource,
   { uid, name }: { readonly uid: string; readonly name: string },
+  { options, hasIoThread }: { readonly options: readonly string[]; readonly hasIoThread: boolean },
 ): { drive: string; devices: Device[] } {
   const { serial = name, bus = source.boot?.diskBus } = disksOf(source).find((one) => one.name === name) ?? {};
   const disk = { id: `disk-${uid}`, drive: uid, serial };
-  const controller = { id: `scsi-${uid}`, driver: 'virtio-scsi-pci', bus: 'late' };
+  const onBridge = { bus: 'late', ...(hasIoThread && { iothread: IO_THREAD }) };
+  const controller = { id: `scsi-${uid}`, driver: 'virtio-scsi-pci', ...onBridge };
   return {
-    drive: driveOf(uid, name),
+    drive: [driveOf(uid, name), ...options].join(','),
     devices:
       bus === 'scsi'
         ? [controller, { ...disk, driver: 'scsi-hd', bus: `${controller.id}.0` }]
-        : [{ ...disk, driver: 'virtio-blk-pci', bus: 'late' }],
+        : [{ ...disk, driver: 'virtio-blk-pci', ...onBridge }],
   };
 }
 
@@ -113,9 +139,10 @@ function* drives(machine: Machine): Generator<QemuOption> {
   const used = { virtio: 0, scsi: 0, sata: 0, ide: 0 };
   for (const [at, { name, serial, bus = boot.diskBus }] of disksOf(source).entries()) {
     const place = used[bus]++;
-    if (place === 0 && bus === 'scsi') yield ['-device', `virtio-scsi-pci,id=scsi,${address(SLOTS.scsi)}`];
+    if (place === 0 && bus === 'scsi')
+      yield ['-device', `virtio-scsi-pci,id=scsi,${address(SLOTS.scsi)}${later(machine, `,iothread=${IO_THREAD}`)}`];
     if (place === 0 && bus === 'sata') yield ['-device', `ahci,id=sata,${address(SLOTS.sata)}`];
-    yield ['-drive', driveOf(`disk${at}`, name)];
+    yield ['-drive', `${driveOf(`disk${at}`, name)}${later(machine, ',cache.direct=on')}`];
     yield [
       '-device',
       `${diskDevice(machine, bus, place)},drive=disk${at},serial=${serial}${bootIndex(boot, 'disk', at)}`,
@@ -156,13 +183,30 @@ function* firmware({ firmware: kind, tpm }: Boot): Generator<QemuOption> {
   }
 }
 
-function* network({ boot, spec, allocation }: Machine, ports: readonly Port[]): Generator<QemuOption> {
+function virtioCardOptions(machine: Machine, position: number, queues: number): string {
+  const isSince = (version: string) => versionRank(machine.machineType) >= versionRank(version);
+  const mtu = machine.allocation.addresses?.find((one) => one.position === position)?.mtu;
+  const options = [
+    ',rx_queue_size=1024',
+    // Windows ignores the MTU that DHCP names.
+    mtu === undefined ? '' : `,host_mtu=${mtu}`,
+    // Older kernels of hosts lack these two features, and a guest that uses one could not move there.
+    isSince('7.2') ? ',queue_reset=off' : '',
+    isSince('10.2') ? ',host_tunnel=off' : '',
+  ];
+  return `${queues > 1 ? `,mq=on,vectors=${2 * queues + 2}` : ''}${later(machine, options.join(''))}`;
+}
+
+function* network(machine: Machine, ports: readonly Port[]): Generator<QemuOption> {
+  const { boot } = machine;
   const model = boot.nic === 'virtio' ? 'virtio-net-pci' : boot.nic;
   for (const [at, port] of ports.entries()) {
     // The card's ROM is iPXE. A guest must not boot what somebody on its network offers, unless its user wants that.
     const rom = bootIndex(boot, 'net', at) || ',romfile=';
-    yield ['-netdev', backend(port, { spec, allocation }, 1)];
-    yield ['-device', `${model},${address(SLOTS.nics + at)},netdev=${port.id},mac=${port.mac}${rom}`];
+    const queues = port.type === 'tap' ? tapQueues(machine) : 1;
+    const options = boot.nic === 'virtio' ? virtioCardOptions(machine, at, queues) : '';
+    yield ['-netdev', backend(port, machine, queues)];
+    yield ['-device', `${model},${address(SLOTS.nics + at)},netdev=${port.id},mac=${port.mac}${rom}${options}`];
   }
   if (boot.firmware !== 'bios' && !boot.order.includes('net')) {
     for (const family of ['IPv4', 'IPv6']) yield ['-fw_cfg', `name=opt/org.tianocore/${family}PXESupport,string=no`];
@@ -175,6 +219,20 @@ function* network({ boot, spec, allocation }: Machine, ports: readonly Port[]): 
 /** The device through which a host reaches ssh in a guest on a network that the host is not on. */
 export function vsockDevice({ allocation }: Machine): string {
   return `vhost-vsock-pci,${address(SLOTS.vsock)},guest-cid=${allocation.cid}`;
+}
+
+/** What hardware revision 2 adds beside the options of disks and cards. */
+function* laterDevices({ hardware, boot }: Machine): Generator<QemuOption> {
+  if (hardware === FIRST_HARDWARE) return;
+  yield ['-object', `iothread,id=${IO_THREAD}`];
+  yield ['-device', `${BALLOON},${address(SLOTS.balloon)}`];
+  yield ['-device', `vmgenid,id=${GENERATION_DEVICE}`];
+  // QEMU emulates this timer outside of the kernel, which is costly. Other systems may need it.
+  if (boot.os !== 'other') yield ['-machine', 'hpet=off'];
+  // Windows has no driver for it.
+  if (boot.os !== 'windows') yield ['-device', `i6300esb,${address(SLOTS.watchdog)}`];
+  // After a reset within QEMU, nobody would learn that the guest had hung.
+  yield ['-action', 'watchdog=pause'];
 }
 
 /** All arguments but those of the processor. */
@@ -210,6 +268,7 @@ export function qemuOptions(machine: Machine, ports: readonly Port[]): QemuOptio
     ['-device', `virtio-rng-pci,${address(SLOTS.rng)}`],
     // The root bus of q35 takes no device while the guest runs. With `shpc`, a firmware leaves room behind the bridge.
     ['-device', `pci-bridge,id=late,chassis_nr=30,shpc=on,${address(SLOTS.late)}`],
+    ...laterDevices(machine),
     ...firmware(boot),
     ...drives(machine),
     ...network(machine, ports),

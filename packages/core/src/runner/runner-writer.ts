@@ -7,8 +7,17 @@ import { devicesComment } from '../guest/devices.ts';
 import { interfaceFiles, openMacvtaps, portsOf } from '../guest/interfaces.ts';
 import { CDROMS, EFI_VOLUME, machineVolumes, TPM_VOLUME } from '../model/boot-limits.ts';
 import { usedDevices } from '../model/device-uses.ts';
+import { FIRST_HARDWARE } from '../model/hardware-revision.ts';
 import { START_ARGUMENTS } from '../model/live.ts';
-import { CONTROL_SOCKET, cdromNames, type Machine, qemuOptions, TPM_SOCKET, vsockDevice } from './qemu-arguments.ts';
+import {
+  CONTROL_SOCKET,
+  cdromNames,
+  type Machine,
+  qemuOptions,
+  TPM_SOCKET,
+  tapQueues,
+  vsockDevice,
+} from './qemu-arguments.ts';
 
 /** The file with {@link HostPrograms}, in the VM's state directory. Scripts that run as root never read it. */
 export const PROGRAMS_FILE = 'programs.env';
@@ -63,6 +72,9 @@ until socat -u /dev/null UNIX-CONNECT:${TPM_SOCKET} 2>/dev/null; do
 done
 `;
 
+/** Windows keeps its time by other clocks, so late ticks of this timer only cost work. */
+const DROP_LOST_TICKS = '[ "$accelerator" != kvm ] || set -- "$@" -global kvm-pit.lost_tick_policy=discard\n';
+
 /** Presses the power button. A guest that reboots does so inside QEMU, and uses up no restart. */
 const SHUTDOWN = `#!/bin/sh
 PATH=$PATH:${PATH}
@@ -90,6 +102,7 @@ export function writeRunner(machine: Machine): Record<string, string> {
     `if [ "$accelerator" = kvm ]; then cpu=host${boot.os === 'windows' ? HYPER_V : ''}; else cpu=max; fi\n`,
     'set -- -accel "$accelerator" -cpu "$cpu"\n',
     hasVsock ? `[ ! -w /dev/vhost-vsock ] || set -- "$@" -device ${vsockDevice(machine)}\n` : '',
+    boot.os === 'windows' && machine.hardware !== FIRST_HARDWARE ? DROP_LOST_TICKS : '',
     ...media,
     usedDevices(machine.spec).length === 0 ? '' : devicesComment(machine.spec),
     ...machineVolumes(boot).map(allocate),
@@ -103,6 +116,6 @@ export function writeRunner(machine: Machine): Record<string, string> {
     'bin/microvm-shutdown': SHUTDOWN,
     'share/microvm/hypervisor': 'qemu\n',
     ...(hasVsock && { 'share/microvm/vsock-cid': `${allocation.cid}\n` }),
-    ...interfaceFiles(ports, machine, 1, { shell: '/bin/sh', path: PATH }),
+    ...interfaceFiles(ports, machine, tapQueues(machine), { shell: '/bin/sh', path: PATH }),
   };
 }

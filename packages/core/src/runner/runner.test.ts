@@ -20,7 +20,16 @@ function machine(boot: object = {}, more: object = {}): Machine {
   const { source } = spec;
   if (source.kind !== 'inline' || source.boot === undefined) throw new Error('no machine');
   const allocation = { cid: 7, macs: ['02:6e:00:00:01:00'], interfaceNames: ['n3x1x0'], hostPorts: [] };
-  return { name: 'shop.no', spec, source, boot: source.boot, allocation, machineType: 'pc-q35-9.2', instanceId: 'i' };
+  return {
+    name: 'shop.no',
+    spec,
+    source,
+    boot: source.boot,
+    allocation,
+    machineType: 'pc-q35-9.2',
+    hardware: 2,
+    instanceId: 'i',
+  };
 }
 
 t.test('a machine gets its own volumes once, in the pool of its first disk', async (t) => {

@@ -8,7 +8,7 @@ import { machineIdOf } from '../model/machine-id.ts';
 import { localName } from '../model/vm-name.ts';
 import { disksOf, type Machine, SECRETS_SERIAL } from './qemu-arguments.ts';
 
-type Seeded = Omit<Machine, 'machineType'>;
+type Seeded = Omit<Machine, 'machineType' | 'hardware'>;
 
 const SETTINGS = {
   // `vm ssh` logs in as root.

@@ -107,6 +107,7 @@ async function create(
     ...(of && { of }),
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(machine && { identity: machine.identity }),
+    ...(manifest.hardware && { hardware: manifest.hardware }),
     ...(dataOnly && { dataOnly }),
     ...(leftOut.length > 0 && { leftOut }),
   };

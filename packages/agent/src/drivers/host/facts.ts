@@ -9,12 +9,11 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { readHostHardware } from './board.ts';
 import { readPci } from './hardware.ts';
+import { findBridgeHelper } from './io-support.ts';
 import { onPath } from './qemu.ts';
 
 const SYSTEMS: Readonly<Record<string, NixSystem>> = { x64: 'x86_64-linux', arm64: 'aarch64-linux' };
 const MIB = 1_048_576;
-/** Connects QEMU to bridges. The runners of microvm.nix call it by this path. */
-const BRIDGE_HELPER = '/run/wrappers/bin/qemu-bridge-helper';
 /** Unit files of the host's configuration, on NixOS and elsewhere. */
 const UNIT_FILES = ['/etc/systemd/system/microvm@.service', '/usr/lib/systemd/system/microvm@.service'];
 
@@ -68,7 +67,7 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
   const nix = await (input.exec ?? exec)([input.nixBinary, '--version'], { timeoutMs: 10_000 });
   // A timeout means that the machine is busy, not that Nix is missing.
   if (nix.code === 0 || nix.timedOut) features.push('nix');
-  if (await exists(BRIDGE_HELPER)) features.push('bridge-helper');
+  if ((await findBridgeHelper()) !== undefined) features.push('bridge-helper');
   if (await exists('/run/systemd/system')) features.push('systemd');
   if (input.nixos) features.push(NIXOS);
   if (await hasPrograms(['ip', 'bridge', 'nft', 'dnsmasq'])) features.push(NETWORKS);

@@ -2,6 +2,7 @@
 
 import { parseJson } from '@n3x/core/base/json';
 import { bootStateSchema } from '@n3x/core/model/live';
+import { vmIoSchema } from '@n3x/core/model/vm-io';
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
 import { z } from 'zod';
@@ -14,6 +15,7 @@ import type { Layout } from './layout.ts';
 export const LIVE_FILE = 'live.json';
 const fileSchema = z.object({
   bootState: bootStateSchema.optional(),
+  io: vmIoSchema.optional(),
   /** Only the daemon that began a transfer can go on with it. So for any other one it is broken. */
   transfer: z
     .object({ move: z.int(), side: z.enum(['sender', 'receiver']), phase: z.enum(['broken', 'resumed']) })
@@ -42,12 +44,13 @@ export async function observeLive(
   layout: Layout,
   name: string,
   pid: number | undefined,
-): Promise<Pick<ObservedVm, 'bootState' | 'transfer'>> {
-  const { bootState, transfer } = await readLive(layout, name);
+): Promise<Pick<ObservedVm, 'bootState' | 'transfer' | 'io'>> {
+  const { bootState, transfer, io } = await readLive(layout, name);
   const words = bootState && pid !== undefined ? await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8')) : undefined;
   const canMove = words?.includes(`\0unix:${MOVE_SOCKET},`) === true && !BOUND.test(words);
   return {
     ...(bootState && canMove && { bootState }),
+    ...(io && pid !== undefined && { io }),
     ...(transfer && { transfer: { ...transfer, problem: 'n3xd has restarted' } }),
   };
 }

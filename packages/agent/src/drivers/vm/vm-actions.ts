@@ -207,7 +207,8 @@ export class VmActions {
     const running = await supervisorOf(marker).inspect(name, marker);
     if (running === undefined) return;
     await volumes.attach(action, (image) => layout.path(name, image));
-    await (await import('./boot/plug.ts')).plugDisks(action, running.pid);
+    const support = await (await import('./start-io.ts')).volumeSupport(this.#context, name, action.volumes);
+    await (await import('./boot/plug.ts')).plugDisks(action, running.pid, support);
   }
 
   async #start(action: Extract<DriverAction, { type: 'start' }>, firings: number): Promise<void> {
@@ -244,6 +245,7 @@ export class VmActions {
   /** Gives a VM all that it needs beside its volumes, and launches it. */
   async #equip(action: Extract<DriverAction, { type: 'start' }>, runner: string, firings: number): Promise<void> {
     const { vm, cdroms = [] } = action;
+    await (await import('./start-io.ts')).prepareIo(this.#context, vm, runner);
     await attachSecrets(this.#context, vm);
     const boot = bootOf(vm.spec.source);
     if (boot !== undefined) await (await import('./boot/machines.ts')).prepareStart(this.#context, vm, boot);

@@ -120,6 +120,7 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
   if (startedAgain !== 0) status.startedAgain = startedAgain;
   if (halt !== undefined) status.halt = halt;
   if (own?.killed !== undefined) status.killed = own.killed;
+  if (own?.io !== undefined) status.io = own.io;
   if (own?.bootState !== undefined) status.bootState = own.bootState;
   return status;
 }

@@ -79,6 +79,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(vm.seenAddresses === undefined ? {} : { seenAddresses: vm.seenAddresses }),
     ...(vm.stateVersion === undefined ? {} : { stateVersion: vm.stateVersion }),
     ...(vm.identity === undefined ? {} : { identity: vm.identity }),
+    ...(vm.hardware === undefined ? {} : { hardware: vm.hardware }),
     ...known,
   };
 }

@@ -9,6 +9,7 @@ import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
 import { backupIdSchema } from '../../model/vm-backups.ts';
+import { hardwareRevisionSchema } from '../../model/vm-io.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { volumeSizeSchema } from '../../model/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
@@ -48,6 +49,8 @@ export const BACKUP_COMMANDS = [
     labels: z.array(nameSchema).max(VOLUMES_MAX),
     after: z.enum(['start', 'stay', 'test']),
     stateVersion: since(6, 'omit', stateVersionSchema.optional()),
+    /** Default: the first revision. */
+    hardware: hardwareRevisionSchema.optional(),
     /** Of a VM that boots its own system. */
     identity: since(6, 'refuse', bootIdentitySchema.optional()),
     /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */

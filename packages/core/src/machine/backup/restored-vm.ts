@@ -2,6 +2,7 @@
 
 import type { Manifest } from '../../model/backup-job.ts';
 import type { BootIdentity } from '../../model/boot.ts';
+import { FIRST_HARDWARE } from '../../model/hardware-revision.ts';
 import type { Host } from '../../model/host.ts';
 import { hasMachine } from '../../model/qemu.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
@@ -72,6 +73,7 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     ...{ ...vm, spec: { ...vm.spec, source } },
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(identity && { identity }),
+    ...(vm.hardware && { hardware: command.hardware ?? FIRST_HARDWARE }),
     ...(of !== undefined && inForce(tx.state, 6) ? { restoredFrom: of.backup } : {}),
   });
   for (const { message } of leftOut) tx.event(aboutVm(vm.name), 'RestoredWithout', message, 'warning');

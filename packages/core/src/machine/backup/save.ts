@@ -50,6 +50,7 @@ function save(
   const saved = {
     ...{ name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) },
     ...(identity && { identity }),
+    ...(vm.hardware && { hardware: vm.hardware }),
     ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
   };
   if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });

@@ -6,6 +6,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { clonedSpec, guestNotes } from '../../model/clone-spec.ts';
 import type { Cluster } from '../../model/cluster.ts';
+import { hardwareOf } from '../../model/hardware-revision.ts';
 import type { Host } from '../../model/host.ts';
 import { poolAbilities } from '../../model/pool.ts';
 import { type Snapshot, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
@@ -161,7 +162,7 @@ function draftClone(
   const { spec, leftOut } = clonedSpec({ ...source.spec, placement, source: { ...source.spec.source, volumes } });
   const draft = draftVm(state, cluster, creation(command, spec, data), at);
   if (draft.type === 'refused') return draft.verdict;
-  const vm = { ...draft.vm, ...inherited(source) };
+  const vm = { ...draft.vm, ...inherited(source), ...(draft.vm.hardware && { hardware: hardwareOf(source) }) };
   const host = data.snapshot === undefined && asked === undefined ? undefined : hostFor(state, vm, data, asked);
   if (typeof host === 'string') return refuse(host);
   const lacks = [...leftOut, ...data.leftOut, ...extrasOf(state, source)];

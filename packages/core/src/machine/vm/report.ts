@@ -43,6 +43,13 @@ function hasLostLease(tx: Transaction, { status: before }: Vm, { reason }: VmSta
   return reason === LEASE_LOST && before.reason !== LEASE_LOST && inForce(tx.state, 3);
 }
 
+/** Tells once for each process what its host lacks. */
+function fallbackEvents(tx: Transaction, vm: Vm, { io }: VmStatus): void {
+  for (const fallback of io?.fallbacks ?? []) {
+    if (!vm.status.io?.fallbacks.includes(fallback)) tx.event(aboutVm(vm.name), 'SlowerIo', fallback, 'warning');
+  }
+}
+
 function phaseEvent(tx: Transaction, vm: Vm): void {
   const { phase, reason, message } = vm.status;
   const severity = reason === LEASE_LOST && inForce(tx.state, 3) ? 'warning' : (SEVERITY[phase] ?? 'info');
@@ -108,6 +115,7 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
     if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
       tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
     }
+    fallbackEvents(tx, vm, status);
     // Giving up deserves an event, even if the VM had already failed before.
     const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
     if (moved || halted || hasLostLease(tx, vm, status)) phaseEvent(tx, next);

@@ -2,6 +2,7 @@
 
 import { REVISIONS_MAX } from '../../model/revision.ts';
 import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
+import { diskSettingsOf } from '../../model/vm-io.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { formerGrace } from './grace.ts';
@@ -25,6 +26,11 @@ function builtPart({ source }: VmSpec): object {
 
 function sameSecrets(before: VmSpec, after: VmSpec): boolean {
   return same(before.secrets ?? [], after.secrets ?? []);
+}
+
+function sameDiskSettings(before: VmSpec, after: VmSpec): boolean {
+  const settings = ({ source }: VmSpec) => diskSettingsOf(source.kind === 'inline' ? source : {});
+  return same(settings(before), settings(after));
 }
 
 /** Whether the first build of a VM, which has no revision record, has proved itself as far as n3x knows. */
@@ -108,8 +114,8 @@ export function withSpec(tx: Transaction, before: Vm, { spec, rebuild, restores,
     ...vm,
     // Earlier exits and halts say nothing about the new build.
     ...{ spec, generation, poweredGeneration: generation },
-    // A guest reads its secrets when it boots, and other secrets may give the same runner.
-    restarts: vm.restarts + (sameSecrets(vm.spec, spec) ? 0 : 1),
+    // Secrets and the settings of disks count at a start, and others may give the same runner.
+    restarts: vm.restarts + (sameSecrets(vm.spec, spec) && sameDiskSettings(vm.spec, spec) ? 0 : 1),
     revision: {
       ...{ generation, index: tx.index, atMs: tx.atMs, state: 'pending' },
       ...(rebuilds === undefined || rebuilds === 0 ? {} : { rebuilds }),

@@ -4,6 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { bootProblem } from '../../model/boot-rules.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { emulationProblem } from '../../model/emulation.ts';
+import { NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
 import { specImages } from '../../model/image-uses.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
 import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
@@ -189,6 +190,7 @@ export function draftVm(
     createdAtMs: at.atMs,
     deleting: false,
     generation: 1,
+    ...(spec.source.kind === 'inline' && inForce(state, 7) && { hardware: spec.source.hardware ?? NEWEST_HARDWARE }),
     kind: 'vm',
     modifiedIndex: at.index,
     name,

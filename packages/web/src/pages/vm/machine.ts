@@ -1,5 +1,5 @@
 /** What a VM's guest is made from. */
-import { FIRMWARE_NAMES, isImported, machineFields } from '@n3x/cli/output/machine-text';
+import { FIRMWARE_NAMES, hardwareFields, isImported, machineFields } from '@n3x/cli/output/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { box, code, dim, type View } from '../../parts/elements.ts';
@@ -10,7 +10,8 @@ export function sourceFields(vm: VmView): Record<string, View> {
   const { source } = vm.spec;
   if (source.kind === 'flake') return { Source: code(`${source.ref}#${source.attribute}`) };
   const { boot } = source;
-  if (boot === undefined) return { Source: `inline, ${source.hypervisor}` };
+  const hardware = Object.fromEntries(hardwareFields(vm));
+  if (boot === undefined) return { Source: `inline, ${source.hypervisor}`, ...hardware };
   // A disk outlives its image, so only CD-ROMs have links.
   const disks = source.volumes
     .filter((one) => !isMachineVolume(one))
@@ -24,5 +25,6 @@ export function sourceFields(vm: VmView): Record<string, View> {
     Machine: `${vm.identity?.machineType ?? boot.machine} for ${boot.os}, ${boot.nic} network`,
     'CD-ROMs': boot.cdroms.some(Boolean) ? cdroms : 'empty',
     Disks: disks.length > 0 && disks,
+    ...hardware,
   };
 }

@@ -2,6 +2,7 @@
 import { inlineOf } from '@n3x/core/guest/flake-writer';
 import type { Boot } from '@n3x/core/model/boot';
 import type { Built } from '@n3x/core/model/built';
+import { hardwareOf } from '@n3x/core/model/hardware-revision';
 import { commonMachine, pinnedMachine, type QemuFacts, qemuProblem } from '@n3x/core/model/qemu';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { SEED_DIRECTORY } from '@n3x/core/runner/qemu-arguments';
@@ -32,7 +33,7 @@ function qemuFor({ qemu }: MachineHost, vm: DriverVm, boot: Boot): HostQemu {
 
 function machineOf(vm: DriverVm, boot: Boot) {
   const { instanceId = vm.uid, isClone = false } = vm.identity ?? {};
-  return { ...vm, boot, source: inlineOf(vm), instanceId, isClone };
+  return { ...vm, boot, source: inlineOf(vm), hardware: hardwareOf(vm), instanceId, isClone };
 }
 
 /** Puts the runner into the Nix store. Rejects with a `DriverFailure` or a system error. */

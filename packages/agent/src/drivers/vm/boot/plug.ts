@@ -1,7 +1,9 @@
 /** Adds disks to a running QEMU (qemu-qmp-ref(7), `device_add`). */
 import { describeError } from '@n3x/core/base/errors';
 import type { DriverAction } from '@n3x/core/ports/driver';
-import { lateDisk } from '@n3x/core/runner/qemu-arguments';
+import { driveOptions, type VolumeSupport } from '@n3x/core/runner/io-arguments';
+import { IO_THREAD, lateDisk } from '@n3x/core/runner/qemu-arguments';
+import { readFile } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
@@ -11,11 +13,14 @@ import { pathOf } from '../../qmp/process-arguments.ts';
 export async function plugDisks(
   { name, source, volumes }: Extract<DriverAction, { type: 'plug' }>,
   pid: number,
+  support: readonly VolumeSupport[],
 ): Promise<void> {
+  const hasIoThread = (await readFile(`/proc/${pid}/cmdline`, 'utf8')).includes(`\0iothread,id=${IO_THREAD}\0`);
   await withControl({ name, pid, hypervisor: 'qemu' }, async (control) => {
     const present = await control.execute('qom-list', { path: '/machine/peripheral' });
     for (const volume of volumes) {
-      const { drive, devices } = lateDisk(source, volume);
+      const options = support.flatMap((one) => (one.name === volume.name ? driveOptions(source, one) : []));
+      const { drive, devices } = lateDisk(source, volume, { options, hasIoThread });
       const missing = devices.filter(({ id }) => !present.some((one) => one.name === id));
       if (missing.length === 0) continue;
       if ((await findDisk(control, { pid }, pathOf(pid, `${volume.name}.img`))) === undefined) {

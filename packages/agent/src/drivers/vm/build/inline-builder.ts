@@ -5,6 +5,7 @@
 
 import { fillTemplate, type Template } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, type WrittenFlake, writeFlake } from '@n3x/core/guest/flake-writer';
+import { bootableMemoryMib } from '@n3x/core/guest/hardware';
 import { TEMPLATE_OUTPUT, writeTemplate } from '@n3x/core/guest/template';
 import type { Built } from '@n3x/core/model/built';
 import type { NixSystem } from '@n3x/core/model/names';
@@ -79,7 +80,8 @@ export class InlineBuilder {
     if (inlineOf(vm).modules.length === 0)
       return { built, resources: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib } };
     if (notes === undefined) return { built, resources: await buildSlot(() => nix.resources(target, signal), signal) };
-    return { built, resources: { vcpu: notes.vcpu, memoryMib: notes.mem, disks: notes.disks } };
+    const memoryMib = notes.mem === bootableMemoryMib(vm.spec) ? vm.spec.memoryMib : notes.mem;
+    return { built, resources: { vcpu: notes.vcpu, memoryMib, disks: notes.disks } };
   }
 
   /** The VM with exact references, and with the state version that it has had so far. */

@@ -205,7 +205,7 @@ export class Transfers {
     if (isUnderWay((await readLive(layout, vm.name)).transfer)) await this.#kill(vm);
     await this.#forget(vm.name);
     await stop();
-    await noteLive(layout, vm.name, { bootState: undefined, transfer: undefined });
+    await noteLive(layout, vm.name, { bootState: undefined, transfer: undefined, io: undefined });
   }
 
   /** Breaks off all transfers, because the daemon ends. It waits a moment for guests to go on. */

@@ -1,0 +1,79 @@
+/** What a host and its pools offer for the disks and network cards of guests. Each reason is a text to follow "because". */
+import { Readable } from 'node:stream';
+import { BRIDGE_HELPER } from '@n3x/core/guest/interfaces';
+import type { VolumeSupport } from '@n3x/core/runner/io-arguments';
+import { constants, open, stat, statfs } from '../../base/disk.ts';
+import { exec } from '../../base/exec.ts';
+import { exists, readIfThere, unlessCode, unlessMissing } from '../../base/files.ts';
+import type { Owner } from '../../base/owner.ts';
+
+/** File systems by their number in statfs(2). */
+const BTRFS = 0x9123683e;
+const ZFS = 0x2fc12fc1;
+const SMB = [0xff534d42, 0xfe534d42];
+const ANSWER_MS = 20_000;
+const SET_UID = 0o4000;
+/** Where Debian, Arch and Fedora have the helper. */
+const OTHER_HELPERS = ['/usr/lib/qemu/qemu-bridge-helper', '/usr/libexec/qemu-bridge-helper'];
+
+/** A guest may change a page while it is written directly. Its checksum is then wrong, and the block unreadable. */
+async function whyChecksummed(path: string, fileSystem: number): Promise<string | undefined> {
+  if (fileSystem === ZFS) return 'it could spoil the checksums of ZFS: use a pool of type zfs';
+  if (fileSystem !== BTRFS) return undefined;
+  const { stdout } = await exec(['lsattr', path], { timeoutMs: ANSWER_MS });
+  return /^\S*C/.test(stdout) ? undefined : 'an image on btrfs lacks NOCOW: a restore from a backup makes one with it';
+}
+
+/** What the image at `path` allows. Rejects with a system error. */
+export async function imageSupport(path: string): Promise<Pick<VolumeSupport, 'whyNoDirectIo' | 'whyNoIoUring'>> {
+  if ((await stat(path)).isBlockDevice()) return {};
+  const flags = constants.O_RDONLY | constants.O_DIRECT | constants.O_NONBLOCK;
+  await using file = await unlessCode(open(path, flags), 'EINVAL');
+  if (file === undefined) return { whyNoDirectIo: 'its file system refuses it: use ext4, XFS, btrfs or a block pool' };
+  const { type } = await statfs(path);
+  return {
+    whyNoDirectIo: await whyChecksummed(path, type),
+    whyNoIoUring: SMB.includes(type) ? 'it is unreliable on SMB' : undefined,
+  };
+}
+
+/** The programs that have passed the trial. A failure is not kept, because it may be that of a busy host. */
+const withIoUring = new Set<string>();
+
+/** Why guests cannot use io_uring. Without `qemu`, only the kernel's setting counts. */
+export async function whyNoIoUring(qemu: string | undefined): Promise<string | undefined> {
+  const setting = await readIfThere('/proc/sys/kernel/io_uring_disabled');
+  if (Number(setting ?? 0) !== 0) return 'the kernel forbids it: set kernel.io_uring_disabled to 0';
+  if (qemu === undefined || withIoUring.has(qemu)) return undefined;
+  const drive = `if=none,format=raw,readonly=on,aio=io_uring,file.locking=off,file=${qemu.replaceAll(',', ',,')}`;
+  const { code, timedOut } = await exec(
+    [qemu, '-machine', 'none', '-nodefaults', '-display', 'none', '-drive', drive, '-monitor', 'stdio'],
+    { timeoutMs: ANSWER_MS, input: Readable.from(['quit\n']) },
+  );
+  if (timedOut) return 'its trial took too long: the next start tries again';
+  if (code !== 0) return "the host's QEMU or kernel lacks it";
+  withIoUring.add(qemu);
+  return undefined;
+}
+
+/** Why the VMs' user cannot use vhost-net. Opening the device loads its module. */
+export async function whyNoVhostNet(owner: Owner | undefined, device = '/dev/vhost-net'): Promise<string | undefined> {
+  const isClosed = `the user of VMs may not open ${device}: give it the group kvm and the mode 0660`;
+  await using file = await open(device, 'r+').catch(() => undefined);
+  if (file === undefined) {
+    const isDenied = process.getuid?.() !== 0 && (await exists(device));
+    return isDenied ? isClosed : `the host has no ${device}: load the module vhost_net`;
+  }
+  const { mode, uid, gid } = await file.stat();
+  const needed = uid === owner?.uid ? 0o600 : gid === owner?.gid ? 0o060 : 0o006;
+  return owner === undefined || (mode & needed) === needed ? undefined : isClosed;
+}
+
+/** The helper that connects QEMU to bridges, if the host has one that runs as root. */
+export async function findBridgeHelper(): Promise<string | undefined> {
+  if (await exists(BRIDGE_HELPER)) return BRIDGE_HELPER;
+  for (const path of OTHER_HELPERS) {
+    if (((await unlessMissing(stat(path)))?.mode ?? 0) & SET_UID) return path;
+  }
+  return undefined;
+}

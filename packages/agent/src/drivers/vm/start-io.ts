@@ -1,0 +1,74 @@
+/** Fits the disks and network cards of a QEMU guest to this host, just before its start. */
+import { resolve } from 'node:path';
+import { BRIDGE_HELPER } from '@n3x/core/guest/interfaces';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import { emulatedOn } from '@n3x/core/model/emulation';
+import { START_ARGUMENTS } from '@n3x/core/model/live';
+import type { NixSystem } from '@n3x/core/model/names';
+import type { VmIo } from '@n3x/core/model/vm-io';
+import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { ioArguments, type VolumeSupport } from '@n3x/core/runner/io-arguments';
+import { readFile, readlink } from '../../base/disk.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { unlessCode } from '../../base/files.ts';
+import { findBridgeHelper, imageSupport, whyNoIoUring, whyNoVhostNet } from '../host/io-support.ts';
+import { noteLive } from '../microvm/live-file.ts';
+import type { MachineHost } from './boot/machines.ts';
+
+type Host = Pick<MachineHost, 'layout' | 'qemu' | 'kvm'> & { readonly system: NixSystem };
+
+/** What the disks among these volumes allow. Their images must be linked. Rejects with a system error. */
+export async function volumeSupport(
+  { layout, qemu }: Host,
+  vm: string,
+  volumes: readonly AttachedVolume[],
+): Promise<VolumeSupport[]> {
+  const disks = volumes.filter((one) => !isMachineVolume(one));
+  const whyNotOnHost = disks.length === 0 ? undefined : await whyNoIoUring(qemu?.qemu);
+  const found: VolumeSupport[] = [];
+  for (const { name, pool } of disks) {
+    const link = layout.path(vm, `${name}.img`);
+    // By its path in the pool, so that a hanging pool holds up no other.
+    const image = await imageSupport(
+      resolve(layout.directory(vm), (await unlessCode(readlink(link), 'EINVAL')) ?? link),
+    );
+    found.push({ name, pool, whyNoDirectIo: image.whyNoDirectIo, whyNoIoUring: whyNotOnHost ?? image.whyNoIoUring });
+  }
+  return found;
+}
+
+async function addArguments(host: Host, vm: DriverVm, runner: string): Promise<VmIo | undefined> {
+  const { layout, system } = host;
+  const { name, spec, volumes = [] } = vm;
+  const { source } = spec;
+  if (source.kind !== 'inline' || source.hypervisor !== 'qemu') return undefined;
+  const script = await readFile(`${runner}/bin/microvm-run`, 'utf8');
+  if (!script.includes(START_ARGUMENTS)) {
+    const fallback = `no direct I/O, vhost-net or disk limits, because its build is old or a module sets microvm.extraArgsScript: try \`n3xctl vm update ${name} --rebuild\``;
+    return volumes.length === 0 ? undefined : { uses: [], fallbacks: [fallback] };
+  }
+  const needsHelper = script.includes(`helper=${BRIDGE_HELPER}`);
+  const bridgeHelper = needsHelper ? await findBridgeHelper() : undefined;
+  if (needsHelper && bridgeHelper === undefined) {
+    const message = `the host of ${name} has no qemu-bridge-helper that runs as root: make it setuid, or use a network from \`n3xctl network create --bridge\``;
+    throw new DriverFailure('HostError', message, true);
+  }
+  const kvm = host.kvm && emulatedOn(spec.placement, system) === undefined;
+  const { words, uses, fallbacks } = ioArguments(vm, source, script, {
+    kvm,
+    volumes: await volumeSupport(host, name, volumes),
+    whyNoVhostNet: kvm ? await whyNoVhostNet(layout.owner) : undefined,
+    bridgeHelper,
+  });
+  if (words.length > 0) {
+    const earlier = (await layout.readFile(name, START_ARGUMENTS)) ?? '';
+    await layout.writeFile(name, START_ARGUMENTS, `${[earlier.trim(), ...words].join(' ')}\n`);
+  }
+  return uses.length + fallbacks.length === 0 ? undefined : { uses, fallbacks };
+}
+
+/** Adds to the arguments of this start, and notes what the guest gets. Rejects with a `DriverFailure` or a system error. */
+export async function prepareIo(host: Host, vm: DriverVm, runner: string): Promise<void> {
+  await noteLive(host.layout, vm.name, { io: await addArguments(host, vm, runner) });
+}

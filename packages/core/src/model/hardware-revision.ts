@@ -1,0 +1,23 @@
+/**
+ * The revision of a VM's virtual hardware. A live move needs the same devices on both hosts, and guests notice new ones.
+ * So **a released revision never changes**. docs/operations/hardware.md lists the devices of each.
+ */
+
+/** The revision of VMs from before there were revisions. */
+export const FIRST_HARDWARE = 1;
+/** The revision of new VMs. A higher one needs a new command format. */
+export const NEWEST_HARDWARE = 2;
+/** Most queues of one network card. */
+export const NET_QUEUES_MAX = 64;
+/** `none`: direct I/O where the pool allows it. `writeback`: through the host's page cache. Both pass flushes on. */
+export const DISK_CACHES = ['none', 'writeback'] as const;
+
+interface WithHardware {
+  readonly spec: { readonly source: { readonly kind: string; readonly hardware?: number | undefined } };
+  readonly hardware?: number | undefined;
+}
+
+/** The revision that a VM's spec names, or else the one that it was created with. */
+export function hardwareOf({ spec, hardware }: WithHardware): number {
+  return spec.source.hardware ?? hardware ?? FIRST_HARDWARE;
+}

@@ -1,0 +1,35 @@
+/** How a host serves the disks and network cards of a QEMU guest. The guest cannot see this, so each start decides anew. */
+import { z } from 'zod';
+import { DISK_CACHES, FIRST_HARDWARE, NEWEST_HARDWARE } from './hardware-revision.ts';
+import { since } from './since.ts';
+
+/** A revision of the virtual hardware. */
+export const hardwareRevisionSchema = since(7, 'refuse', z.int().min(FIRST_HARDWARE).max(NEWEST_HARDWARE));
+
+/** The settings for all volumes of a VM. A change restarts it. */
+export const diskSettingFields = {
+  /** Default: `none`. */
+  diskCache: since(7, 'refuse', z.enum(DISK_CACHES)).optional(),
+  /** Limits the reads and writes of all its volumes together. */
+  diskMibPerSecond: since(7, 'refuse', z.int().min(1).max(1_048_576)).optional(),
+  diskIops: since(7, 'refuse', z.int().min(1).max(10_000_000)).optional(),
+};
+/** The settings for all volumes of a VM. */
+export type DiskSettings = z.infer<z.ZodObject<typeof diskSettingFields>>;
+
+/** The values of those settings, to compare them. */
+export function diskSettingsOf({ diskCache, diskMibPerSecond, diskIops }: DiskSettings): (string | number)[] {
+  return [diskCache ?? 'none', diskMibPerSecond ?? 0, diskIops ?? 0];
+}
+
+/** Most fallbacks that a host reports of one VM. */
+export const FALLBACKS_MAX = 8;
+
+/** What a process was started with. */
+export const vmIoSchema = z.strictObject({
+  uses: z.array(z.enum(['direct-io', 'io_uring', 'iothread', 'vhost-net'])).max(4),
+  /** What its host lacks, with the way out. One line each. */
+  fallbacks: z.array(z.string().max(320)).max(FALLBACKS_MAX),
+});
+/** What a process was started with. */
+export type VmIo = z.infer<typeof vmIoSchema>;

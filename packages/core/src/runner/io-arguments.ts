@@ -1,0 +1,142 @@
+/**
+ * The arguments by which a start fits the disks and network cards of a QEMU guest to its host. They change the runner's
+ * own drives and backends (`-set` in qemu(1)). So they work for n3x's runners and for microvm.nix's, whatever their age.
+ */
+import { BRIDGE_HELPER } from '../guest/interfaces.ts';
+import { FIRST_HARDWARE, hardwareOf } from '../model/hardware-revision.ts';
+import { machineIdOf } from '../model/machine-id.ts';
+import type { InlineSource, Vm } from '../model/vm.ts';
+import { type DiskSettings, FALLBACKS_MAX, type VmIo } from '../model/vm-io.ts';
+import { GENERATION_DEVICE, IO_THREAD } from './qemu-arguments.ts';
+
+type StartedVm = Pick<Vm, 'uid' | 'spec' | 'allocation' | 'hardware'> & {
+  readonly volumes?: readonly { readonly uid: string }[];
+};
+
+/** What the image of a volume allows. Each reason is a text to follow "because". */
+export interface VolumeSupport {
+  readonly name: string;
+  readonly pool: string;
+  readonly whyNoDirectIo?: string | undefined;
+  readonly whyNoIoUring?: string | undefined;
+}
+
+/** What a host has for one start. */
+export interface IoSupport {
+  /** Whether this guest runs with KVM. */
+  readonly kvm: boolean;
+  readonly volumes: readonly VolumeSupport[];
+  readonly whyNoVhostNet?: string | undefined;
+  /** The path of qemu-bridge-helper. */
+  readonly bridgeHelper?: string | undefined;
+}
+
+/** Arguments without spaces or special characters of the shell, and what they give the guest. */
+export interface IoArguments extends VmIo {
+  readonly words: string[];
+}
+
+const MIB = 1_048_576;
+/** The id and the file of each drive in a runner's script. */
+const DRIVE = /-drive'? ['"]?id=([\w-]+),[^\s'"]*\bfile=([^\s'",]+)/g;
+
+function set(group: 'drive' | 'netdev' | 'device', id: string, option: string): string[] {
+  return ['-set', `${group}.${id}.${option}`];
+}
+
+/**
+ * The options of a volume's drive. Without direct I/O, a full block device loses writes: the page cache takes them, and
+ * only the flush fails.
+ */
+export function driveOptions(settings: DiskSettings, volume: VolumeSupport): string[] {
+  const { diskCache, diskMibPerSecond, diskIops } = settings;
+  const isDirect = diskCache !== 'writeback' && volume.whyNoDirectIo === undefined;
+  const limits = [
+    ...(diskMibPerSecond === undefined ? [] : [`throttling.bps-total=${diskMibPerSecond * MIB}`]),
+    ...(diskIops === undefined ? [] : [`throttling.iops-total=${diskIops}`]),
+  ];
+  return [
+    `cache.direct=${isDirect ? 'on' : 'off'}`,
+    // Through the page cache, io_uring is known to hang on LVM and Ceph (qemu-server, `storage_allows_io_uring_default`).
+    `aio=${isDirect && volume.whyNoIoUring === undefined ? 'io_uring' : 'threads'}`,
+    ...(limits.length === 0 ? [] : [...limits, 'throttling.group=n3x']),
+  ];
+}
+
+function fallbackOf({ pool, whyNoDirectIo, whyNoIoUring }: VolumeSupport): string | undefined {
+  if (whyNoDirectIo !== undefined) return `no direct I/O in pool ${pool}, because ${whyNoDirectIo}`;
+  return whyNoIoUring && `no io_uring, because ${whyNoIoUring}`;
+}
+
+function ofDrives(source: InlineSource, script: string, support: IoSupport): IoArguments {
+  const result: IoArguments = { words: [], uses: [], fallbacks: [] };
+  for (const [, id = '', file] of script.matchAll(DRIVE)) {
+    const volume = support.volumes.find(({ name }) => file === `${name}.img`);
+    if (volume === undefined) continue;
+    const options = driveOptions(source, volume);
+    result.words.push(...options.flatMap((option) => set('drive', id, option)));
+    if (options.includes('cache.direct=on')) result.uses.push('direct-io');
+    if (options.includes('aio=io_uring')) result.uses.push('io_uring');
+    const fallback = fallbackOf(volume);
+    if (fallback !== undefined && source.diskCache !== 'writeback') result.fallbacks.push(fallback);
+  }
+  return result;
+}
+
+/** A runner from n3x has its I/O thread already. The disks of a microVM can only use one with KVM. */
+function ofIoThread(vm: StartedVm, source: InlineSource, script: string, { kvm }: IoSupport): IoArguments {
+  const isAdded = source.boot === undefined && kvm && hardwareOf(vm) !== FIRST_HARDWARE;
+  return {
+    words: isAdded ? ['-object', `iothread,id=${IO_THREAD}`, '-global', `virtio-blk-device.iothread=${IO_THREAD}`] : [],
+    uses: isAdded || script.includes(`,iothread=${IO_THREAD}`) ? ['iothread'] : [],
+    fallbacks: [],
+  };
+}
+
+/** Cards of the first revision offer a feature that vhost-net may lack, so their running guests could not move to it. */
+function ofCards(vm: StartedVm, source: InlineSource, script: string, support: IoSupport): IoArguments {
+  const { kvm, bridgeHelper = BRIDGE_HELPER, whyNoVhostNet } = support;
+  const wantsVhost = kvm && hardwareOf(vm) !== FIRST_HARDWARE && (source.boot?.nic ?? 'virtio') === 'virtio';
+  const result: IoArguments = { words: [], uses: [], fallbacks: [] };
+  for (const id of vm.allocation.interfaceNames) {
+    const isBridged = script.includes(`bridge,id=${id},`);
+    if (isBridged && bridgeHelper !== BRIDGE_HELPER) result.words.push(...set('netdev', id, `helper=${bridgeHelper}`));
+    if (!wantsVhost || !(isBridged || script.includes(`tap,id=${id},`))) continue;
+    if (whyNoVhostNet !== undefined) {
+      result.fallbacks.push(`no vhost-net, because ${whyNoVhostNet}`);
+      continue;
+    }
+    // The backend `bridge` has no vhost. A tap takes the same helper.
+    result.words.push(...(isBridged ? set('netdev', id, 'type=tap') : []), ...set('netdev', id, 'vhost=on'));
+    result.uses.push('vhost-net');
+  }
+  return result;
+}
+
+/** What the guest does see. It follows from the VM and its runner alone, so the receiver of a live move has the same. */
+function visibleWords(vm: StartedVm, source: InlineSource, script: string): string[] {
+  if (script.includes(`vmgenid,id=${GENERATION_DEVICE}`)) {
+    // A restore, a clone and a failover from a replica all give the VM volumes with new uids.
+    const history = [vm.uid, ...(vm.volumes ?? []).map(({ uid }) => uid).sort()];
+    return set('device', GENERATION_DEVICE, `guid=${machineIdOf(history.join(' '))}`);
+  }
+  // microvm.nix opens a queue for each vCPU, but only lets cards on PCI use them.
+  const backends = script.match(/-netdev'? \S+/g) ?? [];
+  const haveQueues = backends.length > 0 && backends.every((backend) => /,(?:queues|fds)=/.test(backend));
+  const usesQueues = haveQueues && source.boot === undefined && hardwareOf(vm) !== FIRST_HARDWARE;
+  return usesQueues ? ['-global', 'virtio-net-device.mq=on'] : [];
+}
+
+/** The arguments for a VM whose runner has this `script`. */
+export function ioArguments(vm: StartedVm, source: InlineSource, script: string, support: IoSupport): IoArguments {
+  const parts = [
+    ofDrives(source, script, support),
+    ofIoThread(vm, source, script, support),
+    ofCards(vm, source, script, support),
+  ];
+  return {
+    words: [...parts.flatMap(({ words }) => words), ...visibleWords(vm, source, script)],
+    uses: [...new Set(parts.flatMap(({ uses }) => uses))],
+    fallbacks: [...new Set(parts.flatMap(({ fallbacks }) => fallbacks))].slice(0, FALLBACKS_MAX),
+  };
+}
