@@ -159,6 +159,8 @@ export function routedRules(networks: readonly HostNetwork[]): string[] {
   const rules = [
     // A guest's packet would get the address of its host, and other hosts would take it for part of a VXLAN.
     `udp dport ${VXLAN_PORT} iifname "n3-br*" oifname != "n3-br*" drop`,
+    // Windows ignores the MTU from DHCP, and many servers ignore the ICMP that would correct it.
+    ...['iifname', 'oifname'].map((side) => `${side} "n3-br*" tcp flags syn tcp option maxseg size set rt mtu`),
     'ct status dnat accept',
     // Between two networks each host sees one direction. Its own firewall must not take that for an error.
     'iifname "n3-br*" oifname "n3-br*" ct state invalid notrack',
