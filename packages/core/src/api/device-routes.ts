@@ -6,6 +6,7 @@ import {
   deviceSchema,
   folderSchema,
   mappingSchema,
+  romSchema,
   serialSchema,
 } from '../model/device.ts';
 import { nameSchema } from '../model/names.ts';
@@ -79,6 +80,7 @@ export const mapRequestSchema = z
       )
       .optional(),
     serial: serialSchema.optional(),
+    rom: romSchema.optional(),
     folder: folderSchema.optional(),
     /** Projects to add. Default for a new device: `default`. */
     projects: deviceFields.projects.optional(),
@@ -86,6 +88,10 @@ export const mapRequestSchema = z
     replace: z.boolean().optional(),
   })
   .refine(({ pci, usb, folder }) => [pci, usb, folder].filter(Boolean).length === 1, 'name one of pci, usb and folder')
+  .refine(({ pci, rom }) => rom === undefined || pci !== undefined, {
+    path: ['rom'],
+    message: 'a ROM goes with a PCI device',
+  })
   .refine(({ usb, serial }) => serial === undefined || usb?.includes(':'), {
     path: ['serial'],
     message: 'a serial number goes with the id of a USB device',

@@ -49,7 +49,7 @@ export function overlap(a: Mapping, b: Mapping): boolean {
 export function mappingText(mapping: Mapping): string {
   if (mapping.type === 'folder') return `folder ${mapping.path}`;
   if (mapping.type === 'pci')
-    return `PCI ${mapping.functions.map(({ address, id }) => `${address} (${id})`).join(', ')}`;
+    return `PCI ${mapping.functions.map(({ address, id }) => `${address} (${id})`).join(', ')}${mapping.rom === undefined ? '' : ` with the ROM ${mapping.rom}`}`;
   return `USB ${mapping.id} ${mapping.port === undefined ? `with serial ${mapping.serial}` : `at port ${mapping.port}`}`;
 }
 

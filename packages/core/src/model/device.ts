@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { collectionMarkSchema } from './collection.ts';
 import { nameSchema } from './names.ts';
+import { since } from './since.ts';
 import { projectNameSchema, vmNameSchema } from './vm-name.ts';
 
 /** Most devices of a cluster. */
@@ -28,6 +29,12 @@ export const folderSchema = z
     'a folder is an absolute path without .. and without , = \\ $ % "',
   );
 
+/** The file with an option ROM, on the host of its card. */
+export const romSchema = z
+  .string()
+  .max(512)
+  .regex(/^\/[\w./+-]+$/, 'a ROM is an absolute path of letters, digits and . _ + -');
+
 /** What a device is on one host. */
 export const mappingSchema = z.discriminatedUnion('type', [
   z.strictObject({
@@ -43,6 +50,8 @@ export const mappingSchema = z.discriminatedUnion('type', [
       )
       .min(1)
       .max(FUNCTIONS_MAX),
+    /** Replaces the option ROM of the first function. */
+    rom: since(7, 'refuse', romSchema.optional()),
   }),
   z
     .strictObject({

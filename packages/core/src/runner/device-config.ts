@@ -1,9 +1,19 @@
 /** The devices of one start, as a file for QEMU's `-readconfig`. Guests name devices by address, so **slots must not change**. */
 
+interface PciFunction {
+  readonly address: string;
+  readonly id: string;
+}
+
+/** Whether a function is the GPU in an Intel processor, which has its own rules (QEMU's docs/igd-assign.txt). */
+export function isIntelGraphics({ address, id }: PciFunction): boolean {
+  return address === '0000:00:02.0' && id.startsWith('8086:');
+}
+
 /** What a host has prepared, each in the order of the spec. */
 export interface PreparedDevices {
-  /** The addresses of the functions of each PCI device. */
-  readonly pci: readonly (readonly string[])[];
+  /** A ROM belongs to the first function. */
+  readonly pci: readonly { readonly functions: readonly PciFunction[]; readonly rom?: string | undefined }[];
   /** The node of each USB device. */
   readonly usb: readonly string[];
   readonly shares: readonly { readonly tag: string; readonly socket: string }[];
@@ -33,6 +43,11 @@ export function usbDevice(at: number, node: string): { readonly id: string; read
   };
 }
 
+/** The ROM for Intel's graphics installs a copy of the host's OpRegion, which Windows needs. */
+function romProperties(target: PciFunction, romfile: string): Properties {
+  return { romfile, ...(isIntelGraphics(target) && { 'x-igd-opregion': 'on' }) };
+}
+
 function* sections({ pci, usb, shares, hasPorts }: PreparedDevices): Generator<string> {
   for (const [at, { tag, socket }] of shares.entries()) {
     const id = `n3x-share${at}`;
@@ -48,12 +63,13 @@ function* sections({ pci, usb, shares, hasPorts }: PreparedDevices): Generator<s
   }
   if (usb.length > 0) yield section('device', 'n3x-usb', { driver: 'qemu-xhci', p2: 8, p3: 8, ...place(SLOTS.usb) });
   for (const { id, properties } of usb.map((node, at) => usbDevice(at, node))) yield section('device', id, properties);
-  for (const [at, functions] of pci.entries()) {
+  for (const [at, { functions, rom }] of pci.entries()) {
     const [bus, slot] = [`n3x-pci${at}`, SLOTS.pci + at];
     if (hasPorts) yield section('device', bus, { driver: 'pcie-root-port', chassis: 200 + at, ...place(slot) });
-    for (const [number, host] of functions.entries()) {
+    for (const [number, one] of functions.toSorted((a, b) => (a.address < b.address ? -1 : 1)).entries()) {
       const where = hasPorts ? { bus, ...place(0, number) } : place(slot, number);
-      yield section('device', `${bus}-${number}`, { driver: 'vfio-pci', host, ...where });
+      const firmware = rom !== undefined && one === functions[0] ? romProperties(one, rom) : {};
+      yield section('device', `${bus}-${number}`, { driver: 'vfio-pci', host: one.address, ...where, ...firmware });
     }
   }
 }

@@ -166,3 +166,20 @@ t.test('neither does a create or an apply, unless the device is new or another h
   t.match((await root('POST', '/v1/vms', { name: 'b', spec: { ...spec, placement: { host: 'n1' } } })).json, refusal);
   t.match((await root('POST', '/v1/vms', { name: 'b', spec })).json, { changed: true });
 });
+
+t.test('a card takes a ROM, and no other file of its host', async (t) => {
+  const { map, directory } = await start(t);
+  const file = (name: string, hex: string, mode: number) => {
+    writeFileSync(join(directory, name), hex, { encoding: 'hex', mode });
+    return join(directory, name);
+  };
+  for (const [rom, message] of [
+    [directory, 'has no file'],
+    [file('text', '6162', 0o644), 'is no option ROM'],
+    [file('closed', '55aa', 0o600), 'give it the mode 0644'],
+  ])
+    t.match(await map('gpu', { pci: '01:00', rom }), { error: { message } });
+  const rom = file('gpu.rom', '55aa', 0o644);
+  t.match(await map('stick', { usb: '1-1', rom }), { error: { message: 'a ROM goes with a PCI device' } });
+  t.has(await map('gpu', { pci: '01:00', rom }), { changed: true, mapping: { rom } });
+});

@@ -8,7 +8,7 @@ import { DEVICES_FILE } from '@n3x/core/guest/devices';
 import { type Mapping, mappingSchema, type NamedMapping } from '@n3x/core/model/device';
 import { mappingText } from '@n3x/core/model/device-uses';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { deviceConfig } from '@n3x/core/runner/device-config';
+import { deviceConfig, isIntelGraphics, type PreparedDevices } from '@n3x/core/runner/device-config';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
 import { lchown, mkdir, readFile, rm } from '../../base/disk.ts';
@@ -192,14 +192,16 @@ export class DeviceLender {
 
   async #prepare({ name, hasPorts }: Borrower, checked: Checked): Promise<void> {
     const host = this.#host;
-    const [pci, usb, shares]: [string[][], string[], { tag: string; socket: string }[]] = [[], [], []];
+    const pci: PreparedDevices['pci'][number][] = [];
+    const usb: string[] = [];
+    const shares: PreparedDevices['shares'][number][] = [];
     for (const { mapping, hardware } of checked) {
       if (mapping.type === 'folder')
         shares.push({ tag: mapping.name, socket: await startShare(host, name, shares.length, mapping.path) });
       else if (mapping.type === 'usb') usb.push(...hardware.map(({ node }) => node));
       else {
         for (const one of hardware) await bindVfio(host, one, host.hasUnits);
-        pci.push(hardware.map(({ address }) => address));
+        pci.push(mapping);
       }
     }
     // udev must not set the owner of a new node after n3xd. A host without udev has nothing to wait for.
@@ -216,7 +218,10 @@ export class DeviceLender {
     if (loan !== undefined) {
       const { mappings, functions } = loan;
       for (const at of mappings.filter(({ type }) => type === 'folder').keys()) await stopShare(host.layout, vm, at);
+      // The host's driver may fault on that GPU after a guest has used it. So it stays with VFIO until a reboot.
+      const staying = mappings.flatMap((one) => (one.type === 'pci' ? one.functions : [])).find(isIntelGraphics);
       for (const { address, driver, override } of functions) {
+        if (address === staying?.address) continue;
         // Many drivers refuse a GPU that a guest has used. The next guest can still have it.
         const refusal = await bindPci(host, address, driver, override);
         if (refusal !== undefined) host.journal.log('warn', 'devices.failed', { vm, error: refusal.message });

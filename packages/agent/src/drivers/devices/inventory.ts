@@ -4,7 +4,9 @@ import { describeError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { FUNCTIONS_MAX, folderSchema, type Mapping, type NamedMapping } from '@n3x/core/model/device';
 import { isWithin, mappingOn, mappingText } from '@n3x/core/model/device-uses';
+import { open, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
+import { unlessMissing } from '../../base/files.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { type Hardware, readPci, readUsb } from '../host/hardware.ts';
 import { type DeviceHost, whyNeeded } from './host-needs.ts';
@@ -86,6 +88,18 @@ export class Inventory {
     return await withDeadline(look(), FOLDER_MS, `a look at the folder ${path} of ${name}`, () => undefined);
   }
 
+  /** The guest can read its ROM, so no other file of the host may pass for one. */
+  async #checkRom(path: string): Promise<void> {
+    const { name } = this.#host;
+    const found = await unlessMissing(stat(path), 'ENOTDIR');
+    if (found?.isFile() !== true) refuse(`${name} has no file ${path}: put the ROM there`);
+    if ((found.mode & 0o004) === 0) refuse(`QEMU may not read ${path} on ${name}: give it the mode 0644`);
+    await using file = await open(path, 'r');
+    const { buffer } = await file.read(Buffer.alloc(2), 0, 2, 0);
+    if (buffer.readUInt16BE() !== 0x55aa)
+      refuse(`${path} on ${name} is no option ROM: name a file that begins with the bytes 55 aa`);
+  }
+
   #refuseChanged(mapping: NamedMapping & { readonly type: 'pci' }, found: readonly Hardware[]): void {
     const { name } = this.#host;
     const again = `${this.#see}, and map it again with \`n3xctl device create ${mapping.name} --replace\``;
@@ -107,6 +121,7 @@ export class Inventory {
       await findVirtiofsd(name);
       return [];
     }
+    if (mapping.type === 'pci' && mapping.rom !== undefined) await this.#checkRom(mapping.rom);
     const found = this.#all.filter((one) => matches(mapping, one));
     if (mapping.type === 'pci') this.#refuseChanged(mapping, found);
     else if (found.length === 0) refuse(`${name} has no ${mappingText(mapping)}: plug it in, or ${this.#see}`);
@@ -134,7 +149,7 @@ export class Inventory {
   }
 
   /** The mapping for a request. It still needs {@link check}. */
-  async resolve({ pci, usb, serial, folder }: MapRequest): Promise<Mapping> {
+  async resolve({ pci, rom, usb, serial, folder }: MapRequest): Promise<Mapping> {
     const host = this.#host.name;
     if (folder !== undefined) return { type: 'folder', host, path: await this.#folder(folder) };
     if (pci !== undefined) {
@@ -143,7 +158,12 @@ export class Inventory {
       if (functions.length === 0) refuse(`${host} has no PCI device ${whole}: ${this.#see}`);
       if (functions.length > FUNCTIONS_MAX)
         refuse(`the IOMMU group of ${whole} has more than ${FUNCTIONS_MAX} functions: try another slot of ${host}`);
-      return { type: 'pci', host, functions: functions.map(({ address, id }) => ({ address, id })) };
+      return {
+        type: 'pci',
+        host,
+        functions: functions.map(({ address, id }) => ({ address, id })),
+        ...(rom && { rom }),
+      };
     }
     const found = this.#all.filter(
       (one) => one.type === 'usb' && (one.id === usb || one.address === usb) && one.serial === (serial ?? one.serial),

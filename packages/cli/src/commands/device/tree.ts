@@ -26,6 +26,7 @@ export function addDevice(program: Command, terminal: Terminal): void {
     .argument(...DEVICE)
     .requiredOption('--host <host>', 'the host that has it')
     .option('--pci <address>', 'a PCI card or one of its functions, with its whole IOMMU group')
+    .option('--rom <path>', 'with --pci: a file on that host with an option ROM for the card')
     .option('--usb <id-or-port>', 'a USB device, as VENDOR:PRODUCT or as a port like 1-2')
     .option('--serial <serial>', 'which of several USB devices with that id')
     .option('--folder <folder>', 'a folder within shares.roots of the host')

@@ -9,7 +9,7 @@ import { readingVerbs } from '../listing.ts';
 type Grants = { readonly grant?: string[]; readonly revoke?: string[] };
 type Flags = Omit<MapRequest, 'projects'> & Grants & { readonly host: string; readonly dryRun?: true };
 
-function requestOf(context: Context, { pci, usb, serial, folder, grant, replace }: Flags): MapRequest {
+function requestOf(context: Context, { pci, rom, usb, serial, folder, grant, replace }: Flags): MapRequest {
   if ([pci, usb, folder].filter((one) => one !== undefined).length !== 1) {
     throw new UsageError('name one of --pci, --usb and --folder', '"n3xctl host devices HOST" shows the hardware');
   }
@@ -17,6 +17,7 @@ function requestOf(context: Context, { pci, usb, serial, folder, grant, replace 
     pci: pci?.toLowerCase(),
     usb: usb?.toLowerCase(),
     folder: folder?.replace(/\/+$/, ''),
+    rom,
     serial,
     replace,
     projects: grant ?? (context.chosenProject === undefined ? undefined : [context.chosenProject]),
