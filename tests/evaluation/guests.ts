@@ -9,11 +9,13 @@ import { helperCommand } from '@n3x/agent/drivers/vm/supervise/helper-script';
 import { NotifyingRunners } from '@n3x/agent/drivers/vm/supervise/notifying-runners';
 import { filledFiles } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, writeFlake } from '@n3x/core/guest/flake-writer';
+import { BALLOON } from '@n3x/core/guest/hardware';
 import { HYPERVISOR_SUPPORT } from '@n3x/core/guest/hypervisor-support';
 import { TEMPLATE_OUTPUT, writeTemplate } from '@n3x/core/guest/template';
 import { testGuest } from '@n3x/core/guest/test-guests';
 import type { NixSystem } from '@n3x/core/model/names';
 import { forwardsItself, type Hypervisor, hypervisorSchema, type InlineSource } from '@n3x/core/model/vm';
+import { ioArguments } from '@n3x/core/runner/io-arguments';
 import { type Item, type Nix, SYSTEMS } from './item.ts';
 import { nixString } from './nix.ts';
 import { commandOf, descriptorsOf, ipCallsOf, layOut } from './runners.ts';
@@ -111,6 +113,30 @@ async function checkRunner(runner: string, input: FlakeInput, guest: Guest): Pro
   const command = commandOf(readFileSync(join(runner, 'bin/microvm-run'), 'utf8'));
   ok(command.includes(system === 'x86_64-linux' ? 'i8042' : 'virtio-keyboard-pci'), 'no keyboard takes Ctrl-Alt-Del');
   ok(command.includes(`unix:${input.name}.sock,server,nowait`), 'QEMU has no control socket');
+  ok(command.includes(BALLOON), 'the guest has no balloon');
+  const { words } = ioArguments(input, source, readFileSync(join(runner, 'bin/microvm-run'), 'utf8'), {
+    kvm: true,
+    volumes: source.volumes.map(({ name }) => ({ name, pool: 'default' })),
+  });
+  equal(words.filter((word) => word.endsWith('.cache.direct=on')).length, source.volumes.length);
+  equal(
+    words.filter((word) => word.endsWith('.vhost=on')).length,
+    source.interfaces.filter(({ type }) => type !== 'user').length,
+  );
+}
+
+/** Firecracker must flush each volume, and must not get SMT with an odd number of vCPUs. */
+function checkFirecracker(nix: Nix, guest: Guest): void {
+  const file = nix.store.closure(guest.runner).find(({ path }) => path.endsWith('-firecracker-web.json.drv'));
+  const text = Object.values(file?.env ?? {})
+    .join()
+    .replaceAll('\\', '');
+  deepEqual(
+    [...text.matchAll(/"cache_type":"Writeback"[^}]*"path_on_host":"([^"]*)"/g)].map(([, path]) => path),
+    ['data.img', 'bare.img'],
+  );
+  match(text, /"drives":\[\{[^}]*"drive_id":"store"/);
+  match(text, /"smt":false,"vcpu_count":3/);
 }
 
 /** Everything that a hypervisor supports. */
@@ -139,7 +165,7 @@ function fullSource(hypervisor: Hypervisor): Partial<InlineSource> {
 function hypervisorItem(hypervisor: Hypervisor, system: NixSystem): Item {
   const support = HYPERVISOR_SUPPORT[hypervisor];
   const secrets = support.volumes === 0 ? {} : { secrets: ['token'] };
-  const input = { ...testGuest('web', fullSource(hypervisor), { vcpu: 2, ...secrets }), system, stateVersion: '25.05' };
+  const input = { ...testGuest('web', fullSource(hypervisor), { vcpu: 3, ...secrets }), system, stateVersion: '25.05' };
   return {
     name: `guest/${hypervisor}/${system}`,
     sources: [...SOURCES, 'packages/agent/src/drivers/microvm/runner.ts'],
@@ -148,6 +174,7 @@ function hypervisorItem(hypervisor: Hypervisor, system: NixSystem): Item {
       const guest = await evaluateGuest(nix, input);
       checkClosure(nix, guest);
       await checkRunner(layOut(nix.store, guest.runner), input, guest);
+      if (hypervisor === 'firecracker') checkFirecracker(nix, guest);
     },
   };
 }
@@ -207,7 +234,7 @@ function templateItems(): Item[] {
   }`);
   const user = { interfaces: [{ type: 'user' as const }], sshKeys: [KEY] };
   return [
-    templateItem('disk', testGuest('shop.web', { ...user, volumes: [root] })),
+    templateItem('disk', testGuest('shop.web', { ...user, volumes: [root] }, { memoryMib: 2048 }), ['2047M']),
     templateItem(
       'devices',
       testGuest('media', { ...user, devices: ['gpu'], shares: [{ name: 'films', mountPoint: '/media' }] }),

@@ -1,4 +1,6 @@
 /** For tests: a VM as the writer of flakes takes it. */
+
+import { NEWEST_HARDWARE } from '../model/hardware-revision.ts';
 import { machineIdOf } from '../model/machine-id.ts';
 import { inlineSourceSchema, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
 import type { FlakeInput } from './flake-writer.ts';
@@ -23,6 +25,7 @@ export function testGuest(
   return {
     name,
     uid,
+    hardware: NEWEST_HARDWARE,
     spec: vmSpecSchema.parse({ ...others, source }),
     allocation: {
       cid: number + 3,

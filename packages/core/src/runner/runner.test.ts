@@ -143,3 +143,33 @@ t.test('a set is refused if its VMs would be', async (t) => {
   } as const;
   t.match(new SampleCluster().apply({ type: 'vmSetCreate', ...set }), { error: { message: /first line/ } });
 });
+
+t.test(
+  'a card of revision 2 has the MTU of its network, and a queue for each vCPU on a tap that allows them',
+  async (t) => {
+    const one = machine({}, { interfaces: [{ type: 'tap', network: 'lan' }] });
+    const allocation = { ...one.allocation, addresses: [{ position: 0, network: 'lan', mtu: 1430 }] };
+    const found = (changes: Partial<Machine>, vcpu = 3) => {
+      const files = writeRunner({ ...one, allocation, spec: { ...one.spec, vcpu }, ...changes });
+      return `${files['bin/microvm-run']}${files['bin/tap-up']}`.match(/(?:queues|vectors|host_mtu)=\d+|multi_queue/g);
+    };
+    t.same(found({}), ['queues=3', 'vectors=8', 'host_mtu=1430', 'multi_queue']);
+    t.same(found({}, 64), ['queues=8', 'vectors=18', 'host_mtu=1430', 'multi_queue']);
+    t.same(found({ boot: { ...one.boot, netQueues: 1 } }), ['host_mtu=1430']);
+    t.equal(found({ boot: { ...one.boot, nic: 'e1000e' } }), null);
+    t.equal(found({ hardware: 1 }), null);
+  },
+);
+
+t.test('new VMs get the newest hardware, and a limit on their disks restarts them', async (t) => {
+  const cluster = new SampleCluster();
+  cluster.create('a', { source: { kind: 'inline' } });
+  t.equal(cluster.state.vm('a')?.hardware, 2);
+  const update = (more: object) =>
+    cluster.apply({ type: 'vmUpdate', name: 'a', spec: vmSpecSchema.parse({ source: { kind: 'inline', ...more } }) });
+  t.ok(update({ diskCache: 'none' }).ok);
+  t.equal(cluster.state.vm('a')?.restarts, 0);
+  update({ diskIops: 100 });
+  t.equal(cluster.state.vm('a')?.restarts, 1);
+  t.match(update({ diskIops: 100, hypervisor: 'crosvm' }), { error: { code: 'N3X_INVALID', message: /need qemu/ } });
+});

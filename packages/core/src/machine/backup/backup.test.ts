@@ -315,3 +315,32 @@ t.test('a rename asks for a backup, and a scheduled one waits for its end', asyn
   lab.stop();
   t.equal(lab.due(lab.wallMs), 1);
 });
+
+t.test('a restored VM has the hardware of its backup, and so have its clone and its next backup', async (t) => {
+  for (const [saved, expected] of [
+    [{}, 1],
+    [{ hardware: 2 }, 2],
+  ] as const) {
+    const lab = new BackedUp();
+    const spec = vmSpecSchema.parse({ source: { kind: 'inline' } });
+    lab.run({
+      type: 'backupRestore',
+      name: 'copy',
+      uid: 'u',
+      spec,
+      on: 2,
+      of: OF,
+      after: 'stay',
+      labels: [],
+      ...saved,
+    });
+    lab.end('restore');
+    lab.run({ type: 'vmClone', name: 'copy', to: 'clone', uid: 'c', power: 'stopped' });
+    lab.run({ ...NOW, name: 'copy' });
+    t.same(
+      ['copy', 'clone'].map((name) => lab.state.vm(name)?.hardware),
+      [expected, expected],
+    );
+    t.equal(activeJobs(lab.state).find(({ type }) => type === 'backup')?.saved?.hardware, expected);
+  }
+});

@@ -4,6 +4,7 @@
  */
 
 import type { HostVolume } from '@n3x/core/model/volume';
+import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
 import { pause } from '../../../base/waiting.ts';
@@ -24,6 +25,16 @@ const BACKLOG_BYTES = 8 * MIB;
 const [BRAKE_MS, STUCK_MS] = [5_000, 60_000];
 
 type Disk = HostVolume & Drive & { readonly id: string };
+
+/**
+ * Empties the page cache of a block device. If an earlier read has overlapped with a direct write of the guest, the cache
+ * may still have the old data.
+ */
+async function dropCached(path: string): Promise<void> {
+  const argv = ['dd', `if=${path}`, 'iflag=nocache', 'count=0', 'status=none'] as const;
+  const { code, stderr } = await exec(argv, { env: toolEnvironment(), timeoutMs: STUCK_MS });
+  if (code !== 0) throw new Error(`its host cannot empty the page cache of ${path}: ${stderr.trim()}`);
+}
 
 /** The jobs of one move. `removeMirrors` removes them. */
 export class DiskSender {
@@ -111,6 +122,7 @@ export class DiskSender {
     const check = async (): Promise<void> => sending.tell('disks', pace.passedBytes, disk.bytes);
     // Other pools know the data of an image only while nobody writes to it.
     const isUnmapped = !(image.driver instanceof DirectoryPool);
+    if (isUnmapped) await dropCached(await image.driver.open(image.directory));
     await sendRanges({ channel, image, pace, check, isUnmapped }, Buffer.from(key, 'hex'), undefined);
     await channel.close();
   }
