@@ -1,9 +1,12 @@
 /** Health and restarts of real microVMs: probes that fail and recover, policies, giving up and the way out of it. */
+
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
+import { ok } from './backup-tools.ts';
 import { Cluster, type Host, until } from './cluster.ts';
+import { tryHungGuest } from './hung-guest.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
@@ -113,3 +116,13 @@ await t.test('flags that make no sense are refused, and say why', async (t) => {
     t.match(refused.stderr, said);
   }
 });
+
+await t.test('a guest that hangs', (t) =>
+  tryHungGuest(t, {
+    stateDirectory: n1.stateDirectory,
+    module: join(cluster.directory, 'hung.nix'),
+    ctl: (line) => ok(n1, line),
+    write: (path, text) => writeFile(path, text),
+    log: () => n1.log(),
+  }),
+);

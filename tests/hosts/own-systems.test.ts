@@ -73,10 +73,10 @@ await t.test('a VM whose TPM has ended says so', async (t) => {
   const pause = `cd /proc/${pid}/cwd; socket=$(grep -zA1 -x -e -qmp /proc/${pid}/cmdline | sed -zn 's/^unix:\\([^,]*\\).*/\\1/p')
     printf '{"execute":"%s"}' qmp_capabilities stop query-status | socat -t 1 - UNIX-CONNECT:$socket,shut-none || true`;
   await until('it is paused', timeoutMs, async () => (await sh(pause)).includes('"paused"'));
-  t.equal((await vmOf('safe')).phase, 'running');
+  t.notMatch((await vmOf('safe')).status.message, /TPM/);
   await sh('pkill -KILL -x swtpm');
-  await until('it is unhealthy', timeoutMs, async () => (await vmOf('safe')).phase === 'unhealthy');
-  t.match((await vmOf('safe')).status.message, /its TPM has ended/);
+  await until('it says so', timeoutMs, async () => /its TPM has ended/.test((await vmOf('safe')).status.message));
+  t.equal((await vmOf('safe')).phase, 'unhealthy');
   await ctl('vm delete safe --yes --wait');
 });
 

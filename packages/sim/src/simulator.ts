@@ -25,6 +25,7 @@ import { RolloutRules } from './checkers/rollouts.ts';
 import { SafetyCheckers } from './checkers/safety.ts';
 import { SetNames } from './checkers/set-names.ts';
 import { hasSingleFaults, SingleFaults } from './checkers/single-faults.ts';
+import { Standstills } from './checkers/standstills.ts';
 import { VmOnce } from './checkers/vm-once.ts';
 import { VolumeData } from './checkers/volume-data.ts';
 import { AimedFaults } from './faults/aims.ts';
@@ -192,6 +193,7 @@ class Run {
         ...(this.#single === undefined ? [] : [this.#single]),
         this.#restarts,
         this.#guestTime,
+        new Standstills((id) => this.#world.hostById(id)),
         this.#volumeData,
         ...(this.#data?.observers ?? []),
         ...this.#parts.flatMap(({ observer }) => observer ?? []),

@@ -68,7 +68,9 @@ export function judge(goal: VmGoal, baseline: VmBaseline, vm: VmView): Verdict {
     if (verdict !== undefined) return verdict;
   }
   const { status } = vm;
-  const current = status.observedGeneration >= baseline.generation && status.observedRestarts >= baseline.restarts;
+  // A stop may have overtaken a restart, which then never happens.
+  const isRestarted = goal === 'stopped' || status.observedRestarts >= baseline.restarts;
+  const current = status.observedGeneration >= baseline.generation && isRestarted;
   // A VM that no host has is stopped without any host saying so.
   if (goal === 'stopped' && vm.phase === 'stopped' && (current || vm.assignment === null)) return { type: 'reached' };
   // A restart begins with the failure that it should end. The next attempt has another time.

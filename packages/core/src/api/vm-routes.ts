@@ -23,6 +23,8 @@ import {
   vmViewSchema,
 } from './schemas.ts';
 
+const forceQuerySchema = changeQuerySchema.extend({ force: z.enum(['true', 'false']).optional() });
+
 /** Error codes of requests that only the VM's host can answer. */
 const ON_HOST: readonly ErrorCode[] = [
   'N3X_NOT_INITIALISED',
@@ -107,9 +109,11 @@ export const VM_ROUTES = routeTable('vms', {
     method: 'POST',
     path: '/v1/vms/:name/stop',
     summary: 'Shut down a VM and keep it stopped',
+    description:
+      '`force=true` kills the guest immediately, also during a shutdown. That is a power cut for its volumes.',
     access: { action: 'operate', resource: 'vm', verb: 'stop' },
     params: vmParams,
-    query: changeQuerySchema,
+    query: forceQuerySchema,
     answer: vmChange,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
@@ -117,9 +121,10 @@ export const VM_ROUTES = routeTable('vms', {
     method: 'POST',
     path: '/v1/vms/:name/restart',
     summary: 'Restart a VM',
+    description: '`force=true` is a reset: it kills the guest without a shutdown.',
     access: { action: 'operate', resource: 'vm', verb: 'restart' },
     params: vmParams,
-    query: changeQuerySchema,
+    query: forceQuerySchema,
     answer: vmChange,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },

@@ -181,6 +181,8 @@ export const vmStatusSchema = z.strictObject({
   killed: since(6, 'omit', killedSchema.optional()),
   /** How its host serves the disks and network cards of its process. */
   io: since(7, 'omit', vmIoSchema).optional(),
+  /** QEMU's state while the guest stands still, such as `io-error`. */
+  runState: since(7, 'omit', z.string().max(64).optional()),
   /** Set while it has a process that can move live. */
   bootState: since(6, 'omit', bootStateSchema.optional()),
 });
@@ -221,6 +223,8 @@ export const vmSchema = z.strictObject({
   poweredGeneration: z.int().optional(),
   /** Counts requested restarts. */
   restarts: z.int(),
+  /** Both counts after the last forced stop or reset. A process from before that is killed without a shutdown. */
+  forced: z.strictObject({ generation: z.int(), restarts: z.int() }).optional(),
   /** Set by a delete request. The record is removed once the host has removed the VM. */
   deleting: z.boolean(),
   /** With `deleting`: its host keeps the VM as it is and only removes the marks of n3x. */

@@ -76,6 +76,11 @@ export interface DriverVm {
   /** With `freezes`: it runs on for this many ms after the switch has fired. */
   readonly graceMs?: number;
   /**
+   * For a stop that waits for the guest. `expired`: kill it now. `held`: its time limit begins again when this is gone.
+   * Only {@link DriverPort.watch} gives it.
+   */
+  readonly stopLimit?: 'expired' | 'held' | undefined;
+  /**
    * The volumes to start it with. Before a runner sees them, the driver checks each one again and durably stamps it
    * with the epoch. Absent when there are none.
    */
@@ -133,6 +138,8 @@ export type DriverAction =
       readonly uid: string;
       readonly timeoutSeconds: number;
       readonly unhealthy?: true;
+      /** With `unhealthy`: the state in which QEMU has stopped the guest. */
+      readonly crashed?: string;
     }
   /** Remove its state directory, links and GC roots. Only used after a stop. */
   | { readonly type: 'remove'; readonly name: string; readonly uid: string };
@@ -194,7 +201,9 @@ export interface ObservedVm {
   readonly ready: boolean;
   /** Set when its health probe has failed too many times in a row after the startup grace period. */
   readonly unhealthy?: true;
-  /** Last error of the current probe, in one line. May be some seconds old. */
+  /** QEMU's state of a guest that stands still. Absent in the pauses of snapshots and moves. May be some seconds old. */
+  readonly runState?: string;
+  /** Last error of the current probe, or all that is wrong with a guest that stands still, in one line. May be some seconds old. */
   readonly said?: string;
   /** Resources that the built configuration needs. */
   readonly evaluated?: Evaluated;
@@ -212,7 +221,7 @@ export interface ObservedVm {
   readonly killed?: Killed;
   /** The dead-man's switch has frozen its process. Only {@link DriverPort.thaw} lets it go on. */
   readonly frozen?: true;
-  /** When its process was last thawed, as far as this run of the daemon knows. */
+  /** When its process was last thawed, or went on after a `runState`, as far as this run of the daemon knows. */
   readonly thawedAtMs?: number;
   /** The dead-man's switch ended the last process, as the switch itself has noted. Nothing has been started since. */
   readonly leaseLost?: true;
@@ -232,6 +241,8 @@ export interface LastExit {
   readonly atMs: number;
   /** Set when it was stopped because it was unhealthy. */
   readonly unhealthy?: true;
+  /** With `unhealthy`: the state in which QEMU had stopped the guest. */
+  readonly crashed?: string | undefined;
 }
 
 /** Sources of guests, each as the `stored` of a pin. */

@@ -1,11 +1,13 @@
 /**
  * L1: once faults stop, the cluster elects a leader, catches up, and reaches its requested state within a stated time.
  */
+
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import { nextFormat } from '@n3x/core/machine/cluster/formats';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import { isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { standstillIn } from '../world/micro-vm.ts';
 import type { World } from '../world/world.ts';
 import { lacksImage } from './images.ts';
 import type { RestartRules } from './restarts.ts';
@@ -162,5 +164,6 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
   if (lacksImage(vm) && where.length === 0) return undefined;
   if (phase !== 'running') return `is ${phase} (${reason}) but must run`;
   if (where.length !== 1) return `runs on ${where.length} hosts`;
+  if (standstillIn(where[0]?.driver.vms.get(vm.name)) !== undefined) return 'counts as running, but stands still';
   return vm.status.observedRestarts === vm.restarts ? undefined : 'still needs a restart';
 }

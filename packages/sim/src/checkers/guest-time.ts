@@ -29,7 +29,7 @@ export class GuestTime implements WorldObserver {
   }
 
   acting(host: ObservedHost, action: DriverAction): void {
-    if (action.type !== 'stop' || action.unhealthy !== true) return;
+    if (action.type !== 'stop' || action.unhealthy !== true || action.crashed !== undefined) return;
     const machine = this.#machine(host.id);
     const vm = host.loop?.state.vm(action.name);
     if (machine === undefined || vm === undefined) return;

@@ -30,6 +30,7 @@ function hasReason(state: ClusterState, { host, vm: started, restarts }: Run): b
   const isMovingCold = vm?.moving !== undefined && moveOf(vm)?.live === undefined;
   if (vm?.uid !== started.uid || vm.deleting || vm.power === 'stopped' || isMovingCold) return true;
   if (vm.restarts !== restarts || buildGeneration(vm) > started.generation) return true;
+  if ((vm.forced?.generation ?? 0) > started.generation) return true;
   if (vm.assignment?.epoch === started.epoch) return false;
   if (vm.assignment !== null) return vm.assignment.hostId !== host.id || vm.generation !== started.generation;
   // It has lost its host. That is a reason only if it cannot go on there as it is.

@@ -131,6 +131,11 @@ function changed(vm: VmView, recorded: Recorded, result: CommandResult | undefin
   const { operation } = recorded;
   if (operation.type === 'read') return [vm];
   const { command } = operation;
+  if (command.type === 'vmSetPower' && command.force === true) {
+    // It also cuts short a stop or a deletion. Users cannot tell whether the guest was still shutting down.
+    const isDone = fits(result, 'changed') || (vm.power === 'stopped' && fits(result, 'unchanged'));
+    return isDone ? [{ ...vm, power: 'stopped' }] : [];
+  }
   if (vm.deleting) return fits(result, 'N3X_CONFLICT') ? [vm] : [];
   switch (command.type) {
     case 'vmDelete':

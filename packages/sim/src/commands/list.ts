@@ -57,6 +57,7 @@ import { PLANNED_WORK, RUNS_ELSEWHERE, STAYS_UP, UNDISTURBED } from '../checkers
 import { SNAPSHOT_COPY, SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
 import { SOURCES } from '../checkers/sources.ts';
 import { NEVER_BUILDS } from '../checkers/standby.ts';
+import { STANDSTILL } from '../checkers/standstills.ts';
 import { PAUSE_HOLDS, ROLLOUT_WAITS, SET_SPARED, VMS_RETURN, VOTE_FIRST } from '../checkers/upkeep.ts';
 import { VM_ONCE } from '../checkers/vm-once.ts';
 import { VOLUME_DATA } from '../checkers/volume-data.ts';
@@ -157,6 +158,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [TARGET_STARTS]: 'drains and rebalancing stop no VM for a host on which a moved VM fails to start',
   [SHARED_SLOTS]: 'hosts of rollouts and clients together never have more than the slots of a lock',
   [RESTART_POLICY]: 'a VM that ended restarts as its policy allows, and not after n3x has given up',
+  [STANDSTILL]: 'a crashed guest is killed without a wait, and a paused one is not killed for its health',
   [GUEST_TIME]: 'no wall clock change restarts an unhealthy guest too early',
   [FULL_DISK]: 'a VM can be stopped and deleted on a host whose disk is full',
   [QUEUE_BOUNDS]: 'no queue grows without bound',

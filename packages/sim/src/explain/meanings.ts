@@ -341,6 +341,11 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A VM stayed on such a host for too long. Look at the failed action of the host, and at what it tries next.',
     shows: ['applies'],
   },
+  standstill: {
+    promise: 'A guest that QEMU has stopped is killed without a wait. A paused guest is not killed for its health.',
+    broken: 'A host took one for the other. Look at the state in the message, and at the last reports of that host.',
+    shows: ['applies'],
+  },
   'guest-time': {
     promise: 'An unhealthy guest is restarted after the time that its user set, whatever happens to the wall clock.',
     broken: 'It was restarted too early or too late. Look at changes of the clocks of that host.',

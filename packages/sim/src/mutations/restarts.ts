@@ -60,4 +60,37 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  {
+    name: 'crash-is-ignored',
+    summary: 'a guest that QEMU has stopped keeps its process',
+    ...COMMON,
+    rewrites: [{ find: 'if (observed?.runState !== undefined && isCrash(observed.runState))', replace: 'if (false)' }],
+  },
+  {
+    name: 'pause-is-a-crash',
+    summary: 'a guest that somebody has paused is killed',
+    ...COMMON,
+    rewrites: [{ find: 'if (ORDERED.has(runState)) {', replace: 'if (false) {' }],
+  },
+  {
+    name: 'paused-guest-is-ill',
+    summary: 'the time of a pause counts for a restart of an unhealthy guest',
+    ...COMMON,
+    rewrites: [
+      { find: ' || observed.runState !== undefined) return 0;', replace: ') return 0;' },
+      { find: 'vm.frozen !== true && vm.runState === undefined', replace: 'vm.frozen !== true' },
+    ],
+  },
+  {
+    name: 'stop-ignores-full-disk',
+    summary: 'a stop does not wait for the writes that QEMU holds',
+    ...COMMON,
+    rewrites: [{ find: "stays ? 'held' : undefined;", replace: 'stays ? undefined : undefined;' }],
+  },
+  {
+    name: 'force-outlasts-its-stop',
+    summary: 'a reset also kills the next process',
+    ...COMMON,
+    rewrites: [{ find: 'managed.restarts < forced.restarts', replace: 'managed.restarts <= forced.restarts' }],
+  },
 ];

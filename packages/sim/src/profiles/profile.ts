@@ -84,7 +84,13 @@ export const STEADY: DriverProfile = {
 };
 const SHAKY: DriverProfile = { ...STEADY, failPermille: 100, hangPermille: 20, exitPermille: 100, illPermille: 50 };
 
-const CRASHING: DriverProfile = { ...STEADY, failPermille: 50, exitPermille: 700, illPermille: 300 };
+const CRASHING: DriverProfile = {
+  ...STEADY,
+  failPermille: 50,
+  exitPermille: 700,
+  standstillPermille: 400,
+  illPermille: 300,
+};
 
 /**
  * A rate error in either direction with which one clock can be a tenth faster than another. Leases are designed for
@@ -119,7 +125,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     ...{
       name: 'crashing',
       summary:
-        'guests that end or become unhealthy soon after their start, jumping wall clocks, killed daemons, power cuts',
+        'guests that end, stand still or become unhealthy soon after their start, jumping wall clocks, killed daemons, power cuts',
     },
     ...{ links: LINK_PROFILES.default, disk: SSD, driver: CRASHING, driftPpm: 200 },
     faults: { crash: 12, power: 3, partition: 2, jump: 12, driver: 2 },

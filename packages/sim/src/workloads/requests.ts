@@ -63,8 +63,11 @@ export function careWrite(source: OperationSource): Operation {
   }
   if (kind < 16) {
     const power = random.below(4) === 0 ? 'stopped' : 'running';
+    if (power === 'stopped' && kind < 13)
+      return { type: 'write', object, command: { type: 'vmSetPower', name, power, force: true } };
     return { type: 'write', object, command: { type: 'vmSetPower', name, power } };
   }
+  if (kind < 17) return { type: 'write', object, command: { type: 'vmRestart', name, force: true } };
   if (kind < 19) return { type: 'write', object, command: { type: 'vmRestart', name } };
   return { type: 'write', object, command: { type: 'vmDelete', name } };
 }

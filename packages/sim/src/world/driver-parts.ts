@@ -25,6 +25,8 @@ export interface DriverProfile {
   readonly exitPermille: number;
   /** Starts whose guest later becomes unhealthy for a while. */
   readonly illPermille: number;
+  /** Starts whose guest later stands still in a living process. Half of them have crashed, and the others go on. */
+  readonly standstillPermille?: number;
   /** Times of single VMs by name, in place of the general ones. */
   readonly paces?: ReadonlyMap<string, Partial<Pick<DriverProfile, 'buildMs' | 'bootMs'>>>;
 }

@@ -33,8 +33,28 @@ interface Fate extends Readonly<Record<'random' | 'care' | 'kills', Random>> {
   exit(exit: LastExit): void;
 }
 
-/** Draws whether a guest that has just started will be ill for a while, and whether it will end on its own. */
-export function planMishaps(vm: MicroVm, { profile, random, care, kills, bootMs, later, exit }: Fate): void {
+/** States of QEMU. No version has the last crash. */
+const CRASHES = ['internal-error', 'watchdog', 'guest-panicked', 'melted'];
+const PAUSES = ['io-error', 'paused'];
+
+function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: Fate): void {
+  if (profile.standstillPermille === undefined || kills.below(1_000) >= profile.standstillPermille) return;
+  const isCrash = kills.below(2) === 0;
+  const states = isCrash ? CRASHES : PAUSES;
+  const runState = states[kills.below(states.length)] ?? '';
+  later(500 + kills.below(7_500), () => {
+    vm.standstill = { pid: vm.process?.pid ?? 0, runState, isCrash, sinceMs: bootMs() };
+    if (isCrash) return;
+    later(1_000 + kills.below(14_000), () => {
+      vm.standstill = undefined;
+    });
+  });
+}
+
+/** Draws whether a guest that has just started will stand still, be ill for a while, or end on its own. */
+export function planMishaps(vm: MicroVm, fate: Fate): void {
+  const { profile, random, care, kills, bootMs, later, exit } = fate;
+  planStandstill(vm, fate);
   if (care.below(1_000) < profile.illPermille) {
     const illMs = 1_000 + care.below(19_000);
     later(2_500 + care.below(7_500), () => {

@@ -43,6 +43,10 @@ export interface MicroVm {
   leaseLost: boolean;
   /** Whether QEMU has paused the guest. */
   paused?: boolean;
+  /** Set while the guest of the process `pid` stands still, and n3x is not the cause. */
+  standstill?:
+    | { readonly pid: number; readonly runState: string; readonly isCrash: boolean; readonly sinceMs: number }
+    | undefined;
   bootState?: BootState | undefined;
   transfer?: Transfer | undefined;
 }
@@ -58,11 +62,17 @@ export function unstarted(name: string, uid: string, { mark }: Tenant): MicroVm 
   };
 }
 
+/** Why the guest of its present process stands still. */
+export function standstillIn(vm: MicroVm | undefined): MicroVm['standstill'] {
+  return vm?.standstill?.pid === vm?.process?.pid ? vm?.standstill : undefined;
+}
+
 /** The VM in the form that its driver reports. */
 export function observedOf(vm: MicroVm): ObservedVm {
   const { name, uid, epoch, builtGeneration, restarts, startedGeneration, again, runner, process, ready, lastExit } =
     vm;
   const { bootedRunner, mark } = vm;
+  const still = standstillIn(vm);
   return {
     name,
     ...(vm.managed ? { managed: { uid, mark, epoch, builtGeneration, restarts, startedGeneration, again } } : {}),
@@ -75,6 +85,7 @@ export function observedOf(vm: MicroVm): ObservedVm {
     ...(vm.evaluated === undefined ? {} : { evaluated: vm.evaluated }),
     ...(vm.unhealthy ? { unhealthy: true, said: 'the simulated probe fails' } : {}),
     ...(lastExit === undefined ? {} : { lastExit }),
+    ...(still && { runState: still.runState }),
     ...(vm.frozen ? { frozen: true } : {}),
     ...(vm.thawedAtMs === undefined ? {} : { thawedAtMs: vm.thawedAtMs }),
     ...(vm.leaseLost && process === undefined ? { leaseLost: true } : {}),

@@ -396,7 +396,7 @@ export class SimulatedDriver {
         if (vm === undefined) return { ok: true };
         Object.assign(vm, { lastExit: undefined, transfer: undefined });
         if (action.unhealthy === true) {
-          this.#exit(vm, { code: null, signal: null, atMs: this.#bootMs(), unhealthy: true });
+          this.#exit(vm, { code: null, signal: null, atMs: this.#bootMs(), unhealthy: true, crashed: action.crashed });
           return { ok: true };
         }
         this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null });

@@ -68,12 +68,18 @@ async function startVm(call: Call<'startVm'>): Promise<RouteResult<'startVm'>> {
 
 /** `POST /v1/vms/:name/stop` */
 async function stopVm(call: Call<'stopVm'>): Promise<RouteResult<'stopVm'>> {
-  return await change(call, { type: 'vmSetPower', name: call.params.name, power: 'stopped', ...condition(call) });
+  return await change(call, {
+    type: 'vmSetPower',
+    name: call.params.name,
+    power: 'stopped',
+    ...forceOf(call),
+    ...condition(call),
+  });
 }
 
 /** `POST /v1/vms/:name/restart` */
 async function restartVm(call: Call<'restartVm'>): Promise<RouteResult<'restartVm'>> {
-  return await change(call, { type: 'vmRestart', name: call.params.name, ...condition(call) });
+  return await change(call, { type: 'vmRestart', name: call.params.name, ...forceOf(call), ...condition(call) });
 }
 
 /** `POST /v1/vms/:name/protect` */
@@ -84,6 +90,10 @@ async function protectVm(call: Call<'protectVm'>): Promise<RouteResult<'protectV
 /** `POST /v1/vms/:name/unprotect` */
 async function unprotectVm(call: Call<'unprotectVm'>): Promise<RouteResult<'unprotectVm'>> {
   return await change(call, { type: 'vmProtect', name: call.params.name, isOn: false, ...condition(call) });
+}
+
+function forceOf({ query }: Call<'stopVm'> | Call<'restartVm'>): { force?: true } {
+  return query.force === 'true' ? { force: true } : {};
 }
 
 type ChangeCall = Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'> | Call<'protectVm'> | Call<'unprotectVm'>;

@@ -124,6 +124,7 @@ export class RunningGuests implements Guests {
   }
 }
 
-function noteFile(what: Held): string {
+/** The name of a note in the directory of its VM. */
+export function noteFile(what: Held): string {
   return `.n3x-${what}`;
 }

@@ -61,6 +61,7 @@ const markerSchema = z.strictObject({
   lastExit: z
     .strictObject({
       code: z.int().nullable(),
+      /** With `unhealthy`: QEMU's state of a guest that had crashed. An earlier n3xd would refuse another field. */
       signal: z.string().nullable(),
       /** A time as in `startedAtMs`. */
       atMs: z.number(),

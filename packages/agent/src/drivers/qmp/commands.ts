@@ -72,7 +72,7 @@ const TABLE = {
   'query-commands': plain.returns(names),
   'human-monitor-command': takes<{ 'command-line': string }>().returns(z.string()),
 
-  'query-status': plain.returns(z.object({ status: z.string(), running: z.boolean() })),
+  'query-status': plain.returns(z.object({ status: z.string().regex(/^[\w-]{1,64}$/), running: z.boolean() })),
   stop: plain,
   cont: plain,
 

@@ -26,10 +26,10 @@ export class LineSocket {
     socket.on('close', () => this.#wake());
   }
 
-  /** Connects. Rejects with the system's error. */
-  static open(path: string): Promise<LineSocket> {
+  /** Connects. The signal ends the connection. Rejects with the system's error. */
+  static open(path: string, signal?: AbortSignal): Promise<LineSocket> {
     return new Promise((resolve, reject) => {
-      const socket = connect(path);
+      const socket = connect({ path, signal });
       socket.once('error', reject);
       socket.once('connect', () => resolve(new LineSocket(socket)));
     });

@@ -30,7 +30,7 @@ import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 /** Time in ms between two full checks, and between two checks of the known processes. */
 const FULL_LOOK_MS = 3000;
 const QUICK_LOOK_MS = 250;
-/** Log sizes and paused guests are checked once per this many full checks. */
+/** Log sizes and QEMU's state of healthy guests are checked once per this many full checks. */
 const TEND_EVERY = 5;
 
 /** Bytes read of a command's output. */
@@ -99,6 +99,7 @@ export class Observer {
     clearInterval(this.#quickTimer);
     for (const probed of this.#probes.values()) probed.loop.stop();
     this.#probes.clear();
+    this.#stalled.keep(new Set());
   }
 
   /** Sets which VMs to probe, and how. Replaces the previous list. */
@@ -142,8 +143,9 @@ export class Observer {
       found.push(vm);
     }
     for (const [name, probed] of this.#probes) {
-      // A frozen guest answers no probe, and that must not count against it.
-      if (running.has(name) && !this.#options.frozen.has(name)) continue;
+      // A frozen or paused guest answers no probe, and that must not count against it.
+      const pid = running.get(name);
+      if (pid !== undefined && !this.#standsStill(name, pid)) continue;
       probed.loop.stop();
       this.#probes.delete(name);
     }
@@ -167,18 +169,20 @@ export class Observer {
       surveys.set(supervisor, inspect);
       process = await inspect(name, claim.marker);
       live = await observeLive(layout, name, process?.pid);
-      if (this.#looks % TEND_EVERY === 0) {
-        // That may let the guest go on.
-        if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer))
-          void this.#stalled.ask(process.pid);
-        await supervisor.tend(name);
+      const isTended = this.#looks % TEND_EVERY === 0;
+      // That may let the guest go on.
+      if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer)) {
+        // A stop must learn soon that its guest cannot shut down.
+        const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
+        if (isTended || isUrgent || !this.#stalled.executes(process.pid)) void this.#stalled.ask(process.pid);
       }
+      if (isTended) await supervisor.tend(name);
       // The check itself may have found that a run has ended.
       if (process !== undefined || claim.marker.run !== null) claim = await layout.claim(name);
       if (process !== undefined && claim.kind === 'managed') await this.#keepFenced(name, claim.marker);
     }
     const isFrozen = await frozen.look(name, process?.pid);
-    const thawedAtMs = frozen.thawedAtMs(name);
+    const thawedAtMs = process && this.#continuedAtMs(name, process.pid);
     if (claim.kind === 'free') return undefined;
     const [linked, bootedRunner] = [await layout.readLink(name, 'current'), await layout.readLink(name, 'booted')];
     // After a reinstallation of the host, the directory may be back while the Nix store is a new one.
@@ -200,6 +204,7 @@ export class Observer {
     const { evaluated, lastExit } = marker;
     const noted = linked === undefined ? undefined : await readBuilt(layout, name);
     const taps = evaluated === undefined ? undefined : await readTaps(layout, name);
+    const runState = process && this.#stalled.runState(process.pid);
     const killed = await readKilled(layout, name);
     return {
       name,
@@ -216,11 +221,23 @@ export class Observer {
       ...(noted === undefined || noted.built.runner !== currentRunner ? {} : { built: noted.built }),
       ...(process === undefined && (await hasLostLease(layout, name)) ? { leaseLost: true } : {}),
       ...(noted?.built.machineType === undefined ? {} : { cdroms: await readCdroms(layout, name) }),
+      ...(runState === undefined ? {} : { runState }),
       ...(isFrozen ? { frozen: true } : {}),
       ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
       ...(killed === undefined ? {} : { killed }),
       ...(lastExit === undefined ? {} : { lastExit: { ...exitOf(lastExit), atMs: layout.sinceBoot(lastExit.atMs) } }),
     };
+  }
+
+  #standsStill(name: string, pid: number): boolean {
+    return this.#options.frozen.has(name) || this.#stalled.runState(pid) !== undefined;
+  }
+
+  /** When the guest last went on after a freeze or a pause. */
+  #continuedAtMs(name: string, pid: number): number | undefined {
+    const thawedAtMs = this.#options.frozen.thawedAtMs(name);
+    const continuedAtMs = this.#stalled.continuedAtMs(pid);
+    return continuedAtMs === undefined ? thawedAtMs : Math.max(continuedAtMs, thawedAtMs ?? 0);
   }
 
   /** The VM's registration with the dead-man's switch may have been removed along with its directory. */
@@ -263,14 +280,14 @@ export class Observer {
     const probed = this.#probes.get(name);
     const known = probed?.runId === run.id ? probed.loop.condition : noted(run);
     const vm = this.#watched.get(name);
-    if (vm === undefined || vm.uid !== marker.uid || this.#options.frozen.has(name)) return known;
+    if (vm === undefined || vm.uid !== marker.uid || this.#standsStill(name, pid)) return known;
     if (probed?.runId === run.id && asks(probed.vm) === asks(vm)) return known;
     probed?.loop.stop();
     const loop = new ProbeLoop({
       vm,
       context: this.#context(name, pid),
       from: known,
-      startedAtMs: this.#options.frozen.thawedAtMs(name) ?? startOf(run, this.#options.layout),
+      startedAtMs: this.#continuedAtMs(name, pid) ?? startOf(run, this.#options.layout),
       onChange: (condition) => void this.#changed(name, run.id, condition),
       onError: this.#options.onError,
     });
@@ -377,5 +394,6 @@ function managedOf({ marker, mark }: Left, layout: Layout): NonNullable<Observed
 }
 
 function exitOf({ code, signal, atMs, unhealthy }: NonNullable<Marker['lastExit']>): LastExit {
+  if (unhealthy && signal !== null) return { code, signal: null, atMs, unhealthy, crashed: signal };
   return { code, signal, atMs, ...(unhealthy === undefined ? {} : { unhealthy }) };
 }

@@ -297,7 +297,13 @@ export class VmActions {
     }
   }
 
-  async #stop({ name, uid, timeoutSeconds, unhealthy }: Extract<DriverAction, { type: 'stop' }>): Promise<void> {
+  async #stop({
+    name,
+    uid,
+    timeoutSeconds,
+    unhealthy,
+    crashed,
+  }: Extract<DriverAction, { type: 'stop' }>): Promise<void> {
     const { layout, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
     if (claim.kind === 'foreign') await layout.managed(name, uid);
@@ -306,16 +312,24 @@ export class VmActions {
     // Do this before the stop, so that whoever sees it stopped also sees why.
     await layout.noteMarker(name, ({ lastExit: _, ...marker }) =>
       unhealthy === true
-        ? { ...marker, lastExit: { code: null, signal: null, atMs: layout.markerMs(), unhealthy } }
+        ? { ...marker, lastExit: { code: null, signal: crashed ?? null, atMs: layout.markerMs(), unhealthy } }
         : { ...marker, again: [] },
     );
     const { frozen, wanted } = this.#context;
     const lostMs = frozen.lostMs(name);
+    const beganMs = performance.now();
+    let heldMs = 0;
+    let hasExpired = false;
     // Time in a freeze does not count, unless the VM was given away meanwhile and will never be thawed.
     const limitMs = (): number => {
       const vm = wanted(uid);
+      hasExpired ||= vm?.stopLimit === 'expired';
+      if (hasExpired) return 0;
+      if (vm?.stopLimit === 'held') heldMs = performance.now() - beganMs;
       if (frozen.has(name) && vm?.epoch !== claim.marker.epoch) return 0;
-      return (vm?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000 + Math.max(0, frozen.lostMs(name) - lostMs);
+      return (
+        (vm?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000 + heldMs + Math.max(0, frozen.lostMs(name) - lostMs)
+      );
     };
     await this.#context.transfers.stop({ name, uid }, () =>
       supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs),

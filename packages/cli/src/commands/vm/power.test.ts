@@ -1,4 +1,4 @@
-import { ERROR_CODES } from '@n3x/core/base/errors';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import t from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { makeSet, makeVm } from '../../testing/objects.ts';
@@ -113,4 +113,29 @@ t.test('with --wait it says what has happened', async (t) => {
   api.on('getVm', () => makeVm());
   const started = await runCli(['vm', 'start', 'web', '--wait', '--socket', api.socket]);
   t.equal(started.stdout, 'vm web: started (running on n1)\n');
+});
+
+t.test('only --force and reset ask for a kill, and only of single VMs', async (t) => {
+  const api = await ApiDouble.start(t);
+  const answer = () => ({ vm: makeVm(), changed: true, index: 12 });
+  api.on('stopVm', answer).on('restartVm', answer);
+  const run = (line: string) => runCli(['vm', ...line.split(' '), 'web', '--socket', api.socket]);
+  for (const line of ['stop', 'stop --force', 'restart', 'reset']) await run(line);
+  t.same(
+    api.requests.map(({ operation, query }) => [operation, query]),
+    [
+      ['stopVm', {}],
+      ['stopVm', { force: 'true' }],
+      ['restartVm', {}],
+      ['restartVm', { force: 'true' }],
+    ],
+  );
+  const missing = () => {
+    throw new N3xError(ERROR_CODES.notFound, 'VM web does not exist', { details: { kind: 'vm' } });
+  };
+  api
+    .on('stopVm', missing)
+    .on('getVm', missing)
+    .on('getSet', () => makeSet());
+  t.match((await run('stop --force')).stderr, 'web is a set: name one of its VMs');
 });

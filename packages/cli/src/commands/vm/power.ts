@@ -7,26 +7,48 @@ import { vmLine } from '../../output/vm-text.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import { type VmGoal, waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 import { forEachVm } from './several.ts';
-import { either } from './vm-or-set.ts';
+import { either, refuseSet } from './vm-or-set.ts';
 
 /** Flags of these verbs. */
 export interface PowerOptions {
   readonly wait?: boolean;
+  readonly force?: boolean;
 }
 
-type Power = 'start' | 'stop' | 'restart';
+type Power = 'start' | 'stop' | 'restart' | 'reset';
 
-const GOALS: Readonly<Record<Power, VmGoal>> = { start: 'running', stop: 'stopped', restart: 'running' };
-const DONE: Readonly<Record<Power, string>> = { start: 'started', stop: 'stopped', restart: 'restarted' };
+const GOALS: Readonly<Record<Power, VmGoal>> = {
+  start: 'running',
+  stop: 'stopped',
+  restart: 'running',
+  reset: 'running',
+};
+const DONE: Readonly<Record<Power, string>> = {
+  start: 'started',
+  stop: 'stopped',
+  restart: 'restarted',
+  reset: 'reset',
+};
 
-/** Changes the VM of this name, or the set where there is no such VM. */
+/** Changes the VM of this name, or the set where there is no such VM. Only single VMs can be forced. */
 async function changeEither(
   context: Context,
   verb: Power,
   name: string,
   deadline: Deadline,
+  { force }: PowerOptions,
 ): Promise<{ readonly vm: RouteResult<'startVm'> } | { readonly set: RouteResult<'startSet'> }> {
   const request = { deadline, params: { name } };
+  if (verb === 'reset' || force === true) {
+    try {
+      return {
+        vm: await context.call(verb === 'reset' ? 'restartVm' : 'stopVm', { ...request, query: { force: 'true' } }),
+      };
+    } catch (error) {
+      await refuseSet(context, name, error);
+      throw error;
+    }
+  }
   return await either(
     () => context.call(`${verb}Vm`, { ...request }),
     () => context.call(`${verb}Set`, { ...request, body: {} }),
@@ -38,7 +60,7 @@ async function change(context: Context, verb: Power, names: readonly string[], o
   const waits = options.wait === true;
   const deadlines = waitDeadlines(context, waits);
   await forEachVm(context, names, async (name) => {
-    const found = await changeEither(context, verb, name, deadlines.request);
+    const found = await changeEither(context, verb, name, deadlines.request, options);
     const { changed, index } = 'set' in found ? found.set : found.vm;
     const done = !changed ? 'unchanged' : waits ? DONE[verb] : `${verb} requested`;
     return async () => {
@@ -66,4 +88,9 @@ export function stop(context: Context, args: readonly string[], options: PowerOp
 /** `vm restart NAME...`: VMs, or the VMs of a set, a few at a time. */
 export function restart(context: Context, args: readonly string[], options: PowerOptions): Promise<void> {
   return change(context, 'restart', args, options);
+}
+
+/** `vm reset NAME...`: a restart without a shutdown. */
+export function reset(context: Context, args: readonly string[], options: PowerOptions): Promise<void> {
+  return change(context, 'reset', args, options);
 }

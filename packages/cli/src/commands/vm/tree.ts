@@ -97,9 +97,11 @@ A path given as a flake must exist at the same place on the host that builds the
     description: 'shut VMs down',
     destructive: true,
     work: { until: 'the VMs have stopped' },
-    examples: ['n3xctl vm stop web --wait', 'n3xctl vm stop web db'],
+    examples: ['n3xctl vm stop web --wait', 'n3xctl vm stop web db', 'n3xctl vm stop db --force'],
     load: async () => (await import('./power.ts')).stop,
-  }).argument(...VMS_OR_SETS);
+  })
+    .argument(...VMS_OR_SETS)
+    .option('--force', 'kill the guests now, even during a shutdown; like a power cut');
   add({
     name: 'restart',
     description: 'shut VMs down and start them again; the VMs of a set a few at a time',
@@ -108,6 +110,14 @@ A path given as a flake must exist at the same place on the host that builds the
     examples: ['n3xctl vm restart web --wait'],
     load: async () => (await import('./power.ts')).restart,
   }).argument(...VMS_OR_SETS);
+  add({
+    name: 'reset',
+    description: 'kill VMs and start them again, as after a power cut',
+    destructive: true,
+    work: { until: 'the guests have booted again' },
+    examples: ['n3xctl vm reset db --wait'],
+    load: async () => (await import('./power.ts')).reset,
+  }).argument(VMS_OR_SETS[0], 'names of VMs');
   add({
     name: 'delete',
     description: 'stop VMs and delete them with their volumes',

@@ -119,7 +119,7 @@ export class Backoff implements BackoffView {
       if (vm.process === undefined) continue;
       const { pid } = vm.process;
       const known = before.get(vm.name);
-      if (vm.unhealthy === true && vm.frozen !== true)
+      if (vm.unhealthy === true && vm.frozen !== true && vm.runState === undefined)
         unwell.set(vm.name, known?.pid === pid ? known : { pid, sinceMs: nowMs });
       const byType = this.#attempts.get(vm.name);
       const start = byType?.get('start');

@@ -3,6 +3,7 @@
 import { backoffDelay } from '../../base/backoff.ts';
 import { restartOf } from '../../model/care.ts';
 import type { Restart } from '../../model/health.ts';
+import { standstillOf } from '../../model/run-state.ts';
 import { type Vm, wishGeneration } from '../../model/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
@@ -19,6 +20,7 @@ export type AfterEnd =
 
 /** How a process ended, as text. */
 export function exitText(exit: LastExit): string {
+  if (exit.crashed !== undefined) return `was ended because ${standstillOf(exit.crashed).message}`;
   if (exit.unhealthy === true) return 'was stopped for being unhealthy';
   if (exit.signal !== null) return `ended by ${exit.signal}`;
   return exit.code === null ? 'ended' : `ended with code ${exit.code}`;

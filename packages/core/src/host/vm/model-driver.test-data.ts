@@ -16,6 +16,7 @@ interface ModelVm {
   ready: boolean;
   unhealthy?: true;
   said?: string;
+  runState?: string;
   lastExit?: LastExit;
   leaseLost?: true;
   /** Inputs of `currentRunner`. */
@@ -104,7 +105,8 @@ export class ModelDriver {
         if (vm?.managed?.uid === action.uid) {
           delete vm.process;
           delete vm.lastExit;
-          if (action.unhealthy === true) vm.lastExit = { code: null, signal: null, atMs: nowMs, unhealthy: true };
+          if (action.unhealthy === true)
+            vm.lastExit = { code: null, signal: null, atMs: nowMs, unhealthy: true, crashed: action.crashed };
           this.#unwatch(vm);
         }
         return { ok: true };
@@ -117,6 +119,7 @@ export class ModelDriver {
 
   #unwatch(vm: ModelVm): void {
     vm.ready = false;
+    delete vm.runState;
     delete vm.unhealthy;
     delete vm.said;
   }

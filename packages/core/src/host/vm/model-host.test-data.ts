@@ -36,13 +36,13 @@ export class Host {
   }
 
   /** Reconciles without acting. */
-  look(): Reconciliation {
+  look(isAlone = false): Reconciliation {
     const { state } = this.cluster;
     const observed = this.driver.observe();
     this.backoff.observed(observed, this.nowMs);
     const { backoff, inFlight, nowMs, lease } = this;
     const volumes = { observed: new Map(), copies: new Map(), failure: () => undefined };
-    const clocks = { nowMs, bootMs: nowMs, wallMs: nowMs + this.aheadMs };
+    const clocks = { nowMs, bootMs: nowMs, wallMs: nowMs + this.aheadMs, isAlone };
     const host = { hostId: 1, configured: this.configured };
     return reconcile({ state, ...host, observed, inFlight, backoff, volumes, networks: new Map(), ...clocks, lease });
   }

@@ -32,7 +32,6 @@ import { mirrorHold } from '../mirrors/gate.ts';
 import { networkHold } from '../networks/host-networks.ts';
 import { snapshotHold } from '../snapshots/reconcile.ts';
 import { type VolumeView, volumeHold } from '../volumes/gate.ts';
-import type { BackoffView } from './backoff.ts';
 import { withCdroms } from './cdroms.ts';
 import { deviceHold, withDevices, withLack } from './devices.ts';
 import { recentRestarts } from './ended.ts';
@@ -46,8 +45,9 @@ import { ownerOf, renamingStatus } from './renamed.ts';
 import { secretHold } from './secret-gate.ts';
 import type { Seen } from './seen.ts';
 import { type Builder, type SourcesCommand, withSources } from './sources.ts';
+import { stopLimitOf, stopSecondsOf } from './stop-limit.ts';
 import { unwantedBuilds } from './unwanted-builds.ts';
-import { type Clocks, seenDuring, stepFor, stepToGone } from './want.ts';
+import { type Clocks, seenDuring, seenHeld, seenRunning, stepFor, stepToGone } from './want.ts';
 
 /** `vmRemoved`. */
 export type VmRemoved = Extract<Command, { type: 'vmRemoved' }>;
@@ -119,6 +119,7 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
   if (built !== undefined) status.built = built;
   if (startedAgain !== 0) status.startedAgain = startedAgain;
   if (halt !== undefined) status.halt = halt;
+  if (own?.runState !== undefined) status.runState = own.runState;
   if (own?.killed !== undefined) status.killed = own.killed;
   if (own?.io !== undefined) status.io = own.io;
   if (own?.bootState !== undefined) status.bootState = own.bootState;
@@ -162,13 +163,20 @@ function uidOf(action: DriverAction): string {
 }
 
 /** The status of a VM with an action in progress. The previous build may keep running during a build. */
-function seenWhile(vm: Vm, action: DriverAction, found: ObservedVm | undefined, backoff: BackoffView): Seen {
+function seenWhile(
+  vm: Vm,
+  action: DriverAction,
+  found: ObservedVm | undefined,
+  { backoff, bootMs }: ReconcileInput,
+): Seen {
+  if (action.type === 'stop' && stopLimitOf(vm, found) === 'held') return seenHeld(vm);
   const usual = seenDuring(action, vm.name, backoff);
   const waits = usual.phase === 'building' ? found?.buildWaits : undefined;
   const seen: Seen = waits === undefined ? usual : { phase: 'building', reason: 'WaitsForMemory', message: waits };
   const { phase, reason, message } = vm.status;
   const runsOn =
     action.type === 'build' && found?.process !== undefined && found.managed?.epoch === vm.assignment?.epoch;
+  if (runsOn && (found.runState ?? vm.status.runState) !== undefined) return seenRunning(vm, found, bootMs);
   return runsOn ? seenUpdating({ phase, reason, message }, seen) : seen;
 }
 
@@ -267,7 +275,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     const isRenamed = vm?.assignment?.hostId === hostId;
     // It may run on its new host already, if an operator was wrong about that.
     const isTwice = vm !== undefined && vm.assignment !== null && isFenced(vm.spec);
-    const seconds = isRenamed ? vm.spec.stopTimeoutSeconds : isTwice ? 0 : ORPHAN_STOP_SECONDS;
+    const seconds = isRenamed ? stopSecondsOf(vm, found) : isTwice ? 0 : ORPHAN_STOP_SECONDS;
     const step = stepToGone(found, seconds, backoff, nowMs);
     // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
     const kept = vm?.assignment === null;
@@ -301,7 +309,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     else if (underWay !== undefined) {
       // An action on an earlier VM with this name says nothing about this one.
       if (uidOf(underWay) === vm.uid && !QUIET.has(underWay.type))
-        report(vm, epoch, seenWhile(vm, underWay, found, backoff));
+        report(vm, epoch, seenWhile(vm, underWay, found, input));
     } else if (backoff.stale(vm.name)) {
       // The observation is older than the end of the VM's last action.
     } else if (foreign) {
@@ -314,7 +322,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       // The shell of the host removes the marks. The VM keeps running.
       if (found?.managed === undefined) removed.push({ type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch });
     } else if (vm.deleting || isLeaving(vm)) {
-      const step = stepToGone(found, vm.spec.stopTimeoutSeconds, backoff, nowMs);
+      const step = stepToGone(found, stopSecondsOf(vm, found), backoff, nowMs);
       const move = vm.deleting ? undefined : moveOf(vm);
       const told = { type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch } as const;
       // The removal was reported before. Now the target copies the volumes.
@@ -325,8 +333,10 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       const isUntold = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
       if (step?.action !== undefined && !(isUntold && step.action.type === 'remove')) actions.push(step.action);
     } else {
-      const usual = withCdroms(input, vm, found, stepFor(vm, epoch, found, backoff, input, hold));
-      const step = withLack(found, withLateVolumes(input, vm, found, usual));
+      const plain = stepFor(vm, epoch, found, backoff, input, hold);
+      const usual = withCdroms(input, vm, found, plain);
+      // Nothing may hide why a guest stands still.
+      const step = found?.runState !== undefined ? plain : withLack(found, withLateVolumes(input, vm, found, usual));
       const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
       if (inUse !== undefined) ports.push(inUse);
       // The VM will start with other ports, so do not report a failure to the user.

@@ -5,6 +5,7 @@ import type { LeaseState } from '../../lease/host-lease.ts';
 import { restartOf } from '../../model/care.ts';
 import type { Halt } from '../../model/health.ts';
 import { awaitsImages } from '../../model/image-uses.ts';
+import { CRASHED, IO_ERROR, isCrash, standstillOf } from '../../model/run-state.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
 import { awaitsLookup, ownPins } from '../../model/vm-pins.ts';
 import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
@@ -16,6 +17,7 @@ import { afterEnd, endOf, exitText } from './ended.ts';
 import { type Gate, gateOfBuild, gateOfGuest, gateOfStart, runsBuild, seenUpdating } from './gate.ts';
 import { SEEN_FROZEN, unleased } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
+import { isForced, stopLimitOf, stopSecondsOf } from './stop-limit.ts';
 
 /** The next step for one VM. */
 export interface Step {
@@ -34,6 +36,8 @@ export interface Clocks {
   readonly bootMs: number;
   readonly wallMs: number;
   readonly lease: LeaseState;
+  /** Whether the host acts without a quorum, and so cannot report. */
+  readonly isAlone?: boolean;
 }
 
 interface StepContext extends Clocks {
@@ -107,6 +111,8 @@ export function seenDuring(action: DriverAction, name: string, backoff: BackoffV
   const failure = backoff.attempt(name, action.type, purposeOf(action))?.failure;
   const starts = action.type === 'build' || action.type === 'start';
   if (failure !== undefined) return seen(starts ? 'failed' : 'stopping', failure.reason, failure.message);
+  if (action.type === 'stop' && action.crashed !== undefined)
+    return { phase: 'stopping', ...standstillOf(action.crashed) };
   if (action.type === 'stop' && action.unhealthy === true) {
     return seen('stopping', 'Unhealthy', 'has been unhealthy for too long and is being restarted');
   }
@@ -121,13 +127,14 @@ function step(action: DriverAction, name: string, backoff: BackoffView, nowMs: n
   return due ? { action, seen: status } : { seen: status };
 }
 
-/** The order to stop a VM. A guest that is still frozen, or paused for a live move, cannot answer, so it is killed immediately. */
+/** The order to stop a VM. A guest that is frozen, crashed, or paused for a live move cannot answer, so it is killed immediately. */
 export function stopOf(name: string, uid: string, timeoutSeconds: number, observed: ObservedVm): DriverAction {
   return {
     type: 'stop',
     name,
     uid,
-    timeoutSeconds: observed.frozen === true || isUnderWay(observed.transfer) ? 0 : timeoutSeconds,
+    timeoutSeconds:
+      isCrash(observed.runState) || observed.frozen === true || isUnderWay(observed.transfer) ? 0 : timeoutSeconds,
   };
 }
 
@@ -149,10 +156,17 @@ export function stepToGone(
   return step({ type: 'remove', name, uid }, name, backoff, nowMs);
 }
 
+/** The status of a VM whose stop waits, because a kill would lose the writes that QEMU holds. */
+export function seenHeld({ name }: Vm): Seen {
+  const message = `the guest cannot shut down, because the disk with its volumes is full: make room on this host, or give up its last writes with \`n3xctl vm stop ${name} --force\``;
+  return seen('stopping', IO_ERROR, message);
+}
+
 function stepToStopped(vm: Vm, observed: ObservedVm | undefined, backoff: BackoffView, nowMs: number): Step {
   // The last exit must not affect the next start. A stop clears it, even if nothing is running.
   if (observed?.process === undefined && observed?.lastExit === undefined) return { seen: seen('stopped') };
-  return step(stopOf(vm.name, vm.uid, vm.spec.stopTimeoutSeconds, observed), vm.name, backoff, nowMs);
+  if (stopLimitOf(vm, observed) === 'held') return { seen: seenHeld(vm) };
+  return step(stopOf(vm.name, vm.uid, stopSecondsOf(vm, observed), observed), vm.name, backoff, nowMs);
 }
 
 /** The status of a VM that n3x has given up starting. */
@@ -194,8 +208,13 @@ function bootingMs({ process, thawedAtMs }: ObservedVm, bootMs: number): number 
   return process === undefined ? 0 : bootMs - Math.max(process.startedAtMs, thawedAtMs ?? Number.NEGATIVE_INFINITY);
 }
 
-function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen {
+/** The status of a VM with a process. */
+export function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen {
   if (observed.frozen === true) return SEEN_FROZEN;
+  if (observed.runState !== undefined) {
+    const { reason, message } = standstillOf(observed.runState);
+    return seen('unhealthy', reason, observed.said ?? message);
+  }
   const said = observed.said ?? '';
   if (observed.ready) {
     if (observed.unhealthy !== true) return seen('running');
@@ -212,7 +231,7 @@ function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen {
 /** How long, in ms, a guest has been unhealthy, as far as this run of the daemon knows. */
 function unwellMs(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: StepContext): number {
   const { name, ready, process, frozen } = observed;
-  if (process === undefined || frozen === true) return 0;
+  if (process === undefined || frozen === true || observed.runState !== undefined) return 0;
   if (!ready) return bootingMs(observed, bootMs) - vm.spec.readyTimeoutSeconds * 1000;
   return nowMs - (backoff.unwellSinceMs(name) ?? nowMs);
 }
@@ -235,6 +254,14 @@ function stepWhileRunning(vm: Vm, observed: ObservedVm, from: StepContext): Step
   return next.action === undefined ? { seen: status } : next;
 }
 
+/** Ends the process of a guest that QEMU has stopped in the state `crashed`. Its restart policy decides what follows. */
+function stepAfterCrash({ name, uid, status }: Vm, { process }: ObservedVm, crashed: string, from: StepContext): Step {
+  // The restart may be over before the next report, so the cluster must know the reason first.
+  const isTold = status.pid === process?.pid && (status.reason === CRASHED || status.phase === 'stopping');
+  if (!isTold && from.isAlone !== true) return { seen: { phase: 'unhealthy', ...standstillOf(crashed) } };
+  return step({ type: 'stop', name, uid, timeoutSeconds: 0, unhealthy: true, crashed }, name, from.backoff, from.nowMs);
+}
+
 /** Whether the cluster knows the resources that the installed build needs. */
 function sizeIsKnown({ status }: Vm, { evaluated }: ObservedVm): boolean {
   if (evaluated === undefined) return true;
@@ -247,6 +274,8 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
   const ours = managed?.epoch === epoch;
   // A process from an earlier epoch does not belong to this assignment, even on the same host. It must end first.
   if (observed?.process !== undefined && !ours) return stepToStopped(vm, observed, backoff, nowMs);
+  if (observed?.runState !== undefined && isCrash(observed.runState))
+    return stepAfterCrash(vm, observed, observed.runState, from);
   const { halt } = vm.status;
   if (observed?.process === undefined && halt !== undefined && isHalted(vm)) return { seen: seenHalted(halt) };
   const built = ours && managed.builtGeneration >= buildGeneration(vm) && observed?.currentRunner !== undefined;
@@ -280,6 +309,8 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     return { ...stepToStarted(vm, epoch, observed, from), ...gateOfStart(vm, endOf(vm, observed), attempt) };
   }
   if (managed.restarts !== vm.restarts) return stepToStopped(vm, observed, backoff, nowMs);
+  // A start may have followed a forced stop before this host saw that.
+  if (isForced(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
   if (!runsBuild(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
   const next = stepWhileRunning(vm, observed, from);
   return { ...next, ...gateOfGuest(vm, observed, next.seen) };

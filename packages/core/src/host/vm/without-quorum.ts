@@ -8,6 +8,8 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
  * for it. A VM on a mirror waits, because the log decides which side may write.
  */
 export function needsNoQuorum(state: ClusterState, action: DriverAction, observed: readonly ObservedVm[]): boolean {
+  // The guest is dead already, and its process is in the way of that start.
+  if (action.type === 'stop') return action.crashed !== undefined;
   if (action.type !== 'start' || action.incoming !== undefined) return false;
   const vm = state.vm(action.vm.name);
   if (vm === undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined)) return false;

@@ -25,6 +25,7 @@ import { reconcile } from './reconcile.ts';
 import { type HostSelf, selfReport } from './self-report.ts';
 import { keptSources } from './sources.ts';
 import { StopDelay } from './stop-delay.ts';
+import { stopLimitOf } from './stop-limit.ts';
 import { driverVm } from './want.ts';
 import { needsNoQuorum } from './without-quorum.ts';
 
@@ -46,14 +47,15 @@ interface Watched {
   readonly vm: Vm;
   readonly epoch: number;
   readonly graceMs: number | undefined;
+  readonly stopLimit: DriverVm['stopLimit'];
 }
 
 function leasesOf({ seenAddresses }: Vm): string | undefined {
   return seenAddresses?.map(({ leased }) => leased).join();
 }
 
-function isWatchedAlike({ vm, epoch, graceMs }: Watched, other: Watched | undefined): boolean {
-  if (epoch !== other?.epoch || graceMs !== other.graceMs) return false;
+function isWatchedAlike({ vm, epoch, graceMs, stopLimit }: Watched, other: Watched | undefined): boolean {
+  if (epoch !== other?.epoch || graceMs !== other.graceMs || stopLimit !== other.stopLimit) return false;
   if (vm === other.vm) return true;
   const { uid, generation, power } = other.vm;
   return vm.uid === uid && vm.generation === generation && vm.power === power && leasesOf(vm) === leasesOf(other.vm);
@@ -159,6 +161,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       bootMs: lease.nowMs,
       wallMs,
       lease,
+      isAlone: !current,
     });
     this.#thaw(thaw, lease.untilMs);
     if (!current) {
@@ -227,6 +230,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
 
   #perform(action: DriverAction): void {
     this.host.ports.journal.log('info', 'host.action', { vm: actionName(action), action: action.type });
+    if (action.type === 'stop' && action.crashed !== undefined)
+      this.host.ports.journal.log('warn', 'host.guestCrashed', { vm: action.name, runState: action.crashed });
     this.begin(this.host.ports.driver, action);
     // The new action should be reported.
     this.wake();
@@ -278,12 +283,27 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.host.ports.driver.keepSources(keptSources(state, this.host.id));
   }
 
+  /** The VMs with a stop in progress, by uid. Undefined if there are none. */
+  #stopping(): ReadonlyMap<string | undefined, ObservedVm> | undefined {
+    if (this.running.size === 0) return undefined;
+    const inFlight = this.#inFlight();
+    const found = this.#observed?.filter(({ name }) => inFlight.get(name)?.type === 'stop');
+    return new Map(found?.map((one) => [one.managed?.uid, one]));
+  }
+
   #watch(state: ClusterState): void {
     const vms: Watched[] = [];
+    const stopping = this.#stopping();
     const add = (vm: Vm, epoch: number | undefined): void => {
       // An older build, to which the host may go back until then, would never thaw it.
       const isFrozen = inForce(state, 6) && freezes(vm);
-      if (epoch !== undefined) vms.push({ vm, epoch, graceMs: isFrozen ? graceMsOnHost(state, vm) : undefined });
+      if (epoch !== undefined)
+        vms.push({
+          vm,
+          epoch,
+          graceMs: isFrozen ? graceMsOnHost(state, vm) : undefined,
+          stopLimit: stopLimitOf(vm, stopping?.get(vm.uid)),
+        });
     };
     for (const vm of state.vmsOnHost(this.host.id)) add(vm, vm.assignment?.epoch);
     for (const vm of state.vmsMovingTo(this.host.id)) add(vm, streamOf(vm)?.index);
@@ -293,11 +313,12 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.host.ports.driver.watch(vms.map((one) => ({ vm: this.#forDriver(one), power: one.vm.power })));
   }
 
-  #forDriver({ vm, epoch, graceMs }: Watched): DriverVm {
+  #forDriver({ vm, epoch, graceMs, stopLimit }: Watched): DriverVm {
     const known = this.#driverVms.get(vm);
-    if (known?.epoch === epoch && known.graceMs === graceMs) return known;
-    const made: DriverVm =
+    if (known?.epoch === epoch && known.graceMs === graceMs && known.stopLimit === stopLimit) return known;
+    const usual: DriverVm =
       graceMs === undefined ? driverVm(vm, epoch) : { freezes: true, graceMs, ...driverVm(vm, epoch) };
+    const made = stopLimit === undefined ? usual : { ...usual, stopLimit };
     this.#driverVms.set(vm, made);
     return made;
   }

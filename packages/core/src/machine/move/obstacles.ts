@@ -47,6 +47,7 @@ function processObstacle(vm: Vm): string | undefined {
   const { name, spec, status, revision } = vm;
   if (vm.power !== 'running' || vm.deleting || status.pid === undefined) return 'it does not run';
   if (status.reason === FROZEN) return 'it is frozen';
+  if (status.runState !== undefined) return `its guest stands still (${status.runState})`;
   if (status.phase !== 'running' && status.phase !== 'unhealthy') return `it is ${status.phase}: wait until it runs`;
   if (status.observedRestarts !== vm.restarts || revision?.state === 'pending' || isRenaming(vm)) {
     return 'it is being updated or restarted: wait for that';

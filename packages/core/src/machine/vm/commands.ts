@@ -10,6 +10,9 @@ import { epoch, hostId, uid } from '../command-fields.ts';
 /** Most ports in one report. */
 const PORTS_IN_USE_MAX = 256;
 
+/** Kills the guest without a shutdown. */
+const force = since(7, 'refuse', z.literal(true).optional());
+
 /** A host's verdict on a build that had to prove itself: its guest was ready, or will not be. */
 const gateSchema = z.strictObject({
   /** Generation of the revision. The verdict is void if the VM has another revision by now. */
@@ -38,6 +41,8 @@ export const VM_COMMANDS = [
     type: z.literal('vmSetPower'),
     name: vmNameSchema,
     power: powerSchema,
+    /** Ignored for a start. */
+    force,
     ifModifiedIndex: z.int().optional(),
   }),
   /** Changes the spec of an existing VM. The same spec changes nothing, unless `rebuild` is set. */
@@ -60,7 +65,7 @@ export const VM_COMMANDS = [
     to: z.int().min(1).optional(),
     ifModifiedIndex: z.int().optional(),
   }),
-  z.strictObject({ type: z.literal('vmRestart'), name: vmNameSchema, ifModifiedIndex: z.int().optional() }),
+  z.strictObject({ type: z.literal('vmRestart'), name: vmNameSchema, force, ifModifiedIndex: z.int().optional() }),
   z.strictObject({
     type: z.literal('vmDelete'),
     name: vmNameSchema,

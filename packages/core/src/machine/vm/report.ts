@@ -118,7 +118,9 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
     fallbackEvents(tx, vm, status);
     // Giving up deserves an event, even if the VM had already failed before.
     const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
-    if (moved || halted || hasLostLease(tx, vm, status)) phaseEvent(tx, next);
+    // A guest that hangs is often unhealthy before its watchdog expires.
+    const hasStalled = status.runState !== undefined && status.runState !== vm.status.runState;
+    if (moved || halted || hasStalled || hasLostLease(tx, vm, status)) phaseEvent(tx, next);
     changed = true;
   }
   return report.gate === undefined || vm.deleting ? changed : judgeBuild(tx, next, report.gate) || changed;

@@ -31,6 +31,7 @@ import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdi
 import { draftVolumes, releaseVolumes } from '../volume/volumes.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
+import { forceRestart, forceStop } from './force.ts';
 import { macRefusal } from './macs.ts';
 
 /** Most differences named in a message. */
@@ -244,7 +245,9 @@ function target(
 export function applyVmSetPower(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
   const found = target(tx, command);
   if ('refusal' in found) return found.refusal;
-  return setPower(tx, found.vm, command.power);
+  const { vm } = found;
+  const mayKill = command.power === 'stopped' && vm.assignment !== null && vm.releasing !== true;
+  return command.force === true && mayKill ? forceStop(tx, vm) : setPower(tx, vm, command.power);
 }
 
 /** Starts a VM, or stops it until a user starts it again. */
@@ -287,6 +290,7 @@ export function applyVmRestart(tx: Transaction, command: VmCommand<'vmRestart'>)
       power: vm.power,
     });
   }
+  if (command.force === true) return forceRestart(tx, vm);
   tx.put({ ...vm, restarts: vm.restarts + 1 });
   tx.event(aboutVm(vm.name), 'RestartRequested', 'to be restarted');
   return done();

@@ -35,11 +35,25 @@ export function vmActions(vms: readonly Subject[], deleted: () => void): View {
       run: (name) => call('restartVm', { params: { name } }),
     }),
     action({
-      ...those(({ power }) => power === 'running'),
+      ...those(({ power, hostName }) => power === 'running' && hostName !== null),
+      label: 'Reset',
+      needs: 'vm.restart',
+      confirm: {
+        verb: 'vm reset',
+        effect: `${guest} is killed and boots again. It loses unsaved data, as in a power cut.`,
+      },
+      run: (name) => call('restartVm', { params: { name }, query: { force: 'true' } }),
+    }),
+    action({
+      ...those(({ power, phase }) => power === 'running' || phase === 'stopping'),
       label: 'Stop',
       needs: 'vm.stop',
-      confirm: { verb: 'vm stop', effect: `${guest} shuts down and stays stopped. Its volumes stay.` },
-      run: (name) => call('stopVm', { params: { name } }),
+      confirm: {
+        verb: 'vm stop',
+        effect: `${guest} shuts down and stays stopped. Its volumes stay.`,
+        option: ['Kill it now, as in a power cut', '--force'],
+      },
+      run: (name, force) => call('stopVm', { params: { name }, query: force ? { force: 'true' } : {} }),
     }),
     alone &&
       first.hostName !== null &&

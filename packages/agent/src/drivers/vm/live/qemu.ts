@@ -1,6 +1,7 @@
 /** What both sides of a live move ask of QEMU (qemu-qmp-ref(7)). */
 
 import { TPM_VOLUME } from '@n3x/core/model/boot-limits';
+import { isCrash } from '@n3x/core/model/run-state';
 import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
 import { z } from 'zod';
 import { readProcess } from '../../../base/process-identity.ts';
@@ -121,7 +122,8 @@ export async function drivesOf<T extends { readonly name: string }>(
 
 /** Lets the guest execute, and tells the switches where it is. Returns the time of that by `performance.now()`. */
 export async function resumeMoved(qemu: Qmp): Promise<number> {
-  await qemu.execute('cont');
+  // A guest that crashed at the end of its move arrives in that state.
+  if (!isCrash(await qemu.runState())) await qemu.execute('cont');
   const atMs = performance.now();
   await qemu.execute('announce-self', { initial: 20, step: 100, max: 1_000, rounds: 10 });
   return atMs;

@@ -1,7 +1,7 @@
 /** The source's side of a live move. */
 
 import { bootMs } from '../../../base/boot-clock.ts';
-import { removeMirrors } from '../../guests/disk-mirrors.ts';
+import { ownJobs, removeMirrors } from '../../guests/disk-mirrors.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import { DiskSender } from './disk-sender.ts';
@@ -39,6 +39,12 @@ function refuseSmallerCpu(own: Record<string, number>, theirs: Record<string, nu
   }
 }
 
+/** A cancelled migration forgets why the guest stood still before its last step. So it must not get that far. */
+async function refuseStandstill(qemu: Qmp, ...allowed: readonly string[]): Promise<void> {
+  const state = await qemu.runState();
+  if (state !== 'running' && !allowed.includes(state)) throw new Error(`its guest does not execute (${state})`);
+}
+
 /** Resolves when QEMU has paused the guest for the rest. */
 async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promise<void> {
   await enableCapabilities(qemu, 'pause-before-switchover', 'auto-converge');
@@ -48,10 +54,14 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
     'cpu-throttle-initial': 30,
     'cpu-throttle-increment': 20,
   });
-  await qemu.execute('migrate', { uri: `unix:${await sending.offer('memory')}` });
+  const uri = `unix:${await sending.offer('memory')}`;
+  // The target repeats a write for which this host has no room.
+  await refuseStandstill(qemu, 'io-error');
+  await qemu.execute('migrate', { uri });
   let [sentBytes, sentAtMs, lookedAtMs] = [0, performance.now(), 0];
   await followMigration(qemu, async (migration) => {
     if (reaches('pre-switchover')(migration)) return true;
+    await refuseStandstill(qemu, 'io-error', 'finish-migrate');
     const nowMs = performance.now();
     if (nowMs - sentAtMs > STUCK_MS) throw new Error(`${sending.order.to} takes no more memory`);
     if (migration.ram === undefined || nowMs - lookedAtMs < 500) return false;
@@ -77,8 +87,7 @@ export async function send(sending: Sending): Promise<void> {
   // The guard of a snapshot keeps that socket until it has let the guest go on.
   await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, () => Promise.resolve()));
   const qemu = await openMoveSocket(order.guest, session);
-  const status = await qemu.runState();
-  if (status !== 'running') throw new Error(`its guest does not execute (${status})`);
+  await refuseStandstill(qemu);
   const drives = await drivesOf(qemu, order.volumes);
 
   const isReady = session.limit(READY_MS, `${order.to} did not get ready`);
@@ -113,7 +122,9 @@ export async function takeBack(guest: Guest): Promise<void> {
     if (performance.now() > deadline) throw new Error(`its migration is still ${status}`);
     return ENDED.includes(status) && (await qemu.runState()) !== 'finish-migrate';
   });
-  await resumeMoved(qemu);
+  // A move causes this state only while it removes its jobs.
+  const isPausedByHand = (await qemu.runState()) === 'paused' && (await ownJobs(qemu)).length === 0;
+  if (!isPausedByHand) await resumeMoved(qemu);
   // The note of the transfer also covers the pause.
   await removeMirrors({ ...guest, hypervisor: 'qemu', note: () => Promise.resolve() });
 }

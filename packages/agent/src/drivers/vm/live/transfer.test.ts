@@ -74,6 +74,25 @@ t.test('a source that has let go can take its guest back', async (t) => {
   await isAsBefore(t, pair);
 });
 
+for (const [state, line] of [
+  ['watchdog', 'o/b 0x443 15'],
+  ['guest-panicked', 'o/b 0x505 1'],
+]) {
+  t.test(`a guest that reaches the state ${state} does not move, and is not continued`, async (t) => {
+    const devices = '-device ib700 -device pvpanic -action watchdog=pause,panic=pause'.split(' ');
+    const { source, sending, sender, sent } = await startPair(t, { source: devices, target: devices });
+    const gate = gateBeforeMemory(sending);
+    while (!gate.isReached && !sender.signal.aborted) await sleep(5);
+    await source.ask('human-monitor-command', { 'command-line': line });
+    while (JSON.stringify(await source.ask('query-status')).includes('"running":true'));
+    gate.open();
+    t.equal(await sent, `its guest does not execute (${state})`);
+    await takeBack(source);
+    t.has(await source.ask('query-status'), { status: state });
+    t.same(await source.ask('query-block-jobs'), []);
+  });
+}
+
 const REFUSALS: readonly (readonly [string, PairOptions, RegExp])[] = [
   ['a smaller CPU', { source: ['-cpu', 'Nehalem'] }, /^the guest has CPU features that n2 lacks/],
   ['no quorum', { hasQuorum: false }, /no quorum/],

@@ -1,70 +1,97 @@
 /**
- * Lets guests run on after their host's disk was full. If an image cannot grow, QEMU pauses the guest and keeps the write
- * for later. It only tries again when it is told to. A full disk can also end swtpm, and QEMU runs on without it.
+ * Asks QEMU whether it executes its guest. If an image cannot grow, QEMU pauses the guest and keeps the write for later. It
+ * only tries again when it is told to. A full disk can also end swtpm, and QEMU runs on without it.
  */
-import { pause } from '../../../base/waiting.ts';
-import { controlSocket } from '../../qmp/process-arguments.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { standstillOf } from '@n3x/core/model/run-state';
+import { bootMs } from '../../../base/boot-clock.ts';
+import { exists } from '../../../base/files.ts';
+import { noteFile } from '../../guests/running-guests.ts';
+import { LineSocket } from '../../qmp/line-socket.ts';
+import { controlSocket, pathOf } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 
 /** Time in ms after which a write that fails again has paused the guest again. */
 const RETRY_MS = 200;
-/** What is wrong with a paused guest. */
-const STALLED =
-  'the guest is paused, because the disk with its volumes is full: make room on this host, and the guest continues';
+const ANSWER_MS = 2_000;
+/** Time in ms to wait for the control socket. A runner's shutdown script may keep it for 15 s at a time. */
+const TURN_MS = 20_000;
 const TPM_LOST = 'its TPM has ended: check that its pool has room, and restart the VM';
 
-const never = new AbortController().signal;
-
-/** Tells a guest that was paused for lack of disk space to continue. Returns what is still wrong. */
-async function continueStalled(pid: number): Promise<string | undefined> {
-  const socket = await controlSocket(pid);
-  if (socket === undefined) return undefined;
-  const monitor = await Qmp.open(socket);
-  const isStalled = async () => (await monitor.runState()) === 'io-error';
-  try {
-    if (await isStalled()) {
-      await monitor.execute('cont');
-      await pause(RETRY_MS, never);
-      if (await isStalled()) return STALLED;
-    }
-    const tpm = (await monitor.execute('query-chardev')).find(({ label }) => label === 'swtpm');
-    return tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
-  } finally {
-    monitor.close();
-  }
+/** What is wrong with a guest. Empty if nothing is. */
+interface Finding {
+  readonly runState?: string;
+  readonly problem?: string | undefined;
 }
 
-/** The guests of a host that are paused for lack of disk space, or have lost their TPM. */
+/** Tells a guest that was paused for lack of disk space to continue. Returns what is still wrong. */
+async function examine(pid: number, signal: AbortSignal): Promise<Finding> {
+  const socket = await controlSocket(pid);
+  if (socket === undefined) return {};
+  using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_MS, TURN_MS);
+  let runState = await qmp.runState();
+  if (runState === 'io-error') {
+    await qmp.execute('cont');
+    await sleep(RETRY_MS);
+    runState = await qmp.runState();
+  }
+  // A snapshot keeps the socket during its pause. So this one is from an earlier n3xd, and is about to be undone.
+  if (runState === 'paused' && (await exists(pathOf(pid, noteFile('paused'))))) return {};
+  const tpm = (await qmp.execute('query-chardev')).find(({ label }) => label === 'swtpm');
+  const problem = tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
+  if (runState === 'running') return { problem };
+  const { message } = standstillOf(runState);
+  return { runState, problem: problem === undefined ? message : `${message}; ${problem}` };
+}
+
+/** The guests of a host that stand still, or have lost their TPM. All by pid, and as of the last answer. */
 export class StalledGuests {
-  readonly #asking = new Set<number>();
-  readonly #stalled = new Map<number, string>();
+  readonly #asking = new Map<number, AbortController>();
+  readonly #found = new Map<number, Finding & { readonly continuedAtMs: number | undefined }>();
   readonly #onChange: () => void;
 
   constructor(onChange: () => void) {
     this.#onChange = onChange;
   }
 
-  /** What was wrong with the guest of a process when it was last asked. */
+  /** What is wrong with a guest, in one line. */
   problem(pid: number): string | undefined {
-    return this.#stalled.get(pid);
+    return this.#found.get(pid)?.problem;
   }
 
-  /** Forgets all processes but these. */
+  /** QEMU's state of a guest that stands still. */
+  runState(pid: number): string | undefined {
+    return this.#found.get(pid)?.runState;
+  }
+
+  /** When it last went on after that, on the boot clock. */
+  continuedAtMs(pid: number): number | undefined {
+    return this.#found.get(pid)?.continuedAtMs;
+  }
+
+  /** Whether it was asked, and did not stand still. */
+  executes(pid: number): boolean {
+    return this.#found.has(pid) && this.runState(pid) === undefined;
+  }
+
+  /** Forgets all processes but these, and waits for no answer of them. */
   keep(pids: ReadonlySet<number>): void {
-    for (const pid of this.#stalled.keys()) if (!pids.has(pid)) this.#stalled.delete(pid);
+    for (const pid of this.#found.keys()) if (!pids.has(pid)) this.#found.delete(pid);
+    for (const [pid, asking] of this.#asking) if (!pids.has(pid)) asking.abort();
   }
 
-  /** Asks QEMU, and lets the guest continue if it can. Never rejects, and does nothing while an answer is awaited. */
+  /** Asks QEMU, and lets the guest continue if its disk has room. Never rejects, and does nothing while an answer is awaited. */
   async ask(pid: number): Promise<void> {
     if (this.#asking.has(pid)) return;
-    this.#asking.add(pid);
-    const was = this.#stalled.get(pid);
+    const asking = new AbortController();
+    this.#asking.set(pid, asking);
+    const was = this.#found.get(pid);
     // If another client holds the control socket, or the process has ended, the next attempt will tell.
-    const is = await continueStalled(pid).catch(() => was);
+    const is = await examine(pid, asking.signal).catch(() => undefined);
     this.#asking.delete(pid);
-    if (is === was) return;
-    if (is !== undefined) this.#stalled.set(pid, is);
-    else this.#stalled.delete(pid);
-    this.#onChange();
+    if (is === undefined) return;
+    const hasContinued = was?.runState !== undefined && is.runState === undefined;
+    this.#found.set(pid, { ...is, continuedAtMs: hasContinued ? bootMs() : was?.continuedAtMs });
+    if (is.problem !== was?.problem) this.#onChange();
   }
 }

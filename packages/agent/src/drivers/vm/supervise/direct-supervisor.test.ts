@@ -110,7 +110,7 @@ t.test('a stop without a grace period kills immediately', async (t) => {
   await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: false, fenced: false });
   await eventually(async () => (await read('order')) === 'up\n');
   await supervisor.stop('vm', 0);
-  t.same([await read('order'), log], ['up\n', ['microvm.stoppedHard']], 'neither asked nor told');
+  t.same([await read('order'), log], ['up\n', []], 'neither asked nor told');
 });
 
 t.test('a stop that had to kill leaves a note of why', async (t) => {

@@ -165,13 +165,7 @@ export class DirectSupervisor implements Supervisor {
       if (!(await this.#waitGone(name, run.id, () => 0))) {
         await noteKilled(this.#layout, name, { pid: found.pid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
       }
-      await this.#stopHard(
-        name,
-        run.id,
-        found.pid,
-        timeoutMs > 0 && limitMs() > 0 ? ['SIGTERM', 'SIGKILL'] : ['SIGKILL'],
-        asked,
-      );
+      await this.#stopHard(name, run.id, found.pid, timeoutMs === 0 || limitMs() === 0, asked);
     }
     await this.#settle(name, run.id, undefined);
   }
@@ -441,17 +435,12 @@ export class DirectSupervisor implements Supervisor {
     return true;
   }
 
-  async #stopHard(
-    name: string,
-    runId: string,
-    pid: number,
-    signals: readonly (keyof typeof GRACE_MS)[],
-    asked: boolean,
-  ): Promise<void> {
+  async #stopHard(name: string, runId: string, pid: number, isWanted: boolean, asked: boolean): Promise<void> {
+    const signals: readonly (keyof typeof GRACE_MS)[] = isWanted ? ['SIGKILL'] : ['SIGTERM', 'SIGKILL'];
     for (const signal of signals) {
       // Check again before each signal. A pid that fails the check is never signalled.
       if (await this.#waitGone(name, runId, () => 0)) return;
-      this.#options.log('microvm.stoppedHard', { vm: name, pid, signal, ...whyHard(asked) });
+      if (!isWanted) this.#options.log('microvm.stoppedHard', { vm: name, pid, signal, ...whyHard(asked) });
       signalGroup(pid, signal);
       const deadline = performance.now() + GRACE_MS[signal];
       if (await this.#waitGone(name, runId, () => deadline)) return;

@@ -41,7 +41,7 @@ export function whyHard(asked: boolean): { readonly message: string } {
   return {
     message: asked
       ? 'it did not shut down in time'
-      : 'it was not asked to shut down: its shutdown time is 0, or its runner has no bin/microvm-shutdown, as with kvmtool, stratovirt and alioth',
+      : 'it was not asked to shut down: its runner has no bin/microvm-shutdown, as with kvmtool, stratovirt and alioth',
   };
 }
 

@@ -327,7 +327,7 @@ t.test('the dead-man’s switch knows a fenced unit before it starts, and a late
   await fence.write('deadline', '1');
   t.match(await passes(), late);
   await supervisor.stop('web', 0);
-  t.same(log, ['microvm.stoppedHard'], 'at once');
+  t.same(log, [], 'a wanted kill is no warning');
   t.same(await readdir(join(fence.path, 'units')), []);
   await supervisor.start('web', runner, cause(0));
   t.notMatch(await dropIn(), /ExecCondition/);

@@ -188,7 +188,8 @@ export class SystemdSupervisor implements Supervisor {
     // With a stop job queued, systemd does not restart the unit, however its process ends.
     await this.#systemctl(['stop', '--no-block', unitOf(name)]);
     if ((await this.#show(name)).mainPid > 0) {
-      this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...whyHard(asked) });
+      if (timeoutMs > 0 && limitMs() > 0)
+        this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...whyHard(asked) });
       await this.#systemctl(['kill', '--signal=SIGKILL', unitOf(name)]);
     }
     if (

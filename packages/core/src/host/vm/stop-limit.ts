@@ -1,0 +1,25 @@
+/** When a guest gets less or more time to shut down than its spec says. */
+import { isLeaving } from '../../model/move.ts';
+import { isCrash } from '../../model/run-state.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { DriverVm, ObservedVm } from '../../ports/driver.ts';
+
+/** Whether a user has pulled the plug of this process. Processes that have started since are not affected. */
+export function isForced({ forced }: Vm, { managed }: ObservedVm): boolean {
+  if (forced === undefined || managed === undefined) return false;
+  return (managed.startedGeneration ?? 0) < forced.generation || managed.restarts < forced.restarts;
+}
+
+/** What becomes of the time limit for a stop of this process. Undefined: it runs as usual. */
+export function stopLimitOf(vm: Vm, found: ObservedVm | undefined): DriverVm['stopLimit'] {
+  if (found?.process === undefined) return undefined;
+  if (isForced(vm, found) || isCrash(found.runState)) return 'expired';
+  // Deleting and moving VMs is how a full host gets room, so neither may wait for it.
+  const stays = !vm.deleting && !isLeaving(vm) && found.managed?.epoch === vm.assignment?.epoch;
+  return found.runState === 'io-error' && found.frozen !== true && stays ? 'held' : undefined;
+}
+
+/** Seconds that the guest gets in a stop that begins now. */
+export function stopSecondsOf(vm: Vm, found: ObservedVm | undefined): number {
+  return stopLimitOf(vm, found) === 'expired' ? 0 : vm.spec.stopTimeoutSeconds;
+}

@@ -1,0 +1,54 @@
+/** What it means when QEMU does not execute a guest (qemu-qmp-ref(7), `RunState`). */
+
+/** Reason in the status of a guest that QEMU has stopped by itself. That counts as an exit with an error. */
+export const CRASHED = 'Crashed';
+/** Reason in the status of a guest that waits for room on its disk. QEMU holds its last writes. */
+export const IO_ERROR = 'IoError';
+const PAUSED = 'Paused';
+
+/** States that only a command on the monitor, or an argument of QEMU, brings about. */
+const ORDERED: ReadonlySet<string> = new Set([
+  'paused',
+  'prelaunch',
+  'inmigrate',
+  'finish-migrate',
+  'postmigrate',
+  'save-vm',
+  'restore-vm',
+  'colo',
+]);
+
+const CRASHES: ReadonlyMap<string, string> = new Map([
+  ['internal-error', 'KVM could not execute the guest'],
+  ['guest-panicked', "the guest's kernel has panicked"],
+  ['watchdog', 'the guest hung, and its watchdog has expired'],
+  ['shutdown', 'the guest has shut down, but QEMU did not end'],
+  ['suspended', 'the guest has suspended itself'],
+  ['debug', 'the guest has stopped at a breakpoint'],
+]);
+
+/** Why a guest stands still, as in a status. */
+export interface Standstill {
+  readonly reason: typeof CRASHED | typeof IO_ERROR | typeof PAUSED;
+  readonly message: string;
+}
+
+/** Explains any state but `running`. One that n3x does not know is a crash. */
+export function standstillOf(runState: string): Standstill {
+  if (runState === 'io-error') {
+    const message =
+      'the guest is paused, because the disk with its volumes is full: make room on this host, and the guest continues';
+    return { reason: IO_ERROR, message };
+  }
+  if (ORDERED.has(runState)) {
+    const message = `somebody has paused the guest (QEMU's state: ${runState}): send \`cont\` to its monitor, or reset the VM`;
+    return { reason: PAUSED, message };
+  }
+  const cause = CRASHES.get(runState) ?? 'QEMU has stopped the guest';
+  return { reason: CRASHED, message: `${cause} (QEMU's state: ${runState})` };
+}
+
+/** Whether QEMU has stopped the guest by itself. n3x never continues such a guest. */
+export function isCrash(runState: string | undefined): boolean {
+  return runState !== undefined && runState !== 'running' && standstillOf(runState).reason === CRASHED;
+}
