@@ -72,6 +72,8 @@ in
       # Nix would bring the source of nixpkgs into the store disk, and cannot write to that disk anyway.
       nix.enable = weak (microvm.writableStoreOverlay != null || config.nix.gc.automatic || config.nix.optimise.automatic);
       networking.useNetworkd = weak true;
+      # The kernel does not learn that its host has frozen it, and would take the lost time for a lockup.
+      microvm.kernelParams = [ "nosoftlockup" ];
       # The runner stops a guest with Ctrl-Alt-Del. On x86_64 it adds a keyboard controller, and a second one loses the
       # keys. On aarch64 it adds no keyboard.
       microvm.qemu.extraArgs =
