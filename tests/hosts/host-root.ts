@@ -45,7 +45,8 @@ export function unitFiles(units: Files): Files {
   return Object.fromEntries(Object.entries(units).map(([name, text]) => [`etc/systemd/system/${name}`, text]));
 }
 
-async function put(root: string, files: Files): Promise<void> {
+/** Writes files below a folder. */
+export async function put(root: string, files: Files): Promise<void> {
   for (const [path, text] of Object.entries(files)) {
     await mkdir(dirname(join(root, path)), { recursive: true });
     await writeFile(join(root, path), text);

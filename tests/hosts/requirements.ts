@@ -82,6 +82,11 @@ export function missingForNetboot(): string[] {
   ];
 }
 
+/** Why the guest of the trials with KVM cannot be made here; empty when it can. */
+export function missingForKvmGuest(): string[] {
+  return missingPrograms({ cc: 'gcc', syslinux: 'syslinux', iperf3: 'iperf3', 'qemu-ga': 'qemu-guest-agent' });
+}
+
 /** Why GRUB cannot be tested here, one reason each; empty when it can. */
 export function missingForGrub(): string[] {
   if (process.arch !== 'x64') return ['it is made for x86_64'];

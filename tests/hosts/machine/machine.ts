@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { groupFolders, processesOf } from '../control-group.ts';
-import { CHECKOUT, type Files, SEARCH_PATH } from '../host-root.ts';
+import { CHECKOUT, type Files, PACKAGE, SEARCH_PATH } from '../host-root.ts';
 import type { Command, MadeOf, Place } from '../made-of.ts';
 import { must, run } from '../run-command.ts';
 import { bootFirmware, bootKernel, makeKernel } from './boot.ts';
@@ -24,6 +24,11 @@ export async function prepareMachines(directory: string): Promise<void> {
   await must([process.execPath, '--no-warnings', join(CHECKOUT, 'scripts/build.ts')]);
   await makeKernel(directory);
   await must(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(directory, 'key')]);
+}
+
+/** The paths of a file that all machines can read once they have booted. That is much faster than to send it. */
+export function commonFile({ directory }: Place, name: string): { readonly outside: string; readonly inside: string } {
+  return { outside: join(directory, 'common', name), inside: join(PACKAGE, 'lib/n3x/common', name) };
 }
 
 /** The files that a machine's root has and a container's has not: the way in for commands, and a console with the kernel's messages. */
