@@ -11,6 +11,7 @@ import { copyFileSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { build } from 'esbuild';
+import { commitArgument } from './sources.ts';
 
 /** Loaded from the packages of today's checkout, because native code cannot be bundled. */
 const EXTERNAL = ['level'];
@@ -19,11 +20,7 @@ const BANNER =
 /** So that the same programs give the same archive. */
 const REPRODUCIBLE = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--mode=u=rwX,go=rX', '--mtime=@0'];
 
-const commit = process.argv[2];
-if (commit === undefined || !/^[0-9a-f]{7,40}$/.test(commit)) {
-  console.error('usage: node tests/compatibility/make-programs.ts COMMIT');
-  process.exit(2);
-}
+const commit = commitArgument();
 const scratch = mkdtempSync(join(tmpdir(), 'n3x-programs-'));
 const [source, out] = [join(scratch, 'source'), join(scratch, 'out')];
 
@@ -55,8 +52,8 @@ try {
     ...{ external: EXTERNAL, banner: { js: BANNER }, minify: true, keepNames: true, legalComments: 'none' },
     ...{ metafile: true, logLevel: 'warning' },
   });
-  // Modules look for their shell scripts in their own folder.
-  for (const script of globSync('packages/{agent,cli}/src/**/*.sh', { cwd: source })) {
+  // Modules look for their scripts and Nix files in their own folder.
+  for (const script of globSync('packages/{agent,cli}/src/**/*.{sh,nix}', { cwd: source })) {
     copyFileSync(join(source, script), join(out, basename(script)));
   }
   copyFileSync(join(source, 'LICENSE'), join(out, 'LICENSE'));

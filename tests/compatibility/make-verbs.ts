@@ -5,20 +5,15 @@
  *
  * This needs the commit in the history. The commit runs with today's npm packages.
  */
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { commitArgument, sourcesOf } from './sources.ts';
 import { type Build, type ReleasedVerb, runsOf, terminal, valuesOf } from './verbs.ts';
 
 type Command = ReturnType<Build['buildProgram']>;
 
-const commit = process.argv[2];
-if (commit === undefined || !/^[0-9a-f]{7,40}$/.test(commit)) {
-  console.error('usage: node tests/compatibility/make-verbs.ts COMMIT');
-  process.exit(2);
-}
+const commit = commitArgument();
 
 /** Values by the name of an argument or flag, where a plain name will not do. */
 const SAMPLES: Record<string, string> = { change: 'a=b', token: 'TOKEN', '--token': '1', '--replicas': '1' };
@@ -36,6 +31,9 @@ const COMPLETIONS: Record<string, string> = {
   'network create': 'x --ipv4 10.0.0.0/24',
   'network set': 'x --hold 1h',
 };
+
+/** Examples that serve until they are stopped, read built files, or turn to another machine. */
+const NOT_RUN = /^(ui|tofu serve|manual|host discover ssh)\b/;
 
 function examplesOf(command: Command): string[] {
   let help = '';
@@ -57,7 +55,9 @@ async function record(build: Build, command: Command, verb: string): Promise<Rel
   const flags: ReleasedVerb['flags'] = {};
   for (const { short, long, required, argChoices } of command.options.filter((one) => one.long !== '--version')) {
     for (const name of [short, long].filter(Boolean)) {
-      for (const typed of required ? (argChoices ?? ['7']).map((value) => `${name} ${value}`) : [`${name}`]) {
+      for (const typed of required
+        ? (argChoices ?? [long === '--follow' ? 'none' : '7']).map((value) => `${name} ${value}`)
+        : [`${name}`]) {
         const values = Object.entries(await valuesOf(build, `${line} ${typed}`));
         flags[typed] = Object.fromEntries(values.filter(([key, value]) => !isDeepStrictEqual(defaults[key], value)));
       }
@@ -65,7 +65,17 @@ async function record(build: Build, command: Command, verb: string): Promise<Rel
   }
   const examples = examplesOf(command);
   if (examples.length === 0) examples.push(verb in COMPLETIONS ? `${verb} ${COMPLETIONS[verb]}` : line);
-  return { verb, least, most, defaults, flags, runs: await runsOf(build, examples) };
+  return {
+    verb,
+    least,
+    most,
+    defaults,
+    flags,
+    runs: await runsOf(
+      build,
+      examples.filter((one) => !NOT_RUN.test(one)),
+    ),
+  };
 }
 
 function* verbs(command: Command, path: readonly string[]): Generator<readonly [Command, string]> {
@@ -74,23 +84,10 @@ function* verbs(command: Command, path: readonly string[]): Generator<readonly [
   for (const one of command.commands) yield* verbs(one, [...path, one.name()]);
 }
 
-const source = mkdtempSync(join(tmpdir(), 'n3x-verbs-'));
-try {
-  const archive = execFileSync('git', ['archive', commit, 'package.json', 'packages'], { maxBuffer: 2 ** 30 });
-  execFileSync('tar', ['-xC', source], { input: archive });
-  const modules = join(import.meta.dirname, '../../packages/cli/node_modules');
-  mkdirSync(join(source, 'node_modules/@n3x'), { recursive: true });
-  symlinkSync(join(source, 'packages/core'), join(source, 'node_modules/@n3x/core'));
-  for (const name of readdirSync(modules).filter((one) => one !== '@n3x')) {
-    symlinkSync(join(modules, name), join(source, 'node_modules', name));
-  }
-  const build: Build = await import(join(source, 'packages/cli/src/program.ts'));
-  let text = '';
-  for (const [command, verb] of verbs(build.buildProgram(terminal()), [])) {
-    text += `${JSON.stringify(await record(build, command, verb))}\n`;
-  }
-  writeFileSync(join(import.meta.dirname, commit, 'verbs.jsonl'), text);
-  console.log(`wrote ${commit}/verbs.jsonl`);
-} finally {
-  rmSync(source, { recursive: true, force: true });
+const build: Build = await import(join(sourcesOf(commit), 'packages/cli/src/program.ts'));
+let text = '';
+for (const [command, verb] of verbs(build.buildProgram(terminal()), [])) {
+  text += `${JSON.stringify(await record(build, command, verb))}\n`;
 }
+writeFileSync(join(import.meta.dirname, commit, 'verbs.jsonl'), text);
+console.log(`wrote ${commit}/verbs.jsonl`);

@@ -10,24 +10,15 @@ import { commandSchema } from '@n3x/core/machine/command';
 import { COMMAND_SINCE } from '@n3x/core/machine/command-since';
 import { decodeProposal } from '@n3x/core/machine/proposal-codec';
 import { ClusterState } from '@n3x/core/machine/state/state';
-import type { ConfState } from '@n3x/core/raft/types';
 import t, { type Test } from 'tap';
-
-/** What an earlier build recorded; bytes are in base64. */
-interface Recording {
-  readonly index: number;
-  readonly records: readonly (readonly [string, string])[];
-  /** Term, and a proposal or a configuration. */
-  readonly entries: readonly (readonly [number, string | ConfState])[];
-  /** Hash of the state at some of the indexes, the last one among them. */
-  readonly hashes: readonly (readonly [number, string])[];
-}
+import type { Recording } from './recording.ts';
 
 /** The builds, with the format that they write and the commands that their logs have shown so far. */
 const RELEASED = { commit: '66b8f75', format: 2, applied: new Set<string>() };
 const FORMAT_3 = { commit: '8098dbe', format: 3, applied: new Set<string>() };
 const FORMAT_4 = { commit: '418e983', format: 4, applied: new Set<string>() };
 const FORMAT_5 = { commit: 'b6bebde5', format: 5, applied: new Set<string>() };
+const FORMAT_6 = { commit: 'e5356626', format: 6, applied: new Set<string>() };
 
 function replay(t: Test, { format, applied }: typeof RELEASED, recording: Recording): void {
   const hashes = new Map(recording.hashes);
@@ -57,7 +48,7 @@ function replay(t: Test, { format, applied }: typeof RELEASED, recording: Record
   t.equal(state.cluster?.commandFormat, format);
 }
 
-for (const build of [RELEASED, FORMAT_3, FORMAT_4, FORMAT_5]) {
+for (const build of [RELEASED, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6]) {
   const folder = join(import.meta.dirname, build.commit, 'log');
   for (const name of readdirSync(folder)) {
     t.test(`a log of ${name.replace('.json.gz', '')} gives the state that ${build.commit} had`, async (t) => {
@@ -96,4 +87,24 @@ t.test('the logs of format 4 hold its new commands, except for these', async (t)
 t.test('the logs of format 5 hold its new commands, except for these', async (t) => {
   const missing = [...COMMAND_SINCE].filter(([type, since]) => since === 5 && !FORMAT_5.applied.has(type));
   t.same(missing.map(([type]) => type).sort(), ['hostForecastNote']);
+});
+
+t.test('the logs of format 6 hold its new commands, except for these', async (t) => {
+  const missing = [...COMMAND_SINCE].filter(([type, since]) => since === 6 && !FORMAT_6.applied.has(type));
+  t.same(missing.map(([type]) => type).sort(), [
+    'backupScheduleSet',
+    'backupTargetPrune',
+    'bootImageReport',
+    'bootTrialAsk',
+    'bootTrialUse',
+    'channelDelete',
+    'deviceGrant',
+    'devicePut',
+    'discoveryStart',
+    'discoveryStop',
+    'hostPowerMethod',
+    'keyInvite',
+    'linkProfileDelete',
+    'vmAddressesSeen',
+  ]);
 });

@@ -14,7 +14,7 @@ const RENAMED: Record<string, Record<string, string>> = {
   'secret rotate': { follow: 'onChange' },
 };
 
-/** The values that today's handler must get for those of a release. */
+/** The values that today's handler must get for those of a release before e5356626. */
 function expected({ verb, flags, defaults }: ReleasedVerb, given: Values, now: Values): Values {
   // `--publish` also set `forward`, which is the one that handlers read.
   const { publish: _, ...values } = { ...defaults, ...given };
@@ -28,7 +28,10 @@ function expected({ verb, flags, defaults }: ReleasedVerb, given: Values, now: V
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [RENAMED[verb]?.[name] ?? name, value]));
 }
 
-for (const commit of ['66b8f75', 'b6bebde5']) {
+/** Releases share most of their lines. */
+const parsed = new Map<string, Values>();
+
+for (const commit of ['66b8f75', 'b6bebde5', 'e5356626']) {
   t.test(`the command lines of ${commit}`, async (t) => {
     const lines = readFileSync(new URL(`${commit}/verbs.jsonl`, import.meta.url), 'utf8')
       .trimEnd()
@@ -38,8 +41,11 @@ for (const commit of ['66b8f75', 'b6bebde5']) {
       const verb = released.verb || 'version';
       const cases = Object.entries(flags).map(([typed, values]) => [`${least} ${typed}`, values] as const);
       for (const [rest, values] of [[least, {}], [most, {}], ...cases] as const) {
-        const now = await valuesOf(today, `${verb} ${rest}`);
-        t.strictSame(now, expected(released, values, now), `${verb} ${rest}`);
+        const line = `${verb} ${rest}`;
+        const now = parsed.get(line) ?? (await valuesOf(today, line));
+        parsed.set(line, now);
+        const wanted = commit === 'e5356626' ? { ...released.defaults, ...values } : expected(released, values, now);
+        t.strictSame(now, wanted, line);
       }
       // Since b6bebde5 it reads the VM first, to name the volumes that go with it.
       if ('vm delete x' in runs) runs['vm delete x'] = 'GET /v1/vms/x?consistency=linearizable';

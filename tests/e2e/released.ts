@@ -10,7 +10,7 @@ import { Session } from './session.ts';
 const ROOT = join(import.meta.dirname, '../..');
 
 /** A released build whose programs are kept. */
-export type Release = '66b8f75' | 'b6bebde5';
+export type Release = '66b8f75' | 'b6bebde5' | 'e5356626';
 
 /** The programs of a released build. */
 export class ReleasedBuild {

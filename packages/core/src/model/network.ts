@@ -85,7 +85,7 @@ export const networkLinkSchema = z
     /** A bridge that the hosts already have, in place of both. n3x only adds the taps of guests to it. */
     bridge: since(6, 'refuse', bridgeNameSchema.optional()),
     /** With `bridge`, and its default: a DHCP server behind the bridge gives the guests their addresses. */
-    dhcp: z.literal('external').optional(),
+    dhcp: since(6, 'refuse', z.literal('external').optional()),
     /** `external`: a router on the VLAN has the gateway's address. Absent: every host is the gateway of its guests. */
     gateway: z.literal('external').optional(),
     /** Largest packet of the guests, in bytes. */

@@ -3,10 +3,23 @@
 import { z } from 'zod';
 import { PINS_MAX, pinSchema } from '../../model/built.ts';
 import { clusterSettingsSchema } from '../../model/cluster.ts';
-import { eventKindSchema } from '../../model/event.ts';
 import { annotationChangesSchema } from '../../model/names.ts';
+import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
+
+/** What `eventRecord` may be about, by format. A new kind needs no line here: its rules record its events. */
+const EVENT_KINDS = [
+  { format: 1, kinds: ['cluster', 'host', 'vm', 'vmset', 'token', 'lock', 'network', 'project', 'volume'] },
+  { format: 3, kinds: ['rollout'] },
+  { format: 4, kinds: ['secret', 'user', 'key', 'policy'] },
+  { format: 5, kinds: ['backup', 'backupschedule', 'backuptarget', 'mirror', 'snapshot'] },
+  { format: 6, kinds: ['image', 'channel', 'device', 'install', 'bootimage'] },
+] as const;
+const eventKindSchema = EVENT_KINDS.reduce(
+  (schema, { format, kinds }) => since(format, 'refuse', schema, kinds),
+  z.enum(EVENT_KINDS.flatMap(({ kinds }) => kinds)),
+);
 
 /** Commands about the cluster, and commands that work on several kinds of objects. */
 export const CLUSTER_COMMANDS = [
