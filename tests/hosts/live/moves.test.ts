@@ -18,6 +18,15 @@ await t.test('a guest keeps its login and its writes, all the way round', async 
   await ctl('vm snapshot db --wait');
 });
 
+await t.test('a guest sees the CPU that its user chose, and moves with it', async (t) => {
+  await ctl('vm update db --cpu x86-64-v2-AES,-popcnt --wait');
+  login = await scene.login('db');
+  t.match(await ctl('vm show db'), /CPU model: +x86-64-v2-AES,-popcnt, emulated without KVM/);
+  t.match((await tries('vm update db --cpu host,+avx512f')).stderr, /^.* lacks the CPU flag avx512f: .*\n$/);
+  await ctl(`vm migrate db --to ${await scene.next('db')} --live --wait`);
+  t.equal(await login.ask(`echo $(grep -owE 'sse4_2|popcnt|aes|avx' /proc/cpuinfo)`), 'sse4_2 aes');
+});
+
 await t.test('a second move is refused, and a cancelled one leaves the guest as it was', async (t) => {
   const [{ status }, to] = [await scene.settled('db'), await scene.next('db')];
   await ctl(`vm migrate db --to ${to} --bandwidth 1M`);

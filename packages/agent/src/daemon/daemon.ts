@@ -58,6 +58,7 @@ export class Daemon {
   readonly #standby: Drivers['standby'];
   readonly #mirrors: Drivers['mirrors'];
   readonly #system: SystemDriver;
+  readonly #probes: Drivers['probes'];
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
   readonly remote: RemoteApi;
@@ -92,6 +93,7 @@ export class Daemon {
     this.#mirrors = parts.mirrors;
     this.#system = parts.system;
     this.#facts = parts.facts;
+    this.#probes = parts.probes;
     this.remote = new RemoteApi(
       {
         ...{ dataDir: this.config.dataDir, journal: this.#journal },
@@ -151,7 +153,7 @@ export class Daemon {
         daemon.#fleetlock = await startFleetlock(new DaemonBackend(daemon), config.fleetlock, journal);
       }
       await serveProbes(node, daemon, new DaemonBackend(daemon));
-      daemon.#tryFence();
+      daemon.#testHost();
       await daemon.#becomeConfiguredMember();
       return daemon;
     } catch (error) {
@@ -258,7 +260,7 @@ export class Daemon {
         });
       }
       const { name } = this.config;
-      const self = { uid: randomUUID(), name, ...this.#info(), addresses: this.addresses, facts: this.#facts };
+      const self = { uid: randomUUID(), name, ...this.#info(), addresses: this.addresses };
       const accepted = await findAndJoin(
         this.#node,
         token,
@@ -349,8 +351,9 @@ export class Daemon {
     await this.tracing.close();
   }
 
-  /** Tells the cluster whether the dead-man's switch works. Until then, this host gets no VMs that need it. */
-  #tryFence(): void {
+  /** Tells the cluster what the probes find, and whether the dead-man's switch works. VMs that need it wait for that. */
+  #testHost(): void {
+    this.#probes.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.#fencing.try((fence) => {
       this.#facts = { ...this.#facts, fence };
       this.#member?.tell(this.#info());
@@ -455,7 +458,7 @@ export class Daemon {
     return {
       addresses: this.addresses,
       settings: this.config.settings,
-      facts: { ...this.#facts, ...this.remote.facts, sources: { nixpkgs, microvm } },
+      facts: { ...this.#probes.addTo(this.#facts), ...this.remote.facts, sources: { nixpkgs, microvm } },
     };
   }
 

@@ -12,11 +12,8 @@ import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { deviceHostOf } from '../drivers/devices/vm-devices.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
-import { emulationFeatures } from '../drivers/host/emulation.ts';
 import { collectFacts, nixSystem } from '../drivers/host/facts.ts';
-import { probeKvm } from '../drivers/host/kvm.ts';
-import { findProcessor } from '../drivers/host/processor.ts';
-import { findQemu } from '../drivers/host/qemu.ts';
+import { HostProbes } from '../drivers/host/host-probes.ts';
 import { StandbyDriver } from '../drivers/standby/standby-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
 import { ImageDriver } from '../drivers/storage/images/image-driver.ts';
@@ -24,7 +21,6 @@ import { MirrorDriver } from '../drivers/storage/mirrors/mirror-driver.ts';
 import { PoolMarks } from '../drivers/storage/pools/pool-marks.ts';
 import { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
 import { VolumeDriver } from '../drivers/storage/volume-driver.ts';
-import { measurePools } from '../drivers/storage/volumes/pool-sizes.ts';
 import { hostPlaces } from '../drivers/system/places.ts';
 import { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { BuildSettings } from '../drivers/vm/driver-options.ts';
@@ -45,6 +41,7 @@ export interface Drivers {
   readonly mirrors: MirrorDriver;
   readonly system: SystemDriver;
   readonly facts: HostFacts;
+  readonly probes: HostProbes;
 }
 
 /** The parts of a daemon that change while its drivers live. */
@@ -75,17 +72,17 @@ export async function createDrivers(
   isMember: boolean,
   daemon: () => Running | null,
 ): Promise<Drivers> {
-  const kvm = await probeKvm({
-    cacheFile: join(config.dataDir, 'kvm.json'),
-    stateDir: config.microvm.stateDir,
-  });
-  journal.log('info', 'daemon.kvm', { ...kvm });
-  const qemu = await findQemu();
   const fence = await openFenceDirectory(config, isMember);
   const { pools } = config;
   for (const directory of [config.microvm.stateDir, ...pools.map(({ path }) => path)]) separateDisk(directory);
   for (const root of config.shareRoots) separateDisk(root);
   const owner = await findOwner();
+  const probes = await HostProbes.create({
+    kvm: { cacheFile: join(config.dataDir, 'kvm.json'), stateDir: config.microvm.stateDir },
+    nix: config.nix,
+    runnerGid: config.microvm.supervisor === 'direct' ? undefined : owner?.gid,
+    journal,
+  });
   const member = () => daemon()?.member?.view;
   const marks = new PoolMarks(join(config.dataDir, 'pools'));
   const mirrors = new MirrorDriver({
@@ -125,8 +122,7 @@ export async function createDrivers(
       return daemon()?.fenceDirectory ?? fence;
     },
     system: nixSystem(),
-    kvm: kvm.works,
-    qemu,
+    probes,
     ...buildOptions(config),
     journal,
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'driverDone', token, outcome }),
@@ -169,21 +165,14 @@ export async function createDrivers(
   });
   const facts = await collectFacts({
     nixos: system.canChange,
-    features: [
-      ...config.features,
-      ...(config.netboot === null ? [] : [NETBOOT]),
-      ...(await emulationFeatures(nixSystem(), config.nix)),
-    ],
-    pools: await measurePools(pools, journal, volumes.store.reads),
+    features: [...config.features, ...(config.netboot === null ? [] : [NETBOOT])],
+    pools: await volumes.measure(pools),
     n3xVersion: N3X_VERSION,
     commandFormats: COMMAND_FORMATS,
-    kvm: kvm.works,
-    qemu: qemu?.facts,
-    processor: await findProcessor(kvm.works, qemu?.qemu),
     nixBinary: config.nix.binary,
   });
   const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>
     daemon()?.member?.shell.handle({ type: 'fenceArmed', deadlineMs, outcome }),
   );
-  return { driver, mirrors, volumes, snapshots, images, standby, system, fencing, facts };
+  return { driver, mirrors, volumes, snapshots, images, standby, system, fencing, facts, probes };
 }

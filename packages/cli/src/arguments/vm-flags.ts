@@ -81,6 +81,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--hypervisor <name>', 'hypervisor (default: qemu)')
       .sets('source', 'hypervisor', oneOf(HYPERVISORS))
       .ofGuest(),
+    flag(
+      '--cpu <model>',
+      'host, x86-64-v2, x86-64-v2-AES, x86-64-v3, x86-64-v4 or a model of QEMU, then any ,+FLAG or ,-FLAG (default: the best that its hosts share)',
+    )
+      .sets('spec', 'cpu', one(plain))
+      .removedBy('default')
+      .ofGuest(),
     flag('--secret <secret-name>', "secret of the VM's project, as a file in /run/n3x/secrets")
       .sets(
         'spec',

@@ -1,6 +1,7 @@
 /** Hosts as text for people. */
 
 import type { HostView } from '@n3x/core/api/schemas';
+import { processorFields } from '@n3x/core/model/cpu-text';
 import { hardwareFields } from '@n3x/core/model/hardware-text';
 import { hostShapeText } from '@n3x/core/model/shaping-text';
 import { vcpuFactor } from '@n3x/core/model/vcpu-factor';
@@ -190,6 +191,8 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['System', facts?.system],
     ['Kernel', facts === undefined ? undefined : printable(facts.kernel)],
     ['Features', facts === undefined ? undefined : printable(facts.features.join(', '))],
+    ['In doubt', facts?.doubt && printable(facts.doubt.message)],
+    ...processorFields(facts?.processor),
     ['GPUs', printable(facts?.gpus?.join(', ') ?? '')],
     ...hardwareFields(facts?.hardware),
     ['Netboot', host.netboot?.toplevel],

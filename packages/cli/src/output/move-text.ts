@@ -21,11 +21,17 @@ export function arrivalText(vm: VmView): string | undefined {
   return state && `live${pauseMs === undefined ? '' : `, with a pause of ${pauseMs} ms`}`;
 }
 
+/** The CPU that its user has chosen, and whether it is emulated. Undefined if there is nothing to say. */
+export function cpuText({ spec, status }: VmView): string | undefined {
+  return status.emulated === true ? `${spec.cpu ?? 'default'}, emulated without KVM` : spec.cpu;
+}
+
 /** The lines of `vm show`. */
 export function moveFields(vm: VmView): (readonly [string, string | undefined])[] {
   const { liveObstacle, moveFailure, moving, status } = vm;
   const cpu = status.bootState?.cpu === undefined ? '' : `, to hosts with the CPU model ${status.bootState.cpu}`;
-  const live = liveObstacle === '' ? `possible${cpu}` : liveObstacle && `no, because ${liveObstacle}`;
+  const limit = vm.notLiveTo === undefined ? cpu : `, but not to ${vm.notLiveTo}`;
+  const live = liveObstacle === '' ? `possible${limit}` : liveObstacle && `no, because ${liveObstacle}`;
   return [
     moving === undefined ? ['Live move', live] : ['Move', moveText(vm)],
     ['Last move', moveFailure === undefined ? arrivalText(vm) : `failed: ${moveFailure.message}`],

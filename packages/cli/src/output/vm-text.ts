@@ -15,7 +15,7 @@ import { filesText, keysText, sourceText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { hardwareFields, machineFields } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
-import { moveFields } from './move-text.ts';
+import { cpuText, moveFields } from './move-text.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
 import { shapeText } from './shape-text.ts';
 import { standbyText } from './standby-text.ts';
@@ -259,6 +259,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Epoch', vm.assignment === null ? undefined : String(vm.assignment.epoch)],
     ['Source', sourceText(vm.spec.source)],
     ['Vcpu', String(needs.vcpu)],
+    ['CPU model', cpuText(vm)],
     ['Memory', formatMemory(needs.memoryMib)],
     ...inlineFields(vm),
     ...interfaceFields(vm),

@@ -76,6 +76,8 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
   movingTo: z.string().optional(),
   /** Why it cannot move live. Empty when it can. */
   liveObstacle: z.string().optional(),
+  /** The hosts that cannot take it live although others can, and why. Only in the answer for a single VM. */
+  notLiveTo: z.string().optional(),
   /** What happens to it when its host is lost, with the default filled in. */
   failover: failoverSchema,
   /** The hosts that hold its runner. Absent unless it should run, has a host, and may fail over to another. */

@@ -16,7 +16,7 @@ import { isMember, memberName, memberSpec, type VmSet } from '../model/vm-set.ts
 import { placeTogether } from '../scheduler/set-placement.ts';
 
 /** Fields of a spec that can need a new build. */
-const BUILT_FROM = ['source', 'vcpu', 'memoryMib', 'secrets', 'placement'] as const;
+const BUILT_FROM = ['source', 'vcpu', 'cpu', 'memoryMib', 'secrets', 'placement'] as const;
 
 function specOf(object: Declarable): VmSpec | undefined {
   const declared = declarationOf(object);

@@ -2,6 +2,7 @@
 
 import { emulatedOn, offersSystem } from '../model/emulation.ts';
 import type { Host } from '../model/host.ts';
+import { missingHyperV } from '../model/hyper-v.ts';
 import type { NixSystem } from '../model/names.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { fileSystemLabel, tooSmall } from '../model/volume.ts';
@@ -97,6 +98,13 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
   }
   const slow = boot === undefined ? [] : without('kvm');
   if (slow.length > 0) notes.push(`there is no KVM on ${named(slow)}, so the guest is emulated there, and very slow`);
+  const plainer =
+    boot?.os === 'windows' ? candidates.filter(({ facts }) => missingHyperV(facts?.processor).length > 0) : [];
+  if (plainer.length > 0) {
+    notes.push(
+      `Windows runs without some enlightenments that are missing on ${named(plainer)}: "n3xctl host show" names them`,
+    );
+  }
   const foreign = candidates.filter(({ facts }) => emulatedOn(placement, facts?.system) !== undefined);
   if (foreign.length > 0) notes.push(`the guest is emulated on ${named(foreign)}, so it builds and runs slowly there`);
   const unitless = without('microvm');

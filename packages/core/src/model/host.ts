@@ -73,6 +73,10 @@ export const hostFactsSchema = z.strictObject({
   qemu: since(6, 'omit', qemuFactsSchema.optional()),
   /** Absent if it cannot take part in live moves. */
   processor: since(6, 'omit', processorSchema.optional()),
+  /** Whether its guests can get a vsock device. */
+  vsock: since(7, 'omit', z.boolean().optional()),
+  /** Set while a probe of the host, such as the test of KVM, gives no answer. `holdsStarts`: VMs wait for the next try. */
+  doubt: since(7, 'omit', z.strictObject({ message: z.string().max(256), holdsStarts: z.boolean() }).optional()),
   /** Its graphics cards, as text for people. Absent if it has none. */
   gpus: since(6, 'omit', z.array(z.string().max(64)).max(16).optional()),
 });

@@ -1,6 +1,7 @@
 /** What the log knows of live moves. docs/decisions/live-migration.md has the protocol. */
 
 import { z } from 'zod';
+import { PACKED_MAX } from './cpu-names.ts';
 import { since } from './since.ts';
 
 /** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can move live. */
@@ -10,15 +11,29 @@ export const EMULATED = 'emulated';
 
 /** Such a word may become an argument of QEMU on another host. */
 const wordSchema = z.string().regex(/^[A-Za-z0-9][\w.-]{0,47}$/);
+/** A set of such words; see `cpu-names.ts`. */
+const packedSchema = z
+  .string()
+  .max(PACKED_MAX)
+  .regex(/^[0-9a-f]{1,128}(?: [A-Za-z0-9][\w.-]{0,47})*$/);
+const namesSchema = since(7, 'omit', packedSchema.optional());
 
 /** The processor of a host. */
 export const processorSchema = z.strictObject({
   /** Vendor, family, model and stepping, as in `GenuineIntel-6-190-0`, or {@link EMULATED}. */
   id: wordSchema,
-  /** The CPU models of QEMU that it can give a guest, the best first. Empty on a host without QEMU. */
+  /** The CPU models that it can share with other hosts, the best first. Empty on a host without QEMU. */
   models: z.array(wordSchema).max(32),
   /** Its features that such a model may lack, mostly those against speculative attacks. */
   flags: z.array(wordSchema).max(32).optional(),
+  /** All features that its QEMU can give a guest. Absent on a host without QEMU. */
+  features: namesSchema,
+  /** All models for which it lacks nothing. */
+  allModels: namesSchema,
+  /** Its enlightenments. Absent without KVM. */
+  hyperV: namesSchema,
+  /** The few features that it knows without QEMU. */
+  kernelFlags: namesSchema,
 });
 /** The processor of a host. */
 export type Processor = z.infer<typeof processorSchema>;
@@ -31,6 +46,16 @@ export const bootStateSchema = z.strictObject({
   cpu: wordSchema.optional(),
   /** The features beyond that model. */
   flags: processorSchema.shape.flags,
+  /** In place of `flags`, if its host knows all its features. Without a model, these are all that the guest has. */
+  features: namesSchema,
+  /** In place of `features` on a host without QEMU. */
+  kernelFlags: namesSchema,
+  /** Its enlightenments. Absent: those of its runner. */
+  hyperV: namesSchema,
+  /** Features that are turned off by name. */
+  without: namesSchema,
+  /** Set if it has a vsock device. */
+  vsock: since(7, 'omit', z.literal(true).optional()),
   /** Its memory, where that differs from the runner's. */
   memoryKib: z.int().min(1).optional(),
 });

@@ -45,6 +45,16 @@ export const vmSpecSchema = z
       .min(16)
       .max(64 * 1_048_576)
       .default(512),
+    /** The CPU of a guest on QEMU: `MODEL[,+FLAG,-FLAG]`. Absent: the best one with which it can move live. */
+    cpu: since(
+      7,
+      'refuse',
+      z
+        .string()
+        .max(512)
+        .regex(/^[!-~]+$/, 'write it like x86-64-v3,+pcid,-aes')
+        .optional(),
+    ),
     labels: labelsSchema.default({}),
     /** Secrets of its project that the guest gets as files. */
     secrets: since(4, 'refuse', vmSecretsSchema.optional()),
@@ -185,6 +195,8 @@ export const vmStatusSchema = z.strictObject({
   runState: since(7, 'omit', z.string().max(64).optional()),
   /** Set while it has a process that can move live. */
   bootState: since(6, 'omit', bootStateSchema.optional()),
+  /** Set while its process runs without KVM. */
+  emulated: since(7, 'omit', z.literal(true).optional()),
 });
 /** The state that the VM's host last reported. */
 export type VmStatus = z.infer<typeof vmStatusSchema>;

@@ -8,7 +8,7 @@ import type { BootIdentity } from '../model/boot.ts';
 import type { Built, Pin } from '../model/built.ts';
 import type { NamedMapping } from '../model/device.ts';
 import type { Killed } from '../model/killed.ts';
-import type { BootState } from '../model/live.ts';
+import type { BootState, Processor } from '../model/live.ts';
 import type { Evaluated } from '../model/revision.ts';
 import type { Allocation, InlineSource, Power, VmSpec } from '../model/vm.ts';
 import type { SeenAddress } from '../model/vm-address.ts';
@@ -113,6 +113,8 @@ export type DriverAction =
       readonly devices?: readonly NamedMapping[];
       /** Set if its process should be able to move live. */
       readonly bootState?: BootState;
+      /** The CPU for its guest, and the processor of this host. A runner's own model yields only to `spec.cpu`. */
+      readonly cpu?: { readonly booted: BootState; readonly here: Processor };
       readonly incoming?: Incoming;
     }
   | LiveAction
@@ -227,6 +229,8 @@ export interface ObservedVm {
   readonly leaseLost?: true;
   /** Set while it has a process that can move live. */
   readonly bootState?: BootState;
+  /** Set if its process runs without KVM. */
+  readonly emulated?: true;
   readonly transfer?: Transfer;
   /** How this host serves the disks and network cards of its process. */
   readonly io?: VmIo;

@@ -34,7 +34,7 @@ export interface HostPrograms {
 
 const PATH = '/run/current-system/sw/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** Interfaces of Hyper-V that need nothing of the host's processor (QEMU's "Hyper-V Enlightenments"). */
-export const HYPER_V = ',hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-time,hv-vpindex,hv-synic,hv-stimer';
+const HYPER_V = ',hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-time,hv-vpindex,hv-synic,hv-stimer';
 
 /** The text of {@link PROGRAMS_FILE}. */
 export function programsText(programs: HostPrograms): string {

@@ -1,8 +1,6 @@
 /** The arguments that a runner gets at its start, after its own. Of two values for one option, QEMU takes the later. */
 
-import type { Boot } from '../model/boot.ts';
 import type { BootState } from '../model/live.ts';
-import { HYPER_V } from './runner-writer.ts';
 
 /** A second control socket in the VM's state directory. A live move keeps it, and the first one serves only one client. */
 export const MOVE_SOCKET = 'move.sock';
@@ -16,14 +14,9 @@ export function emulatedMemoryKib(memoryMib: number): number {
 }
 
 /** The words for a process that can move live. No word has a space or a special character of the shell. */
-export function startArguments(
-  { cpu, flags = [], memoryKib }: BootState,
-  isReceiver: boolean,
-  os?: Boot['os'],
-): string[] {
+export function startArguments({ memoryKib }: BootState, isReceiver: boolean): string[] {
   return [
     ...['-qmp', `unix:${MOVE_SOCKET},server=on,wait=off`],
-    ...(cpu === undefined ? [] : ['-cpu', `${[cpu, ...flags].join(',+')}${os === 'windows' ? HYPER_V : ''}`]),
     ...(memoryKib === undefined ? [] : ['-m', `${memoryKib}K`]),
     // Without -S, a receiver executes as soon as it has the guest, even if its source has missed that and goes on too.
     ...(isReceiver ? ['-S', '-incoming', 'defer'] : []),

@@ -63,7 +63,7 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
   const fenced = isFenced(vm.spec) ? '' : 'unfenced ';
   // The score of a VM with standby hosts has one more part.
   const standby = prefersReady(vm) ? 'standby ' : '';
-  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${machine}${dataOf(vm)}${JSON.stringify(placement)}`;
+  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${machine}${vm.spec.cpu ?? ''}${dataOf(vm)}${JSON.stringify(placement)}`;
 }
 
 /**

@@ -23,6 +23,7 @@ import { GUEST_TIME } from '../checkers/guest-time.ts';
 import { IMAGE_CONTENT } from '../checkers/images.ts';
 import { ACCEPTED_KEYS, NAMED_DISKS } from '../checkers/installs.ts';
 import { LINEARIZABILITY } from '../checkers/linearizability.ts';
+import { LIVE_PROMISE } from '../checkers/live-promise.ts';
 import { LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS } from '../checkers/locks.ts';
 import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
 import { SAFE_MEMBERSHIP } from '../checkers/membership.ts';
@@ -169,6 +170,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [SHAPING_ENDS]: 'an order shapes its host for no longer than its time, also across restarts',
   [SHAPING_SHOWN]: 'while a host is shaped, the state says so',
   [GUEST_MEMORY]: 'after one side of a live move has executed the guest, the other side never does',
+  [LIVE_PROMISE]: 'a live move begins only if its receiver has exactly the CPU of the guest',
   [DEVICE_ONCE]: 'no VM gets a device that the process of another has, even a frozen one',
   [NAMED_DISKS]: 'an installer wipes only the disks that an accept names for this boot, and only once',
   [ACCEPTED_KEYS]: 'only an accepted key gets a token, and no other key can use it',

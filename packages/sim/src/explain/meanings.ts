@@ -234,6 +234,12 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A guest went on with old or incomplete memory. Look at when the source let go, at the hand-over in the log, and at which host let the guest go on.',
     shows: ['entries', 'applies'],
   },
+  'S8 live-promise': {
+    promise: 'A move that the cluster plans as live is not refused for its CPU.',
+    broken:
+      'A receiver got another CPU than its guest. Look at what the guest booted on, and at the facts of both hosts.',
+    shows: ['entries', 'applies'],
+  },
   'S3 restart-undisturbed': {
     promise:
       "A daemon that stops in an orderly way gets a longer lease, and sets its dead-man's switch to the end of that lease before it exits. VMs under the switch keep running until then.",

@@ -76,4 +76,11 @@ export const LIVE_MUTATIONS: readonly Mutation[] = [
     'isFenced(vm.spec) && moveOf(vm)?.live !== undefined',
     'false',
   ),
+  bug('plan-ignores-features', 'hosts with one processor id count as equal', 'missingFlags(booted, there);', '[];'),
+  bug(
+    'receiver-shows-more',
+    'a receiver gives its guest all features of the new host',
+    '...surplusOf(booted, here).filter((flag) => isNameable(flag, spec)),',
+    '',
+  ),
 ];

@@ -3,14 +3,16 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { EMULATED, isArriving } from '@n3x/core/model/live';
+import { isArriving } from '@n3x/core/model/live';
 import { streamOf } from '@n3x/core/model/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { vmSpecSchema } from '@n3x/core/model/vm';
 import { isUnderWay } from '@n3x/core/ports/live';
 import { GuestMemory } from '../checkers/guest-memory.ts';
+import { checkLivePromise } from '../checkers/live-promise.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
+import { processorOf } from '../world/processors.ts';
 import { type Side, SimulatedTransfers, type Stage } from '../world/simulated-transfers.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
@@ -49,6 +51,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked | undefi
     const spec = vmSpecSchema.parse({
       ...{ source: { kind: 'inline', interfaces: [], volumes }, memoryMib: 64 },
       ...(number === 2 && { failover: 'restart' }),
+      ...(number === 7 && { cpu: 'host' }),
     });
     return { type: 'vmCreate', name, uid: `g${random.below(2 ** 30)}`, spec, power: 'running' };
   }
@@ -100,7 +103,10 @@ export class LiveParts implements Parts {
     this.#random = random;
     const memory = new GuestMemory();
     this.#transfers = new SimulatedTransfers(world, random.fork('transfers'), {
-      staged: (stage, source, target) => this.#strike(stage, source, target),
+      staged: (stage, source, target) => {
+        if (stage === 'waiting') checkLivePromise(source, target);
+        this.#strike(stage, source, target);
+      },
       copied: (source, target) => memory.copied(source.vm, target.vm),
       continues: (host, vm) => memory.continues(host.name, vm),
     });
@@ -115,8 +121,8 @@ export class LiveParts implements Parts {
         return inner.ports?.(observed, ports, deliver) ?? ports;
       },
       input: (host, given) => {
-        const processor = { id: EMULATED, models: [] };
-        const input = given.type === 'hostInfo' ? { ...given, facts: { ...given.facts, processor } } : given;
+        const input =
+          given.type === 'hostInfo' ? { ...given, facts: { ...given.facts, processor: processorOf(host.id) } } : given;
         return inner.input?.(host, input) ?? [input];
       },
     };

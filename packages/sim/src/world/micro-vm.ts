@@ -48,6 +48,8 @@ export interface MicroVm {
     | { readonly pid: number; readonly runState: string; readonly isCrash: boolean; readonly sinceMs: number }
     | undefined;
   bootState?: BootState | undefined;
+  /** The `-cpu` of its process, unless that is the runner's own. */
+  cpu?: string | undefined;
   transfer?: Transfer | undefined;
 }
 

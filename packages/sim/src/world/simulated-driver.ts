@@ -16,6 +16,7 @@ import {
   type LastExit,
   NO_LEASE,
 } from '@n3x/core/ports/driver';
+import { cpuValue } from '@n3x/core/runner/cpu';
 import { failure, refusal } from './driver-failures.ts';
 import {
   BARE_MACHINE,
@@ -453,6 +454,7 @@ export class SimulatedDriver {
     vm.again = again === true ? [...vm.again, process.startedAtMs].slice(-AGAIN_KEPT) : [];
     vm.ready = false;
     vm.lastExit = undefined;
+    vm.cpu = start.cpu && cpuValue(start.cpu.booted, wanted.spec, start.cpu.here);
     vm.bootedRunner = vm.runner;
     Object.assign(vm, { paused: true, transfer: undefined, bootState: this.transfers && start.bootState });
     if (incoming === undefined) this.#execute(vm, start);

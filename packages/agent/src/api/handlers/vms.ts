@@ -8,6 +8,7 @@ import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
+import { liveTargets } from '../../views/live-targets.ts';
 import { vmData } from '../../views/snapshot-view.ts';
 import { vmBrief, vmView } from '../../views/views.ts';
 import { copiesField } from '../../views/warning-view.ts';
@@ -38,7 +39,7 @@ function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefR
 async function getVm(call: Call<'getVm'>): Promise<RouteResult<'getVm'>> {
   const state = await call.stateFor(call.query.consistency);
   const vm = knownVm(state, call.params.name);
-  return { ...vmView(state, vm), ...vmData(state, vm) };
+  return { ...vmView(state, vm), ...vmData(state, vm), ...liveTargets(state, vm) };
 }
 
 /** `POST /v1/vms` */

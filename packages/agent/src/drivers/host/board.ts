@@ -41,9 +41,16 @@ export async function readBoard(root: string): Promise<Omit<HostHardware, 'disks
   };
 }
 
-/** The hardware of a member. n3xd starts without it too. */
+/** The hardware of a member. It has no disks where lsblk fails. Rejects if that gives no answer. */
 export async function readHostHardware(root: string, run: Exec): Promise<HostHardware | undefined> {
-  const found = await readDisks(run, false).catch(() => []);
+  let hasAnswered = false;
+  const noting: Exec = async (argv, options) => {
+    const result = await run(argv, options);
+    hasAnswered = !result.timedOut;
+    return result;
+  };
+  const found = await readDisks(noting, false).catch(() => []);
+  if (!hasAnswered) throw new Error('lsblk does not list the disks');
   const disks = found.slice(0, HARDWARE_PARTS_MAX).map(({ labels, pools, isMounted, ...disk }) => disk);
   return hostHardwareSchema.safeParse({ ...(await readBoard(root)), disks }).data;
 }

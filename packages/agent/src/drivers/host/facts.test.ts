@@ -3,13 +3,13 @@ import t from 'tap';
 import { collectFacts } from './facts.ts';
 
 t.test('facts fit their schema', async (t) => {
-  const input = { n3xVersion: '1.2.3', commandFormats: [1, 2] as const, kvm: true, nixos: true };
+  const input = { n3xVersion: '1.2.3', commandFormats: [1, 2] as const, nixos: true };
   const facts = hostFactsSchema.parse(await collectFacts({ ...input, nixBinary: process.execPath }));
   t.ok(facts.vcpu >= 1 && facts.memoryMib > 0);
-  t.ok(facts.features.includes('kvm') && facts.features.includes('nix') && facts.features.includes(NIXOS), 'what runs');
-  const without = await collectFacts({ ...input, kvm: false, nixos: false, nixBinary: '/nonexistent/nix' });
+  t.ok(facts.features.includes('nix') && facts.features.includes(NIXOS), 'what runs');
+  const without = await collectFacts({ ...input, nixos: false, nixBinary: '/nonexistent/nix' });
   t.notOk(
-    ['kvm', 'nix', NIXOS].some((feature) => without.features.includes(feature)),
+    ['nix', NIXOS].some((feature) => without.features.includes(feature)),
     'what does not',
   );
 });

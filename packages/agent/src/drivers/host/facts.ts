@@ -7,7 +7,6 @@ import type { NixSystem } from '@n3x/core/model/names';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
-import { readHostHardware } from './board.ts';
 import { readPci } from './hardware.ts';
 import { findBridgeHelper } from './io-support.ts';
 import { onPath } from './qemu.ts';
@@ -39,17 +38,11 @@ async function hasPrograms(names: readonly string[]): Promise<boolean> {
 export interface FactInput {
   readonly n3xVersion: string;
   readonly commandFormats: readonly [number, number];
-  /** From `probeKvm`. */
-  readonly kvm: boolean;
   readonly nixBinary: string;
   /** Whether n3x can change the host's NixOS system. */
   readonly nixos: boolean;
   /** From `measurePools`. */
   readonly pools?: readonly PoolFacts[];
-  /** From `findQemu`. */
-  readonly qemu?: HostFacts['qemu'];
-  /** From `findProcessor`. */
-  readonly processor?: HostFacts['processor'];
   readonly exec?: Exec;
   /** From the configuration. */
   readonly features?: readonly string[];
@@ -57,10 +50,9 @@ export interface FactInput {
   readonly root?: string;
 }
 
-/** Collects the facts. */
+/** Collects the facts that never change while n3xd runs. `HostProbes` adds the others. */
 export async function collectFacts(input: FactInput): Promise<HostFacts> {
   const features: string[] = [];
-  if (input.kvm) features.push('kvm');
   for (const file of UNIT_FILES) {
     if (!features.includes('microvm') && (await exists(file))) features.push('microvm');
   }
@@ -77,19 +69,15 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
     .map((one) => `${one.description} ${one.id} at ${one.address}`);
   if (gpus.length > 0) features.push('gpu');
   if (pci.some(({ group }) => group !== null)) features.push('iommu');
-  const hardware = await readHostHardware(input.root ?? '/', input.exec ?? exec);
   return {
     system: nixSystem(),
     vcpu: availableParallelism(),
     memoryMib: Math.floor(totalmem() / MIB),
     features: [...new Set([...features, ...(input.features ?? [])])],
     ...(gpus.length > 0 && { gpus: gpus.slice(0, 16) }),
-    ...(hardware && { hardware }),
     kernel: release(),
     n3xVersion: input.n3xVersion,
     commandFormats: [...input.commandFormats],
-    ...(input.qemu && { qemu: input.qemu }),
-    ...(input.processor && { processor: input.processor }),
     ...(input.pools === undefined ? {} : { pools: [...input.pools] }),
   };
 }

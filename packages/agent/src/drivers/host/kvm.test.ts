@@ -92,14 +92,17 @@ t.test('a refusal may be of the moment', async (t) => {
   t.match(await probeKvm({ ...options, ...qemu('Linux version', {}) }), { works: true });
 });
 
-t.test('the answer is kept for this boot', async (t) => {
+t.test('only a success is kept for this boot', async (t) => {
   const directory = await scratch(t);
   const cacheFile = join(directory, 'sub/kvm.json');
   const first = qemu('', { timedOut: true });
-  t.match(await probeKvm({ ...base, ...first, cacheFile }), { works: false });
+  t.match(await probeKvm({ ...base, ...first, cacheFile }), { works: false, isDoubtful: true });
   const second = qemu('Linux version', {});
-  t.match(await probeKvm({ ...base, ...second, cacheFile }), { works: false, reason: /hangs/ });
-  t.equal(second.runs(), 0);
+  t.match(await probeKvm({ ...base, ...second, cacheFile }), { works: true });
+  t.match(await probeKvm({ ...base, ...first, cacheFile }), { works: true });
+  t.equal(first.runs(), 1);
+  await writeFile(cacheFile, (await readFile(cacheFile, 'utf8')).replace('true', 'false'));
+  t.match(await probeKvm({ ...base, ...second, cacheFile }), { works: true }, 'an older build has kept a failure');
 });
 
 t.test('who knows may say', async (t) => {

@@ -5,6 +5,7 @@
  */
 
 import { dirname, join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
 import { access, constants, mkdir, readdir, readFile } from '../../base/disk.ts';
@@ -17,6 +18,8 @@ export interface KvmResult {
   readonly works: boolean;
   /** One line for users. */
   readonly reason: string;
+  /** Set if the device is there but ran no guest. A busy host looks like that too. */
+  readonly isDoubtful?: true;
 }
 
 /** The result of one trial. `lasting` if it holds until the next boot of the machine. */
@@ -26,7 +29,7 @@ interface Trial extends KvmResult {
 
 /** How to find out. */
 export interface KvmProbeOptions {
-  /** File that keeps the answer until the host reboots. */
+  /** File that keeps a success until the host reboots. */
   readonly cacheFile?: string;
   readonly exec?: Exec;
   readonly device?: string;
@@ -36,18 +39,20 @@ export interface KvmProbeOptions {
   readonly stateDir?: string;
   /** How long the kernel may take for its first output, in ms. */
   readonly patienceMs?: number;
+  /** Ends the test. */
+  readonly signal?: AbortSignal;
 }
 
 /** A working kernel prints its first line within a fraction of a second. A busy machine takes longer. */
-const PROBE_MS = 8000;
+export const PROBE_MS = 8000;
 /** Exit code of `timeout` when there is no such program. */
 const NOT_FOUND = 127;
 /** The first output of a Linux kernel. */
 const KERNEL_SPEAKS = 'Linux version';
 
-const cacheSchema = z.object({ bootId: z.string(), works: z.boolean(), reason: z.string() });
+const cacheSchema = z.object({ bootId: z.string(), works: z.literal(true), reason: z.string() });
 
-/** Tries KVM, at most once per boot when there is a cache. `N3X_KVM=yes|no` in the environment overrides it. */
+/** Tries KVM, unless the cache has a success of this boot. `N3X_KVM=yes|no` in the environment overrides it. */
 export async function probeKvm(options: KvmProbeOptions = {}): Promise<KvmResult> {
   const told = process.env['N3X_KVM'];
   if (told === 'yes' || told === 'no') return { works: told === 'yes', reason: `N3X_KVM=${told}` };
@@ -56,8 +61,13 @@ export async function probeKvm(options: KvmProbeOptions = {}): Promise<KvmResult
   if (cached !== undefined) return cached;
   const { lasting, ...result } = await tryGuest(options);
   if (lasting && options.cacheFile !== undefined) {
-    await mkdir(dirname(options.cacheFile), { recursive: true });
-    await writeFileAtomically(options.cacheFile, `${JSON.stringify({ bootId, ...result })}\n`, 0o644);
+    try {
+      await mkdir(dirname(options.cacheFile), { recursive: true });
+      await writeFileAtomically(options.cacheFile, `${JSON.stringify({ bootId, ...result })}\n`, 0o644);
+    } catch (error) {
+      // A full disk must not cost the host its KVM.
+      return { works: true, reason: `${result.reason}; the next start tests again: ${describeError(error)}` };
+    }
   }
   return result;
 }
@@ -84,7 +94,7 @@ async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
   const start = (qemu: string) =>
     (options.exec ?? exec)([...limit, ...qemuCommand(qemu, kernel)], {
       timeoutMs: patienceMs,
-      signal: abort.signal,
+      signal: AbortSignal.any([abort.signal, options.signal ?? abort.signal]),
       onOutput: (chunk, stream) => {
         if (stream === 'stdout') printed += Buffer.from(chunk).toString('latin1');
         if (printed.includes(KERNEL_SPEAKS)) abort.abort();
@@ -98,11 +108,12 @@ async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
   if (printed.includes(KERNEL_SPEAKS)) return { works: true, lasting: true, reason: 'a guest ran' };
   if (result.code === NOT_FOUND) return believed('no QEMU found');
   if (result.spawnError !== undefined) return believed(`no way to start QEMU (${result.spawnError})`);
-  if (result.timedOut) return { works: false, lasting: true, reason: `a guest on ${device} hangs` };
+  if (result.timedOut) return { works: false, lasting: false, isDoubtful: true, reason: `a guest on ${device} hangs` };
   // Perhaps another program uses the processor's extensions, or memory is short. Try again next time.
   return {
     works: false,
     lasting: false,
+    isDoubtful: true,
     reason: `QEMU refuses: ${result.stderr.trim().split('\n').at(-1) ?? ''}`,
   };
 }

@@ -1,7 +1,8 @@
 /** What the processor of this host can give a guest (qemu-cpu-models(7), and `query-cpu-definitions` in qemu-qmp-ref(7)). */
 
 import { parseJson } from '@n3x/core/base/json';
-import { EMULATED, type Processor } from '@n3x/core/model/live';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS, namesIn } from '@n3x/core/model/cpu-names';
+import { EMULATED, type Processor, processorSchema } from '@n3x/core/model/live';
 import { z } from 'zod';
 import { readFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';
@@ -18,47 +19,68 @@ const MODELS: Readonly<Record<string, readonly string[]>> = {
 /** The manual advises these for every model. Without the last one, a microVM may have no timer. */
 const FLAGS = ['pcid', 'spec-ctrl', 'stibp', 'ssbd', 'md-clear', 'ibpb', 'amd-ssbd', 'virt-ssbd', 'tsc-deadline'];
 
-const expansionSchema = z.object({
-  return: z.object({ model: z.object({ props: z.record(z.string(), z.unknown()) }) }),
-});
-const answerSchema = z.object({
-  return: z.array(z.object({ name: z.string(), 'unavailable-features': z.array(z.string()).optional() })),
-});
+const REQUESTS = [
+  { execute: 'qmp_capabilities' },
+  { id: 'models', execute: 'query-cpu-definitions' },
+  { id: 'features', execute: 'query-cpu-model-expansion', arguments: { type: 'static', model: { name: 'max' } } },
+  {
+    id: 'hyperV',
+    execute: 'query-cpu-model-expansion',
+    // That property turns on all that both KVM and QEMU have. Without KVM, the request fails.
+    arguments: { type: 'full', model: { name: 'host', props: { 'hv-passthrough': true } } },
+  },
+  { execute: 'quit' },
+];
+/** QEMU drops the requests of a client whose input has ended, so that stays open for as long as QEMU reads it. */
+const SCRIPT = '{ echo "$2"; while echo; do sleep 0.1; done; } | "$0" -M none -accel "$1" -display none -qmp stdio';
 
-/** A vendor's models that lack no feature here, and the flags that it has. Empty if QEMU does not answer. */
-export async function usableModels(
-  qemu: string,
-  accelerator: 'kvm' | 'tcg',
-  vendor: string,
-  run: Exec = exec,
-): Promise<Omit<Processor, 'id'>> {
-  const requests = [
-    { execute: 'qmp_capabilities' },
-    { execute: 'query-cpu-definitions' },
-    { execute: 'query-cpu-model-expansion', arguments: { type: 'static', model: { name: 'max' } } },
-    { execute: 'quit' },
-  ].map((request) => JSON.stringify(request));
-  // QEMU drops the requests of a client whose input has ended, so that stays open for as long as QEMU reads it.
-  const script = '{ echo "$2"; while echo; do sleep 0.1; done; } | "$0" -M none -accel "$1" -display none -qmp stdio';
-  const options = { timeoutMs: 30_000, keepBytes: 1_048_576 };
-  const { stdout } = await run(['sh', '-c', script, qemu, accelerator, requests.join('')], options);
-  const all = stdout.split('\n').flatMap((line) => answerSchema.safeParse(parseJson(line)).data?.return ?? []);
-  const [best] = stdout
-    .split('\n')
-    .flatMap((line) => expansionSchema.safeParse(parseJson(line)).data?.return.model ?? []);
-  const models = (MODELS[vendor] ?? []).filter((model) =>
-    all.some((one) => one.name === model && one['unavailable-features']?.length === 0),
-  );
-  return { models, flags: FLAGS.filter((flag) => best?.props[flag] === true) };
+const answerSchema = z.object({ id: z.string(), return: z.unknown().optional() });
+const expansionSchema = z.object({ model: z.object({ props: z.record(z.string(), z.unknown()) }) });
+const modelsSchema = z.array(z.object({ name: z.string(), 'unavailable-features': z.array(z.string()).optional() }));
+
+function enabledIn(expansion: unknown): string[] {
+  const props = expansionSchema.safeParse(expansion).data?.model.props ?? {};
+  return Object.keys(props).filter((name) => props[name] === true);
 }
 
-/** Undefined on other architectures than x86_64. `qemu` is the host's own, if it has one. */
-export async function findProcessor(hasKvm: boolean, qemu: string | undefined): Promise<Processor | undefined> {
+/** Adds what the host's QEMU can give a guest to the result of {@link readProcessor}. Rejects if it does not answer. */
+export async function askProcessor(plain: Processor, qemu: string, run: Exec = exec): Promise<Processor> {
+  const accelerator = plain.id === EMULATED ? 'tcg' : 'kvm';
+  const input = REQUESTS.map((request) => JSON.stringify(request)).join('');
+  const { stdout } = await run(['sh', '-c', SCRIPT, qemu, accelerator, input], { timeoutMs: 30_000 });
+  const lines = stdout.split('\n').flatMap((line) => answerSchema.safeParse(parseJson(line)).data ?? []);
+  const answers = new Map(lines.map((line) => [line.id, line.return]));
+  const features = enabledIn(answers.get('features'));
+  if (features.length === 0 || !answers.has('hyperV')) throw new Error('QEMU does not describe the processor');
+  const whole = modelsSchema
+    .parse(answers.get('models'))
+    .filter((model) => model['unavailable-features']?.length === 0 && !['base', 'host', 'max'].includes(model.name))
+    .map(({ name }) => name);
+  // That one is a number, and needs nothing of KVM.
+  const hyperV = ['hv-spinlocks', ...enabledIn(answers.get('hyperV'))];
+  return processorSchema.parse({
+    id: plain.id,
+    models: (MODELS[plain.id.split('-')[0] ?? ''] ?? []).filter((model) => whole.includes(model)),
+    features: CPU_FEATURES.pack(features),
+    allModels: CPU_MODELS.pack(whole),
+    ...(accelerator === 'kvm' && {
+      flags: FLAGS.filter((flag) => features.includes(flag)),
+      hyperV: ENLIGHTENMENTS.pack(ENLIGHTENMENTS.names.filter((flag) => hyperV.includes(flag))),
+    }),
+  });
+}
+
+/** What the kernel says. Undefined on other architectures than x86_64. */
+export async function readProcessor(hasKvm: boolean): Promise<Processor | undefined> {
   if (process.arch !== 'x64') return undefined;
   if (!hasKvm) return { id: EMULATED, models: [] };
   const text = await readFile('/proc/cpuinfo', 'utf8');
   const field = (name: string): string =>
     new RegExp(`^${name}\\s*: +([A-Za-z0-9]{1,14})`, 'm').exec(text)?.[1] ?? 'unknown';
-  const id = ['vendor_id', 'cpu family', 'model', 'stepping'].map(field).join('-');
-  return { id, ...(qemu === undefined ? { models: [] } : await usableModels(qemu, 'kvm', field('vendor_id'))) };
+  const flags = namesIn(/^flags\s*:(.*)$/m.exec(text)?.[1]?.replaceAll('_', '-') ?? '');
+  return {
+    id: ['vendor_id', 'cpu family', 'model', 'stepping'].map(field).join('-'),
+    models: [],
+    kernelFlags: CPU_FEATURES.pack(KERNEL_FLAGS.filter((flag) => flags.includes(flag))),
+  };
 }

@@ -36,12 +36,12 @@ export function machineVersions(help: string): Pick<QemuFacts, 'oldest' | 'newes
   return oldest && newest ? { oldest, newest, ...(deprecated && { deprecated }) } : undefined;
 }
 
-/** Undefined on a host that cannot run such VMs. Their runners need socat to shut a guest down. */
+/** Undefined on a host that cannot run such VMs. Their runners need socat to shut a guest down. Rejects if QEMU is silent. */
 export async function findQemu(run: Exec = exec): Promise<HostQemu | undefined> {
   const qemu = process.arch === 'x64' ? await onPath('qemu-system-x86_64') : undefined;
   if (qemu === undefined || (await onPath('socat')) === undefined) return undefined;
   const versions = machineVersions((await run([qemu, '-machine', 'help'], { timeoutMs: 60_000 })).stdout);
-  if (versions === undefined) return undefined;
+  if (versions === undefined) throw new Error('QEMU does not list its machine types');
   const firmwares = new Map<QemuFacts['firmwares'][number], { firmware: string; variables: string }>();
   for (const [kind, code, vars] of FIRMWARE_FILES) {
     const [firmware, variables] = [await onPath(`../share/OVMF/${code}`), await onPath(`../share/OVMF/${vars}`)];

@@ -25,6 +25,8 @@ type LiveNote = z.infer<typeof fileSchema>;
 
 /** Arguments of QEMU for things that exist only on this host. A module may add them without n3x. */
 const BOUND = /\0(?:-netdev\0user\b|-fsdev\0|-device\0(?:vhost-user|vfio|usb-host))/;
+const VSOCK = /\0-device\0vhost-vsock/;
+const EMULATOR = /(?:\0-accel\0|,accel=)tcg\b/;
 
 /** Empty without the file. */
 export async function readLive(layout: Layout, name: string): Promise<LiveNote> {
@@ -44,13 +46,14 @@ export async function observeLive(
   layout: Layout,
   name: string,
   pid: number | undefined,
-): Promise<Pick<ObservedVm, 'bootState' | 'transfer' | 'io'>> {
+): Promise<Pick<ObservedVm, 'bootState' | 'transfer' | 'io' | 'emulated'>> {
   const { bootState, transfer, io } = await readLive(layout, name);
-  const words = bootState && pid !== undefined ? await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8')) : undefined;
+  const words = pid !== undefined ? await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8')) : undefined;
   const canMove = words?.includes(`\0unix:${MOVE_SOCKET},`) === true && !BOUND.test(words);
   return {
-    ...(bootState && canMove && { bootState }),
+    ...(bootState && canMove && { bootState: VSOCK.test(words) ? { ...bootState, vsock: true } : bootState }),
     ...(io && pid !== undefined && { io }),
+    ...(EMULATOR.test(words ?? '') && { emulated: true }),
     ...(transfer && { transfer: { ...transfer, problem: 'n3xd has restarted' } }),
   };
 }

@@ -1,6 +1,7 @@
 /** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
 
 import { join } from 'node:path';
+import { backoffDelay } from '@n3x/core/base/backoff';
 import { volumeProblem } from '@n3x/core/host/volumes/gate';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -74,6 +75,8 @@ export class VolumeDriver implements VolumePort {
   #failed: readonly string[] = [];
   /** The facts of pools that have come back, by name. */
   readonly #measured = new Map<string, PoolFacts>();
+  /** Pools whose last measurement has failed, and when to repeat it. */
+  readonly #unmeasured = new Map<string, { readonly attempts: number; readonly dueMs: number }>();
   readonly #full = new FullPools();
   readonly #working = new Set<Promise<void>>();
   readonly #watcher = new Watcher({
@@ -192,6 +195,17 @@ export class VolumeDriver implements VolumePort {
     return slots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
   }
 
+  /** Measures pools. Where that fails, later looks repeat it, and report the result. */
+  async measure(pools: readonly Pool[]): Promise<PoolFacts[]> {
+    const all = await measurePools(pools, this.#options.journal, this.store.reads);
+    for (const { name, sizeMib, can } of all) {
+      const attempts = (this.#unmeasured.get(name)?.attempts ?? 0) + 1;
+      if (sizeMib > 0 && can?.snapshots !== 'none') this.#unmeasured.delete(name);
+      else this.#unmeasured.set(name, { attempts, dueMs: performance.now() + backoffDelay(attempts) });
+    }
+    return all;
+  }
+
   /** Aborts running copies. Their durable parts stay. Resolves once they have ended. */
   async abortCopies(): Promise<void> {
     this.#copying.abort();
@@ -224,10 +238,11 @@ export class VolumeDriver implements VolumePort {
       if (!before.includes(failed.pool)) journal.log('error', 'volume.poolFailed', { ...failed });
     }
     const back = pools.filter(({ name }) => before.includes(name) && !this.#failed.includes(name));
-    for (const facts of await measurePools(back, journal, this.store.reads)) {
-      journal.log('info', 'volume.poolBack', { pool: facts.name });
-      this.#measured.set(facts.name, facts);
-    }
+    for (const { name } of back) journal.log('info', 'volume.poolBack', { pool: name });
+    const isDue = ({ name }: Pool) =>
+      !this.#failed.includes(name) && (this.#unmeasured.get(name)?.dueMs ?? Infinity) <= performance.now();
+    const open = pools.filter((pool) => back.includes(pool) || isDue(pool));
+    for (const facts of await this.measure(open)) this.#measured.set(facts.name, facts);
     if (back.length > 0) void this.#sweep();
     const [full, measured] = [await this.#full.among(found, this.store), [...this.#measured.values()]];
     return { ...found, ...(full.length > 0 && { full }), ...(measured.length > 0 && { measured }) };

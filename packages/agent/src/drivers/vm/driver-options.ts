@@ -7,7 +7,7 @@ import type { NixOptions } from '../../nix/nix-calls.ts';
 import type { StorePeer } from '../../nix/store-exchange.ts';
 import type { DeviceHost } from '../devices/host-needs.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
-import type { HostQemu } from '../host/qemu.ts';
+import type { HostProbes } from '../host/host-probes.ts';
 import type { SecretDisks } from '../microvm/secrets-link.ts';
 import type { PoolMarks } from '../storage/pools/pool-marks.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
@@ -40,10 +40,8 @@ export interface MicrovmDriverOptions extends BuildSettings {
    */
   readonly fence: FenceDirectory;
   readonly system: NixSystem;
-  /** Whether KVM works. Runners find the answer in `N3X_KVM`. */
-  readonly kvm: boolean;
-  /** For VMs that boot their own system. */
-  readonly qemu?: HostQemu | undefined;
+  /** Whether KVM works, which runners find in `N3X_KVM`, and the host's QEMU. Both may come late, so read them at each use. */
+  readonly probes: Pick<HostProbes, 'kvm' | 'qemu'>;
   readonly journal: JournalPort;
   /** Hosts that may have a store path of a VM, the likeliest first. */
   readonly storePeers: (vm: string, path: string) => readonly StorePeer[];

@@ -56,7 +56,7 @@ for (const [hypervisor, scripts] of Object.entries(SCRIPTS)) {
     const supervisor = new DirectSupervisor({
       layout,
       fence: await FenceDirectory.open(join(directory, 'run'), join(directory, 'vms')),
-      environment: {},
+      environment: () => ({}),
       onExit: () => undefined,
       log: (event) => log.push(event),
     });

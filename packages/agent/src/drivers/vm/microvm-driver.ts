@@ -47,7 +47,8 @@ import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.t
 import { openGuestPort } from './ports/guest-port.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
-import { resolveSupervisor, type SupervisorChoice, SystemdSupervisor } from './supervise/systemd-supervisor.ts';
+import { resolveSupervisor, type SupervisorChoice } from './supervise/supervisor-choice.ts';
+import { SystemdSupervisor } from './supervise/systemd-supervisor.ts';
 import { VmActions } from './vm-actions.ts';
 
 const BUILD_CANCELLED: DriverOutcome = {
@@ -112,12 +113,13 @@ export class MicrovmDriver implements DriverPort {
     });
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
       options.journal.log('warn', event, fields);
+    const environment = () => ({ N3X_KVM: options.probes.kvm ? 'yes' : 'no' });
     this.#direct = new DirectSupervisor({
       layout,
       get fence() {
         return options.fence;
       },
-      environment: { N3X_KVM: options.kvm ? 'yes' : 'no' },
+      environment,
       onExit: () => this.#observer.refresh(),
       log,
     });
@@ -126,6 +128,7 @@ export class MicrovmDriver implements DriverPort {
       get fence() {
         return options.fence;
       },
+      environment,
       log,
     });
     this.#settings = options;
@@ -176,7 +179,7 @@ export class MicrovmDriver implements DriverPort {
     const nix = new Nix(settings.nix);
     const allQemus = () => [...(options.member?.()?.state.hosts() ?? [])].flatMap(({ facts }) => facts?.qemu ?? []);
     return new VmActions({
-      ...{ nix, allQemus, qemu: options.qemu, kvm: options.kvm, transfers: this.transfers },
+      ...{ nix, allQemus, probes: options.probes, transfers: this.transfers },
       get fence() {
         return options.fence;
       },

@@ -162,7 +162,7 @@ export class Observer {
     const { layout, supervisorOf, frozen } = this.#options;
     let claim = await layout.claim(name);
     let process: RunningProcess | undefined;
-    let live: Pick<ObservedVm, 'bootState' | 'transfer'> = {};
+    let live: Pick<ObservedVm, 'bootState' | 'transfer' | 'emulated'> = {};
     if (claim.kind === 'managed') {
       const supervisor = supervisorOf(claim.marker);
       const inspect = surveys.get(supervisor) ?? (await supervisor.survey?.()) ?? supervisor.inspect.bind(supervisor);

@@ -66,7 +66,7 @@ async function start(t: Test, { hardware = 2, settings = {}, rootUid = 'v1-0', f
   const files = writeRunner({ ...vm, source, boot, hardware, machineType, instanceId: 'i' });
   await layout.writeFile('a', 'bin/microvm-run', files['bin/microvm-run'] ?? '');
   await layout.writeFile('a', 'n3x.args', '-S -qmp unix:test.sock,server=on,wait=off\n');
-  const host = { layout, qemu, kvm: false, system: 'x86_64-linux' } as const;
+  const host = { layout, probes: { qemu, kvm: false }, system: 'x86_64-linux' } as const;
   await prepareIo(host, vm, layout.directory('a'));
   await prepareStart({ ...host, allQemus: () => [], nix: { add: async () => '' } }, vm, boot);
   const child = spawn('sh', ['bin/microvm-run'], { cwd: layout.directory('a'), stdio: ['pipe', 'ignore', 'inherit'] });

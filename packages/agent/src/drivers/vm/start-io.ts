@@ -16,16 +16,16 @@ import { findBridgeHelper, imageSupport, whyNoIoUring, whyNoVhostNet } from '../
 import { noteLive } from '../microvm/live-file.ts';
 import type { MachineHost } from './boot/machines.ts';
 
-type Host = Pick<MachineHost, 'layout' | 'qemu' | 'kvm'> & { readonly system: NixSystem };
+type Host = Pick<MachineHost, 'layout' | 'probes'> & { readonly system: NixSystem };
 
 /** What the disks among these volumes allow. Their images must be linked. Rejects with a system error. */
 export async function volumeSupport(
-  { layout, qemu }: Host,
+  { layout, probes }: Host,
   vm: string,
   volumes: readonly AttachedVolume[],
 ): Promise<VolumeSupport[]> {
   const disks = volumes.filter((one) => !isMachineVolume(one));
-  const whyNotOnHost = disks.length === 0 ? undefined : await whyNoIoUring(qemu?.qemu);
+  const whyNotOnHost = disks.length === 0 ? undefined : await whyNoIoUring(probes.qemu?.qemu);
   const found: VolumeSupport[] = [];
   for (const { name, pool } of disks) {
     const link = layout.path(vm, `${name}.img`);
@@ -54,7 +54,7 @@ async function addArguments(host: Host, vm: DriverVm, runner: string): Promise<V
     const message = `the host of ${name} has no qemu-bridge-helper that runs as root: make it setuid, or use a network from \`n3xctl network create --bridge\``;
     throw new DriverFailure('HostError', message, true);
   }
-  const kvm = host.kvm && emulatedOn(spec.placement, system) === undefined;
+  const kvm = host.probes.kvm && emulatedOn(spec.placement, system) === undefined;
   const { words, uses, fallbacks } = ioArguments(vm, source, script, {
     kvm,
     volumes: await volumeSupport(host, name, volumes),

@@ -75,7 +75,7 @@ export class TestHost {
       system: nixSystem(),
       nixpkgs: TINY_GUEST,
       microvm: TINY_GUEST,
-      kvm: false,
+      probes: { kvm: false, qemu: undefined },
       journal,
       onDone: (token, outcome) => this.#waiting.get(token)?.(outcome),
       onObserved: (vms) => {

@@ -24,7 +24,7 @@ t.test(
     });
     const fence = await FenceDirectory.open(join(directory, 'run'), join(directory, 'vms'));
     const supervisor = new DirectSupervisor({
-      ...{ layout, fence, environment: {} },
+      ...{ layout, fence, environment: () => ({}) },
       ...{ onExit: () => undefined, log: () => undefined },
     });
     const nothing = () => undefined;
@@ -36,8 +36,7 @@ t.test(
     const actions = new VmActions({
       ...{
         nix: { add: () => Promise.reject(new Error('nothing is built')) },
-        qemu: undefined,
-        kvm: false,
+        probes: { kvm: false, qemu: undefined },
         allQemus: () => [],
       },
       ...{ layout, fence, supervisor, wanted: () => undefined, supervisorOf: () => supervisor },

@@ -38,6 +38,8 @@ export interface ForeignNic {
 export interface ForeignVm {
   readonly name: string | undefined;
   readonly vcpu: number;
+  /** As for `--cpu`. */
+  readonly cpu?: string | undefined;
   readonly memoryMib: number;
   readonly os: Boot['os'];
   readonly hasLocalTime: boolean;

@@ -32,6 +32,7 @@ function planText(title: string, { spec, contents }: Plan, { changed, dropped }:
     Machine: [
       `${spec.vcpu} vCPU, ${formatMemory(spec.memoryMib ?? 0)}, ${boot.machine}, firmware ${boot.firmware}, os ${boot.os}, boots from ${boot.order[0]}`,
     ],
+    CPU: spec.cpu === undefined ? [] : [spec.cpu],
     Volume: volumes.map(({ name, sizeMib, bus }) => {
       const from = contents.get(name)?.shown;
       return `${name}, ${formatMemory(sizeMib)}${bus ? ` on ${bus}` : ''}, ${from ? `from ${from}` : 'new'}`;
@@ -68,6 +69,24 @@ function start(context: Context, name: string) {
   });
 }
 
+/** Chooses the host. A VM gives up its CPU if only that keeps it out of the cluster. */
+async function place(context: Context, name: string, plan: Plan, { to, strict }: Flags) {
+  const { cpu, ...spec } = plan.spec;
+  try {
+    return { ...(await chooseHost(context, name, plan, to)), spec: plan.spec };
+  } catch (error) {
+    const isRefused =
+      error instanceof N3xError && (error.code === ERROR_CODES.invalid || error.code === ERROR_CODES.refused);
+    if (cpu === undefined || strict || !isRefused) throw error;
+    const { host, notes } = await chooseHost(context, name, { ...plan, spec }, to);
+    return {
+      host,
+      spec,
+      notes: [...notes, `${host} cannot give it the CPU ${printable(cpu)}, so it gets the default one`],
+    };
+  }
+}
+
 /** `reader` has the content of `file`. Nothing is uploaded before the plan is shown, and the cluster has agreed to it. */
 export async function importForeign(context: Context, reader: ByteReader, file: string, flags: Flags): Promise<void> {
   const original = await readOriginal(reader, file, flags.from);
@@ -83,14 +102,14 @@ export async function importForeign(context: Context, reader: ByteReader, file: 
   if (!context.structured && !context.quiet) context.write(planText(`${name}, from ${original.from}`, plan, findings));
   context.warn([...(context.quiet ? differences : []), ...notes].map(printable));
   await claimName(context, name, flags.dryRun === true);
-  const { host, notes: more } = await chooseHost(context, name, plan, flags.to);
+  const { host, notes: more, spec } = await place(context, name, plan, flags);
   context.warn(more);
   const told = { name, from: original.from, host, dropped, changes: changed, notes: [...notes, ...more] };
   if (flags.dryRun) {
     const text = () => `vm ${name}: would be imported on ${host}; nothing was changed\n`;
-    return await context.show({ ...told, spec: plan.spec }, { names: [name], text });
+    return await context.show({ ...told, spec }, { names: [name], text });
   }
-  const stopped = await transfer(context, name, plan, host);
+  const stopped = await transfer(context, name, { ...plan, spec }, host);
   const { vm } = flags.asksForStart ? await start(context, name) : { vm: stopped };
   const next = flags.asksForStart ? 'starts' : `stays stopped; when the original is off: n3xctl vm start ${name}`;
   const text = () => `vm ${name}: imported${vm.hostName === null ? '' : ` on ${vm.hostName}`}, and ${next}\n`;

@@ -68,6 +68,10 @@ t.test('plans', async (t) => {
     'VLAN 20 of net0 (its --net must lead to that VLAN)',
   ]);
   t.match((await plan('scsi0: x:1\nprotection: 1', 'scsi0=a.raw')).dropped, [/vm protect/]);
+  const withCpu = (line: string) => plan(`scsi0: x:1\ncpu: ${line}`, 'scsi0=a.raw');
+  t.equal((await withCpu('x86-64-v3,flags=+pcid;-aes,hidden=1,level=30')).cpu, 'x86-64-v3,+pcid,-aes,level=30,kvm=off');
+  t.same((await withCpu('host,phys-bits=40,flags=+nested-virt')).dropped, ['options of cpu (phys-bits, +nested-virt)']);
+  t.equal((await withCpu('custom-old')).cpu, undefined);
   t.equal((await plan(PROXMOX)).problems.length, 4, 'all missing files are named at once');
   t.hasStrict(await plan('scsi0: x:1\nide0: x:2\nbootdisk: scsi0\ntpmstate0: x:3', 'scsi0=a.raw ide0=b.raw'), {
     ...{ vcpu: 1, memoryMib: 512, layout: 'scsi0:sata ide0:ide' },

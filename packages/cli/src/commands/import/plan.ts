@@ -180,6 +180,7 @@ export function planImport(
   const spec: Plan['spec'] = {
     source: { kind: 'inline', volumes, interfaces, boot },
     ...{ vcpu: vm.vcpu, memoryMib: vm.memoryMib, ...(vm.os === 'windows' && { stopTimeoutSeconds: 300 }) },
+    ...(vm.cpu !== undefined && { cpu: vm.cpu }),
     // The guest may have no login on its serial port, and stays off when it switches itself off.
     readiness: { type: 'process' },
     restart: { policy: 'on-failure' },

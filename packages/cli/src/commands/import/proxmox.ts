@@ -25,9 +25,9 @@ const MODEL = /^(?:virtio|e1000.*|i8255\w+|ne2k_\w+|pcnet|rtl8139|vmxnet3)$/;
 const CLOUD_INIT = /[:/](?:vm-\d+-)?cloudinit(?:\.(?:raw|qcow2?|qed|vmdk|cloop))?(?:,|$)/;
 /** Keys that are read here, that are only records of Proxmox, or whose device every VM of n3x has. */
 const KNOWN =
-  /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|digest|meta|parent|agent|tablet|rng0)$/;
+  /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|cpu|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|digest|meta|parent|agent|tablet|rng0)$/;
 /** Settings that ask for what n3x does anyway. */
-const SAME = ['cpu host', 'numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
+const SAME = ['numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
 
 /** The current settings. The sections after them are snapshots, and changes that the guest has not seen yet. */
 function settingsOf(text: string, dropped: string[]): Settings {
@@ -149,6 +149,27 @@ function firmwareOf(settings: Settings, dropped: string[]) {
   return { firmware: bios === 'ovmf' ? uefi : 'bios', obeysKeys: fits, variables: fits ? part : undefined } as const;
 }
 
+/** Without a line, Proxmox gives `kvm64`. The default of n3x has all of that, so the VM gets none. */
+function cpuOf(settings: Settings, dropped: string[]): string | undefined {
+  const options = propertiesOf(settings.get('cpu'), 'cputype');
+  if (options.size === 0) return undefined;
+  const model = options.get('cputype') ?? 'kvm64';
+  if (model.startsWith('custom-')) {
+    dropped.push(`the CPU model ${model} (use \`n3xctl vm update --cpu\`)`);
+    return undefined;
+  }
+  const flags = options.get('flags')?.split(';').filter(Boolean) ?? [];
+  // That one stands for vmx or svm, whichever the host has.
+  const nested = flags.filter((flag) => flag.endsWith('nested-virt'));
+  dropped.push(...otherOptions('cpu', [...options.keys(), ...nested], /^(?:cputype|flags|hidden|level|hv-vendor-id)$/));
+  return [
+    model === 'max' ? 'host' : model,
+    ...flags.filter((flag) => !nested.includes(flag)),
+    ...['level', 'hv-vendor-id'].filter((key) => options.has(key)).map((key) => `${key}=${options.get(key)}`),
+    ...(isOn(options.get('hidden')) ? ['kvm=off'] : []),
+  ].join();
+}
+
 function tpmOf(settings: Settings, dropped: string[]): Part | undefined {
   const { part, options } = driveOf(settings, 'tpmstate0');
   if (options.get('version') === 'v2.0') return part;
@@ -192,6 +213,7 @@ export function readProxmox(text: string, directory?: string): ForeignVm {
   const vm: ForeignVm = {
     name: settings.get('name'),
     vcpu: settings.has('vcpus') ? count('vcpus') : count(settings.has('sockets') ? 'sockets' : 'smp') * count('cores'),
+    cpu: cpuOf(settings, dropped),
     memoryMib: countOf('memory', main('memory', 'current') ?? '512'),
     os,
     hasLocalTime: settings.has('localtime') ? isOn(settings.get('localtime')) : os === 'windows',

@@ -14,7 +14,6 @@
 import type { Command } from '../../machine/command.ts';
 import { writtenIn } from '../../machine/fields-since.ts';
 import { inForce } from '../../machine/in-force.ts';
-import { bootStateOn } from '../../machine/move/obstacles.ts';
 import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -36,6 +35,7 @@ import { withCdroms } from './cdroms.ts';
 import { deviceHold, withDevices, withLack } from './devices.ts';
 import { recentRestarts } from './ended.ts';
 import { type Gate, seenUpdating } from './gate.ts';
+import { type CpuHost, cpuHold, reportedBootState, withCpu } from './guest-cpu.ts';
 import { withLateVolumes } from './late-volumes.ts';
 import { awaitsReturn, mayThaw, SEEN_FROZEN } from './lease-lost.ts';
 import { type LiveReport, type LiveStep, liveStep, receiverHold, targetStep } from './live.ts';
@@ -53,7 +53,7 @@ import { type Clocks, seenDuring, seenHeld, seenRunning, stepFor, stepToGone } f
 export type VmRemoved = Extract<Command, { type: 'vmRemoved' }>;
 
 /** Input of a reconciliation. */
-export interface ReconcileInput extends Clocks, Builder {
+export interface ReconcileInput extends Clocks, Builder, CpuHost {
   /** Everything that the driver has found. Do not pass an empty list before the first look. */
   readonly observed: readonly ObservedVm[];
   /** Actions in progress, by VM name. */
@@ -94,7 +94,8 @@ export interface Reconciliation {
 /** Seconds that a VM gets to stop when the cluster no longer says how long it may take. */
 const ORPHAN_STOP_SECONDS = 60;
 
-function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs, wallMs }: Clocks): VmStatus {
+function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, input: ReconcileInput): VmStatus {
+  const { bootMs, wallMs } = input;
   const own = observed?.managed?.uid === vm.uid ? observed : undefined;
   // The needs of an earlier build say nothing about the wanted one.
   const isWanted = (own?.managed?.builtGeneration ?? 0) >= buildGeneration(vm);
@@ -122,7 +123,8 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
   if (own?.runState !== undefined) status.runState = own.runState;
   if (own?.killed !== undefined) status.killed = own.killed;
   if (own?.io !== undefined) status.io = own.io;
-  if (own?.bootState !== undefined) status.bootState = own.bootState;
+  if (own?.bootState !== undefined) status.bootState = reportedBootState(input, own.bootState);
+  if (own?.emulated === true) status.emulated = true;
   return status;
 }
 
@@ -183,12 +185,6 @@ function seenWhile(
 /** Actions that change no phase. */
 const QUIET: ReadonlySet<DriverAction['type']> = new Set(['insert', 'plug', 'send', 'resume']);
 
-function withBootState({ state, hostId }: ReconcileInput, vm: Vm, action: DriverAction): DriverAction {
-  if (action.type !== 'start') return action;
-  const bootState = bootStateOn(state, vm, hostId);
-  return bootState === undefined ? action : { ...action, bootState };
-}
-
 /** Actions in progress from which on new VMs wait for their first build. Each waiting build has files, and is observed. */
 export const ACTIONS_MAX = 256;
 /** The same for VMs from flakes, which would only queue for Nix. It is the highest `nix.max_builds`. */
@@ -214,7 +210,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const act = (vm: Vm, action: DriverAction | undefined): void => {
     const next = action === undefined ? undefined : withSources(input, vm, action);
     if (next?.type === 'vmSourcesFound' || next?.type === 'vmSourcesAsk') sources.push(next);
-    else if (next !== undefined) actions.push(withBootState(input, vm, withDevices(input, next)));
+    else if (next !== undefined) actions.push(withCpu(input, vm, withDevices(input, next)));
   };
   const observed = new Map<string, ObservedVm>();
   const misnamed = new Map<string, ObservedVm>();
@@ -231,7 +227,8 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     snapshotHold(state, vm, hostId) ??
     networkHold(state, vm, input.networks) ??
     deviceHold(state, vm, hostId) ??
-    secretHold(state, vm, hostId);
+    secretHold(state, vm, hostId) ??
+    cpuHold(input, vm);
 
   const report = (vm: Vm, epoch: number, seen: Seen, gate?: Gate): void => {
     // While a VM is leaving, its status keeps the reason. Reporting anything else would have no effect and be repeated
@@ -245,7 +242,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   };
 
   const follow = (vm: Vm, step: LiveStep): void => {
-    if (step.action !== undefined) actions.push(step.action);
+    if (step.action !== undefined) actions.push(withCpu(input, vm, step.action));
     if (step.report !== undefined) live.push(step.report);
     if (step.seen !== undefined) report(vm, vm.assignment?.epoch ?? 0, step.seen);
   };

@@ -151,6 +151,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       state,
       hostId: this.host.id,
       observed,
+      facts: this.#info?.facts,
       configured: this.#info?.facts.sources,
       inFlight: this.#inFlight(),
       backoff: this.#backoff,

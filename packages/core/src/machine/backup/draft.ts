@@ -131,6 +131,7 @@ export function testSpec(spec: VmSpec): VmSpec | undefined {
     source: { ...alone, interfaces: [], forwards: [] },
     ...{ vcpu, memoryMib, labels: {}, failover: 'stay', readyTimeoutSeconds, stopTimeoutSeconds: 1 },
     ...(secrets === undefined ? {} : { secrets }),
+    ...(spec.cpu !== undefined && { cpu: spec.cpu }),
     placement: {
       requireLabels: {},
       ...(system && { system }),

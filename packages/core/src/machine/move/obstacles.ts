@@ -1,13 +1,14 @@
-/** What rules a live move out, and the CPU model that makes one possible. Each reason is a text to follow "because". */
+/** What rules a live move out. Each reason is a text to follow "because". */
 
 import { CDROM_FAILED, CHANGING_CDROM } from '../../model/boot-limits.ts';
+import { flagsText, offersFlag } from '../../model/cpu-choice.ts';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS } from '../../model/cpu-names.ts';
 import { usedDevices } from '../../model/device-uses.ts';
 import { FROZEN } from '../../model/frozen.ts';
-import { type Host, hostLabels } from '../../model/host.ts';
-import { type BootState, EMULATED } from '../../model/live.ts';
+import type { Host } from '../../model/host.ts';
+import { type BootState, EMULATED, type Processor } from '../../model/live.ts';
 import { isRenaming, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { wantedBuild } from '../../model/wanted-build.ts';
-import type { ClusterState } from '../state/state.ts';
 
 /** Why no VM with this spec moves live. */
 export function specObstacle(spec: VmSpec): string | undefined {
@@ -61,15 +62,48 @@ function processObstacle(vm: Vm): string | undefined {
   return isBooted ? undefined : `it has got a disk since it booted: run \`n3xctl vm restart ${name}\``;
 }
 
-function processorObstacle({ processor, cpu, flags = [] }: BootState, { name, facts }: Host): string | undefined {
+/** Whether a VM could move live once it runs. */
+export function isMovable(vm: Vm): boolean {
+  return (specObstacle(vm.spec) ?? diskObstacle(vm)) === undefined;
+}
+
+/** Guests crash when they move between vendors, whatever their CPU model. */
+export function vendorOf(processor: string): string | undefined {
+  return processor.split('-')[0];
+}
+
+/** The features and enlightenments of a guest that a host is known to lack. */
+function missingFlags({ features, kernelFlags, hyperV }: BootState, there: Processor): string[] {
+  const needed = [...CPU_FEATURES.unpack(features ?? kernelFlags), ...ENLIGHTENMENTS.unpack(hyperV)];
+  if (there.features !== undefined) return needed.filter((flag) => !offersFlag(there, flag));
+  if (there.kernelFlags === undefined) return [];
+  return needed.filter((flag) => KERNEL_FLAGS.includes(flag) && !CPU_FEATURES.unpack(there.kernelFlags).has(flag));
+}
+
+function hasModel({ processor, cpu, flags = [] }: BootState, there: Processor): boolean {
+  if (cpu === undefined) return there.id === processor;
+  const isWhole = there.models.includes(cpu) || CPU_MODELS.unpack(there.allModels).has(cpu);
+  return isWhole && flags.every((flag) => there.flags?.includes(flag));
+}
+
+/** Why a host cannot repeat the machine that a guest has booted on. */
+function targetObstacle({ spec }: Vm, booted: BootState, { name, facts }: Host): string | undefined {
+  const { processor, cpu } = booted;
   const there = facts?.processor;
   if (there === undefined) return `${name} cannot receive guests: it needs x86_64 and the current n3xd`;
   if ((processor === EMULATED) !== (there.id === EMULATED)) return `only one of its host and ${name} has KVM`;
   if (vendorOf(there.id) !== vendorOf(processor)) return `the processor of ${name} is from another vendor`;
-  const hasFlags = flags.every((flag) => there.flags?.includes(flag));
-  if (cpu === undefined ? there.id === processor : there.models.includes(cpu) && hasFlags) return undefined;
-  const wayOut = 'with QEMU on both hosts, a restart may give it a CPU model that they share';
-  return `it has booted on the CPU ${cpu ?? processor}, which ${name} lacks: ${wayOut}`;
+  const choose = 'give it a --cpu that both hosts have';
+  if (!hasModel(booted, there)) {
+    const restart = 'with QEMU on both hosts, a restart may give it a CPU model that they share';
+    return `it has booted on the CPU ${cpu ?? processor}, which ${name} lacks: ${spec.cpu === undefined ? restart : choose}`;
+  }
+  const missing = missingFlags(booted, there);
+  if (missing.length > 0) return `it has booted with ${flagsText(missing)}, which ${name} lacks: ${choose}`;
+  if (booted.vsock === true && facts?.vsock === false) {
+    return `it has a vsock device, and guests on ${name} cannot open /dev/vhost-vsock: see \`n3xctl doctor\``;
+  }
+  return undefined;
 }
 
 /** Why the VM cannot move live now: to `target`, or else to any host. Undefined when it can. */
@@ -80,34 +114,6 @@ export function liveObstacle(vm: Vm, target?: Host): string | undefined {
     diskObstacle(vm) ??
     passingObstacle(vm) ??
     processObstacle(vm) ??
-    (bootState && target && processorObstacle(bootState, target))
+    (bootState && target && targetObstacle(vm, bootState, target))
   );
-}
-
-/** Some systems do not boot on less. So a weaker host never takes this from the guests of others. */
-const WITH_AVX2 = 'Haswell-v4';
-
-/** Guests crash when they move between vendors, whatever their CPU model. */
-function vendorOf(processor: string): string | undefined {
-  return processor.split('-')[0];
-}
-
-/**
- * What a guest boots on at `hostId`: the best CPU model that its possible hosts share. It keeps the host's own processor
- * if they all have that, or if it could not move live anyway.
- */
-export function bootStateOn(state: ClusterState, vm: Vm, hostId: number): BootState | undefined {
-  const { spec } = vm;
-  const own = state.host(hostId)?.facts?.processor;
-  if (own === undefined || (specObstacle(spec) ?? diskObstacle(vm)) !== undefined) return undefined;
-  const { host: pinned, requireLabels } = spec.placement;
-  const others = [...state.hosts()]
-    .filter((host) => Object.entries(requireLabels).every(([key, value]) => hostLabels(host)[key] === value))
-    .flatMap(({ facts }) => facts?.processor ?? [])
-    .filter(({ id, models }) => id !== own.id && vendorOf(id) === vendorOf(own.id) && models.length > 0)
-    .filter(({ models }) => models.includes(WITH_AVX2) || !own.models.includes(WITH_AVX2));
-  const shared = own.models.find((model) => others.every(({ models }) => models.includes(model)));
-  const isNeeded = others.length > 0 && pinned === undefined && shared !== undefined;
-  const flags = (own.flags ?? []).filter((flag) => others.every((other) => other.flags?.includes(flag)));
-  return { processor: own.id, ...(isNeeded && { cpu: shared, flags }) };
 }

@@ -6,7 +6,8 @@ import { relocate } from '../../scheduler/relocation.ts';
 import { isDue } from '../backup/due.ts';
 import type { Command } from '../command.ts';
 import { said } from '../snapshot/test-cluster.ts';
-import { bootStateOn, liveObstacle } from './obstacles.ts';
+import { bootStateOn } from './boot-state.ts';
+import { liveObstacle } from './obstacles.ts';
 import { wayOf } from './stream.ts';
 import { LARGE, LiveCluster, RUNNER, SMALL } from './test-live.ts';
 
@@ -97,11 +98,11 @@ t.test('a guest boots on what its possible hosts share', async (t) => {
   const lab = new LiveCluster();
   lab.processor(2, { id: 'AuthenticAMD-25-1', models: ['EPYC-v1'] });
   lab.processor(3, { id: 'GenuineIntel-6-122', models: ['Nehalem-v1'] });
-  t.same(bootStateOn(lab.state, lab.db, 1), { processor: LARGE.id });
+  t.same(bootStateOn(lab.state, lab.db, LARGE), { processor: LARGE.id });
   lab.processor(3, SMALL);
-  t.same(bootStateOn(lab.state, lab.db, 1), { processor: LARGE.id, cpu: 'Haswell-v4', flags: ['ssbd'] });
+  t.same(bootStateOn(lab.state, lab.db, LARGE), { processor: LARGE.id, cpu: 'Haswell-v4', flags: ['ssbd'] });
   const pinned = { ...lab.db, spec: { ...lab.db.spec, placement: { requireLabels: {}, host: 'n1' } } };
-  t.same(bootStateOn(lab.state, pinned, 1), { processor: LARGE.id });
+  t.same(bootStateOn(lab.state, pinned, LARGE), { processor: LARGE.id });
 });
 
 t.test('a target starts one receiver, when its volumes are at rest', async (t) => {

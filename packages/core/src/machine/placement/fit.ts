@@ -4,6 +4,7 @@
  */
 
 import { bridgeProblem } from '../../model/bridge.ts';
+import { cpuProblem } from '../../model/cpu-choice.ts';
 import { mappingOn, usedDevices } from '../../model/device-uses.ts';
 import { missingEmulation, offersSystem } from '../../model/emulation.ts';
 import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS } from '../../model/host.ts';
@@ -56,7 +57,7 @@ export type Misfit =
   | { readonly rule: 'claim'; readonly device: string; readonly usedBy: string; readonly isLeaving: boolean }
   /** It lacks the programs, the trunk or the bridge for an interface of the VM. A plain bridge has no `network`. */
   | ({ readonly rule: 'network'; readonly network?: string } & LinkProblem)
-  /** It lacks a program or the firmware for a VM that boots its own system. */
+  /** It lacks a program or the firmware for a VM that boots its own system, or the CPU that a VM has chosen. */
   | ({ readonly rule: 'qemu' } & QemuProblem)
   | ({ readonly rule: 'vcpu' } & Shortage)
   | ({ readonly rule: 'memory' } & Shortage)
@@ -199,7 +200,7 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found 
   const network = networkMisfit(vm, facts);
   if (network !== undefined) found = and(found, network);
   const boot = bootOf(vm.spec.source);
-  const qemu = boot && qemuProblem(facts.qemu, boot, vm.identity);
+  const qemu = (boot && qemuProblem(facts.qemu, boot, vm.identity)) ?? cpuProblem(facts.processor, vm.spec.cpu);
   if (qemu !== undefined) found = and(found, { rule: 'qemu', ...qemu });
   const { system, features } = vm.spec.placement;
   if (system !== undefined && !offersSystem(vm.spec.placement, facts)) {

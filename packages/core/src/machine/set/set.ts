@@ -25,6 +25,7 @@ import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { cpuRefusal } from '../vm/cpu-refusal.ts';
 import { setMacRefusal } from '../vm/macs.ts';
 import { inPlaceRefusal } from '../vm/update.ts';
 import { bootRefusal, keepingVolumes, keepsVolumes, removeVm, setPower } from '../vm/vm.ts';
@@ -40,10 +41,12 @@ export function aboutSet(name: string): { kind: 'vmset'; name: string } {
 
 /** Why the set `name` cannot have this template, apart from its images. */
 export function templateRefusal(state: ClusterState, name: string, template: VmSpec): Verdict | undefined {
+  const set = state.table('vmset').get(name);
   return (
     missingSecret(state, name, template) ??
     deviceRefusal(state, name, template) ??
     bootRefusal(name, template) ??
+    cpuRefusal(state, name, template, set && templateRevision(set, set.current)?.template) ??
     setMacRefusal(name, template) ??
     clusterPortRefusal(state, { kind: 'set', name }, template) ??
     bridgedRefusal(state, name, template)

@@ -13,7 +13,7 @@ import { agentOf } from './vouching.ts';
  * needs.
  */
 export function needsBuild(before: VmSpec, after: VmSpec): boolean {
-  if (!same(builtPart(before), builtPart(after)) || !sameSecrets(before, after)) return true;
+  if (!same(builtPart(before), builtPart(after)) || !bootsAlike(before, after)) return true;
   if (before.placement.emulate !== after.placement.emulate) return true;
   return after.source.kind === 'inline' && (before.vcpu !== after.vcpu || before.memoryMib !== after.memoryMib);
 }
@@ -24,8 +24,9 @@ function builtPart({ source }: VmSpec): object {
   return { ...source, sshKeys: [], boot: { ...source.boot, cdroms: [], userData: '', passwordHash: '' } };
 }
 
-function sameSecrets(before: VmSpec, after: VmSpec): boolean {
-  return same(before.secrets ?? [], after.secrets ?? []);
+/** A guest gets its secrets and its CPU when it boots. */
+function bootsAlike(before: VmSpec, after: VmSpec): boolean {
+  return same(before.secrets ?? [], after.secrets ?? []) && before.cpu === after.cpu;
 }
 
 function sameDiskSettings(before: VmSpec, after: VmSpec): boolean {
@@ -114,8 +115,8 @@ export function withSpec(tx: Transaction, before: Vm, { spec, rebuild, restores,
     ...vm,
     // Earlier exits and halts say nothing about the new build.
     ...{ spec, generation, poweredGeneration: generation },
-    // Secrets and the settings of disks count at a start, and others may give the same runner.
-    restarts: vm.restarts + (sameSecrets(vm.spec, spec) && sameDiskSettings(vm.spec, spec) ? 0 : 1),
+    // These count at a start, and other values may give the same runner.
+    restarts: vm.restarts + (bootsAlike(vm.spec, spec) && sameDiskSettings(vm.spec, spec) ? 0 : 1),
     revision: {
       ...{ generation, index: tx.index, atMs: tx.atMs, state: 'pending' },
       ...(rebuilds === undefined || rebuilds === 0 ? {} : { rebuilds }),

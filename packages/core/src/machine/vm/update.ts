@@ -35,6 +35,7 @@ import { notStoppedRefusal } from '../volume/quiet.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
+import { cpuRefusal } from './cpu-refusal.ts';
 import { macChangeRefusal } from './macs.ts';
 import { lastReady, type NextBuild, needsBuild, withSpec } from './revisions.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
@@ -207,6 +208,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
   const mayChange = inForce(tx.state, 5);
   const refusal =
     specRefusal(tx.state, vm.name, next.spec, vm.memberOf?.set) ??
+    cpuRefusal(tx.state, vm.name, next.spec, vm.spec) ??
     // n3x itself changes specs too, in a rollback or for a set. It must learn of the refusal, and not try again.
     protectedSpecRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??

@@ -31,6 +31,7 @@ import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdi
 import { draftVolumes, releaseVolumes } from '../volume/volumes.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
+import { cpuRefusal } from './cpu-refusal.ts';
 import { forceRestart, forceStop } from './force.ts';
 import { macRefusal } from './macs.ts';
 
@@ -167,7 +168,12 @@ export function draftVm(
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return { type: 'refused', verdict: unknownProject(project) };
   const images = specImages(spec).filter(({ volume }) => volume === undefined || !command.isRestored);
-  const refusal = specRefusal(state, name, spec, command.set) ?? imageRefusal(state, name, images);
+  // A restore must bring the data back on any hardware, and a set has checked its template.
+  const accepted = command.isRestored || command.set !== undefined ? spec : undefined;
+  const refusal =
+    specRefusal(state, name, spec, command.set) ??
+    cpuRefusal(state, name, spec, accepted) ??
+    imageRefusal(state, name, images);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
   const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes);
   if (!drafted.ok) return { type: 'refused', verdict: drafted.verdict };

@@ -5,7 +5,7 @@ import type { BackupTarget } from '../../model/backup-target.ts';
 import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import { DEVICE_MISSING } from '../../model/device-uses.ts';
-import type { Host } from '../../model/host.ts';
+import { type Host, hasKvm } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import type { Image } from '../../model/image.ts';
 import { outageWaitSeconds } from '../../model/outage.ts';
@@ -63,6 +63,7 @@ function* hostWarnings(host: Host): Generator<Warning> {
   if (facts?.fence?.works === false) {
     yield warning(host, 'fence', 'FenceFailing', `its dead-man's switch fails: ${facts.fence.message}`);
   }
+  if (facts?.doubt !== undefined) yield warning(host, 'probe', 'ProbeFailing', facts.doubt.message);
   if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
   if (shape !== undefined) {
     // A separate topic, so that a channel also tells of a failure that comes later.
@@ -156,6 +157,12 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   }
 }
 
+function isNeedlesslyEmulated(state: ClusterState, { spec, status, assignment }: Vm): boolean {
+  // A user's own flake may ask for it.
+  if (status.emulated !== true || spec.placement.emulate === true || spec.source.kind === 'flake') return false;
+  return hasKvm(state.host(assignment?.hostId ?? 0) ?? {});
+}
+
 /** The warnings about a VM at the wall-clock time `wallMs`. */
 export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning[] {
   const { phase, reason, message, sinceMs } = effectiveStatus(vm, state.host(vm.assignment?.hostId ?? 0));
@@ -163,6 +170,10 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   const found: Warning[] = [];
   if (code !== undefined) found.push({ ...warning(vm, 'state', code, message || `it is ${phase}`), sinceMs });
   if (reason === DEVICE_MISSING) found.push(warning(vm, 'device', DEVICE_MISSING, message));
+  if (isNeedlesslyEmulated(state, vm)) {
+    const slow = `it is emulated and slow, because it started before its host had KVM: run \`n3xctl vm restart ${vm.name}\``;
+    found.push(warning(vm, 'cpu', 'VmEmulated', slow));
+  }
   const copies = copiesOf(state, vm, wallMs);
   for (const kind of COPY_KINDS) {
     const problem = copies[kind]?.problem;

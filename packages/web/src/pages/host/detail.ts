@@ -130,6 +130,7 @@ function overview(host: HostView): View {
           Role: `${host.settings.role}, ${host.leader ? 'leader' : host.membership}`,
           System: facts && `${facts.system}, Linux ${facts.kernel}, n3xd ${facts.n3xVersion}`,
           Features: facts?.features.join(', '),
+          Processor: facts?.processor?.id,
           Addresses: host.addresses.map((address) => box('', code(address))),
           Labels: tags({ ...host.settings.labels, ...host.ownLabels }),
           Annotations: tags(host.annotations),

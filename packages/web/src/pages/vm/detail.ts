@@ -1,6 +1,6 @@
 /** The page of one VM. */
 
-import { moveFields, moveText } from '@n3x/cli/output/move-text';
+import { cpuText, moveFields, moveText } from '@n3x/cli/output/move-text';
 import { standbyText } from '@n3x/cli/output/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
@@ -111,6 +111,7 @@ function overview(vm: VmView): View {
         null,
         fields({
           Size: `${count(vcpu, 'vCPU')}, ${roughSizeMib(memoryMib)} of memory`,
+          'CPU model': cpuText(vm),
           ...sourceFields(vm),
           ...(spec.source.kind === 'inline' && {
             Devices: spec.source.devices?.join(', '),

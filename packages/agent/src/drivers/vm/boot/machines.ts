@@ -11,6 +11,7 @@ import { seedFiles } from '@n3x/core/runner/seed';
 import { constants, mkdir, open, rm, writeFile } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import type { Nix } from '../../../nix/nix-build.ts';
+import type { HostProbes } from '../../host/host-probes.ts';
 import type { HostQemu } from '../../host/qemu.ts';
 import type { Layout } from '../../microvm/layout.ts';
 
@@ -18,14 +19,13 @@ import type { Layout } from '../../microvm/layout.ts';
 export interface MachineHost {
   readonly layout: Layout;
   readonly nix: Pick<Nix, 'add'>;
-  readonly qemu: HostQemu | undefined;
-  readonly kvm: boolean;
+  readonly probes: Pick<HostProbes, 'kvm' | 'qemu'>;
   /** Those of all hosts of the cluster. */
   readonly allQemus: () => readonly QemuFacts[];
 }
 
 /** Placement has checked this, but a host may have lost a program since. */
-function qemuFor({ qemu }: MachineHost, vm: DriverVm, boot: Boot): HostQemu {
+function qemuFor({ probes: { qemu } }: MachineHost, vm: DriverVm, boot: Boot): HostQemu {
   const problem = qemuProblem(qemu?.facts, boot, vm.identity);
   if (qemu !== undefined && problem === undefined) return qemu;
   throw new DriverFailure('QemuMissing', `the host of ${vm.name} lacks ${problem?.lacks}: ${problem?.wayOut}`, true);
@@ -47,13 +47,13 @@ export async function makeRunner(host: MachineHost, vm: DriverVm, boot: Boot, si
 
 /** Writes the host's programs and the seed. No process of the VM may be running. */
 export async function prepareStart(host: MachineHost, vm: DriverVm, boot: Boot): Promise<void> {
-  const { layout, kvm } = host;
+  const { layout, probes } = host;
   const { qemu, swtpm = '', firmwares } = qemuFor(host, vm, boot);
   const firmware = firmwares.get(boot.firmware) ?? { firmware: '', variables: '' };
   await layout.writeFile(
     vm.name,
     PROGRAMS_FILE,
-    programsText({ qemu, swtpm, ...firmware, accelerator: kvm ? 'kvm' : 'tcg' }),
+    programsText({ qemu, swtpm, ...firmware, accelerator: probes.kvm ? 'kvm' : 'tcg' }),
   );
   const seed = layout.path(vm.name, SEED_DIRECTORY);
   await rm(seed, { recursive: true, force: true });

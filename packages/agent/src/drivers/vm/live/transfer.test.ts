@@ -6,11 +6,9 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
-import { startArguments } from '@n3x/core/runner/start-arguments';
 import t, { type Test } from 'tap';
 import { execPiped } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';
-import { usableModels } from '../../host/processor.ts';
 import { openMoveSocket, resumeMoved } from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
 import { takeBack } from './sender.ts';
@@ -144,13 +142,8 @@ t.test('a guard kills its receiver after a silence, unless it has been ended', a
   t.same(await once(spared, 'exit'), [0, null]);
 });
 
-t.test('QEMU says which CPU models work', async (t) => {
-  const { models } = await usableModels('qemu-system-x86_64', 'tcg', 'GenuineIntel');
-  t.same([models.includes('Nehalem-v1'), models.includes('Icelake-Server-v2')], [true, false]);
-});
-
 t.test('a guest moves on a named CPU model', async (t) => {
-  const words = startArguments({ processor: '', cpu: 'Nehalem-v1', flags: ['ssbd', 'md-clear'] }, false).slice(2);
+  const words = ['-cpu', 'Nehalem-v1,+ssbd,+md-clear'];
   const { sent, received } = await startPair(t, { source: words, target: words });
   t.same([await sent, await received], [undefined, undefined]);
 });

@@ -2,11 +2,11 @@
 
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
-import { type BootState, EMULATED, START_ARGUMENTS } from '@n3x/core/model/live';
-import { bootOf } from '@n3x/core/model/vm-source';
+import { EMULATED, START_ARGUMENTS } from '@n3x/core/model/live';
 import type { DriverAction, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { type Incoming, isUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
+import { cpuValue } from '@n3x/core/runner/cpu';
 import { emulatedMemoryKib, startArguments } from '@n3x/core/runner/start-arguments';
 import { readFile, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
@@ -68,19 +68,22 @@ export class Transfers {
   }
 
   /** Comes first in a start. It writes the runner's arguments. */
-  async prepareStart({ vm, bootState: wanted, incoming }: Start, runner: string, marker: Marker): Promise<void> {
+  async prepareStart(start: Start, runner: string, marker: Marker): Promise<void> {
+    const { vm, bootState: wanted, incoming } = start;
     const { layout } = this.#context;
     await this.#forget(vm.name);
-    const script = wanted === undefined ? '' : await readFile(`${runner}/bin/microvm-run`, 'utf8');
-    let bootState = script.includes(START_ARGUMENTS) && !script.includes('memory-backend') ? wanted : undefined;
+    const script = await readFile(`${runner}/bin/microvm-run`, 'utf8');
+    const takesWords = script.includes(START_ARGUMENTS);
+    if (vm.spec.cpu !== undefined && !takesWords) {
+      const wayOut = 'update it with --rebuild, and leave microvm.extraArgsScript to n3x';
+      throw new DriverFailure('Unsupported', `the build of ${vm.name} cannot take --cpu: ${wayOut}`, false);
+    }
+    const takesCpu = takesWords && (vm.spec.cpu !== undefined || HOST_CPU.test(script));
+    let bootState = takesWords && !script.includes('memory-backend') ? wanted : undefined;
     if (incoming === undefined && bootState !== undefined) {
-      const { processor, cpu, flags = [] } = bootState;
+      const { processor } = bootState;
       const memoryKib = emulatedMemoryKib(marker.evaluated?.memoryMib ?? vm.spec.memoryMib);
-      bootState = {
-        processor,
-        ...(cpu && HOST_CPU.test(script) && { cpu, flags }),
-        ...(processor === EMULATED && { memoryKib }),
-      };
+      bootState = { ...(takesCpu ? bootState : { processor }), ...(processor === EMULATED && { memoryKib }) };
     }
     if (incoming !== undefined && bootState === undefined)
       throw new DriverFailure('Unsupported', 'its runner cannot receive', false);
@@ -89,18 +92,17 @@ export class Transfers {
       bootState,
       transfer: incoming && { move: vm.epoch, side: 'receiver', phase: 'broken' },
     });
-    await this.#writeArguments(vm, bootState, incoming !== undefined);
+    const cpu = takesCpu && start.cpu ? cpuValue(start.cpu.booted, vm.spec, start.cpu.here) : undefined;
+    await this.#writeArguments(vm.name, [
+      ...(cpu === undefined ? [] : ['-cpu', cpu]),
+      ...(bootState === undefined ? [] : startArguments(bootState, incoming !== undefined)),
+    ]);
   }
 
-  async #writeArguments(
-    { name, spec }: DriverVm,
-    bootState: BootState | undefined,
-    isReceiver: boolean,
-  ): Promise<void> {
+  async #writeArguments(name: string, words: readonly string[]): Promise<void> {
     const { layout } = this.#context;
-    if (bootState === undefined) return await rm(layout.path(name, START_ARGUMENTS), { force: true });
-    const words = startArguments(bootState, isReceiver, bootOf(spec.source)?.os);
-    await layout.writeFile(name, START_ARGUMENTS, `${words.join(' ')}\n`);
+    if (words.length === 0) await rm(layout.path(name, START_ARGUMENTS), { force: true });
+    else await layout.writeFile(name, START_ARGUMENTS, `${words.join(' ')}\n`);
   }
 
   /** Starts a receiver with `start`, and fills it in the background. Its transfer tells of a failure. */

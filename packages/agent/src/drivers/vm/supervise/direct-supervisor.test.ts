@@ -34,7 +34,7 @@ async function setUp(t: { teardown(work: () => Promise<void>): void }, scripts: 
   const supervisor = new DirectSupervisor({
     layout,
     fence,
-    environment: { GREETING: 'hi' },
+    environment: () => ({ GREETING: 'hi' }),
     onExit: () => undefined,
     log: (e) => log.push(e),
   });

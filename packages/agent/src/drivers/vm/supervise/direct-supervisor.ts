@@ -65,7 +65,7 @@ export interface DirectSupervisorOptions {
   /** The dead-man's switch of the current membership. */
   readonly fence: FenceDirectory;
   /** Variables added to the environment of runners. */
-  readonly environment: Readonly<Record<string, string>>;
+  readonly environment: () => Readonly<Record<string, string>>;
   /** Called when a process that it started ends. */
   readonly onExit: (name: string) => void;
   readonly log: (event: string, fields: Readonly<Record<string, unknown>>) => void;
@@ -328,7 +328,7 @@ export class DirectSupervisor implements Supervisor {
     const { owner } = this.#layout;
     const options: DetachedOptions = {
       cwd: directory,
-      env: childEnvironment({ ...environment, ...mark, [RUN_ID_VARIABLE]: runId }),
+      env: childEnvironment({ ...environment(), ...mark, [RUN_ID_VARIABLE]: runId }),
       stdio: [stdin.fd, none.fd, errors.fd],
       ...(owner === undefined ? {} : { user: owner }),
     };

@@ -9,7 +9,8 @@ import { Layout } from '../../microvm/layout.ts';
 import { eventually, isAlive } from '../test-host.ts';
 import { readKilled } from './killed-file.ts';
 import { hasLostLease } from './run-end.ts';
-import { resolveSupervisor, SystemdSupervisor } from './systemd-supervisor.ts';
+import { resolveSupervisor } from './supervisor-choice.ts';
+import { SystemdSupervisor } from './systemd-supervisor.ts';
 import { UNIT_STOP } from './unit-drop-in.ts';
 
 t.setTimeout(300_000);
@@ -143,6 +144,8 @@ t.test('which supervisor, and why', async (t) => {
   const none = { exec: run, booted: async () => false };
   t.match(await resolveSupervisor('auto', '/state', none), { kind: 'direct', reason: /not the init/ });
   await t.rejects(resolveSupervisor('systemd', '/state', none), { code: 'N3X_CONFIG' });
+  const silent = async () => ({ code: null, signal: null, stdout: '', stderr: '', timedOut: true });
+  await t.rejects(resolveSupervisor('auto', '/state', { ...systemd, exec: silent }), { code: 'N3X_TIMEOUT' });
 });
 
 t.test('a unit whose start waits in the queue of systemd has not been refused', async (t) => {

@@ -5,7 +5,6 @@
 
 import { join } from 'node:path';
 import { PassThrough, Readable, type Writable } from 'node:stream';
-import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Exec, exec, type RunResult } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
@@ -31,7 +30,7 @@ import { forgetKilled, noteKilled } from './killed-file.ts';
 import { NotifyingRunners } from './notifying-runners.ts';
 import { type Exit, noteEnd } from './run-end.ts';
 import { requestShutdown, whyHard } from './shutdown-request.ts';
-import { freezable, type RunningProcess, type Supervisor, type SupervisorKind, type UnitRules } from './supervisor.ts';
+import { freezable, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 import { changeUnit, restoreUnit } from './unit-drop-in.ts';
 import { exitOf, isOver, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
 
@@ -53,47 +52,14 @@ const FOLLOW_BUFFER_BYTES = 8 * 1_048_576;
 /** One day. A signal ends the following of a journal earlier. */
 const FOLLOW_MS = 86_400_000;
 
-/** The chosen supervisor, and why. */
-export interface SupervisorChoice {
-  readonly kind: SupervisorKind;
-  readonly reason: string;
-}
-
-/**
- * Chooses the supervisor. `auto` chooses systemd when it is the init and microvm.nix's host module serves this state
- * directory. Throws `N3X_CONFIG` when the configuration demands `systemd` and it cannot work.
- */
-export async function resolveSupervisor(
-  wanted: 'auto' | SupervisorKind,
-  stateDir: string,
-  environment: { readonly exec?: Exec; readonly booted?: () => Promise<boolean> } = {},
-): Promise<SupervisorChoice> {
-  if (wanted === 'direct') return { kind: 'direct', reason: 'configured' };
-  const missing = await whyNoSystemd(stateDir, environment.exec ?? exec, environment.booted ?? isSystemdInit);
-  if (missing === undefined) return { kind: 'systemd', reason: "microvm.nix's host module serves the state directory" };
-  if (wanted === 'auto') return { kind: 'direct', reason: missing };
-  throw new N3xError(ERROR_CODES.config, `microvm.supervisor is systemd, but ${missing}`);
-}
-
-async function isSystemdInit(): Promise<boolean> {
-  // sd_booted(3)
-  return await exists('/run/systemd/system');
-}
-
-async function whyNoSystemd(stateDir: string, run: Exec, booted: () => Promise<boolean>): Promise<string | undefined> {
-  if (!(await booted())) return 'systemd is not the init of this host';
-  const unit = await run(['systemctl', 'cat', '--no-pager', 'microvm@.service'], { timeoutMs: CALL_TIMEOUT_MS });
-  if (unit.code !== 0) return "there is no microvm@.service: this host does not use microvm.nix's host module";
-  if (!unit.stdout.includes(`${stateDir}/%i`)) return `microvm@.service does not serve the state directory ${stateDir}`;
-  return undefined;
-}
-
 /** Options of a systemd supervisor. */
 export interface SystemdSupervisorOptions {
   readonly layout: Layout;
   /** The dead-man's switch of the current membership. */
   readonly fence: FenceDirectory;
   readonly log: (event: string, fields: Readonly<Record<string, unknown>>) => void;
+  /** Variables added to the environment of runners. */
+  readonly environment?: () => Readonly<Record<string, string>>;
   readonly exec?: Exec;
   /** Directory of unit changes that last until the next boot. Default: systemd's own. */
   readonly runtimeUnits?: string;
@@ -364,7 +330,7 @@ export class SystemdSupervisor implements Supervisor {
       const shutdown = this.#layout.path(name, 'booted/bin/microvm-shutdown');
       // Until the notification comes, systemd would kill the guest at a shutdown of the host, without `ExecStop=`.
       const notifies = notified === true && (await this.#notifies(name));
-      const start = { gate, command, shutdown, stopSeconds, notifies };
+      const start = { gate, command, shutdown, stopSeconds, notifies, environment: this.#options.environment?.() };
       if (!(await changeUnit(this.#runtimeUnits, unitOf(name), start))) return undefined;
       const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
       if (code === 0) return undefined;

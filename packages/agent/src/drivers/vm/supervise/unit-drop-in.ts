@@ -48,11 +48,14 @@ export interface UnitStart {
   readonly stopSeconds?: number | undefined;
   /** Whether the runner forwards the guest's notifications to systemd (sd_notify(3)). */
   readonly notifies?: boolean;
+  /** Variables for the runner, with plain words as values. */
+  readonly environment?: Readonly<Record<string, string>> | undefined;
 }
 
-function textOf({ gate, command, shutdown, stopSeconds = 0, notifies }: UnitStart): string {
+function textOf({ gate, command, shutdown, stopSeconds = 0, notifies, environment = {} }: UnitStart): string {
   return [
     TEXT,
+    ...Object.entries(environment).map(([name, value]) => `Environment=${name}=${value}\n`),
     // systemd follows any other signal with SIGCONT, which would thaw a frozen guest: systemd.kill(5).
     ...(gate === undefined ? [] : [`ExecCondition=${commandLine(gate)}\nKillSignal=SIGKILL\n`]),
     ...(command === undefined ? [] : [`ExecStart=\nExecStart=${commandLine(command)}\n`]),

@@ -46,7 +46,7 @@ const kvm: Check = async (survey) => {
     if (survey.host?.facts === undefined || hasKvm(survey.host)) return [ok('VMs can open /dev/kvm')];
     return [
       problem(
-        '/dev/kvm did not run a guest when n3xd started, so only emulated VMs run',
+        '/dev/kvm has not run a guest yet, so only emulated VMs run. n3xd tests it again, unless N3X_KVM is set',
         'journalctl -u n3xd --grep daemon.kvm',
       ),
     ];

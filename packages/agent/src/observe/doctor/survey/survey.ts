@@ -8,7 +8,7 @@ import { exists } from '../../../base/files.ts';
 import { Layout } from '../../../drivers/microvm/layout.ts';
 import { type RunnerFacts, readRunner } from '../../../drivers/microvm/runner.ts';
 import { run } from '../../../drivers/network/programs.ts';
-import { resolveSupervisor } from '../../../drivers/vm/supervise/systemd-supervisor.ts';
+import { resolveSupervisor } from '../../../drivers/vm/supervise/supervisor-choice.ts';
 import { callNix } from '../../../nix/nix-calls.ts';
 import { findNixUser } from '../../../nix/nix-user.ts';
 import { type Peers, probePeers } from './peers.ts';

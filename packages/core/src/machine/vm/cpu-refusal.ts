@@ -1,0 +1,84 @@
+/** Refuses a `cpu` that no host could give its VM. */
+
+import { ERROR_CODES } from '../../base/errors.ts';
+import { nearest } from '../../base/near-miss.ts';
+import {
+  CET,
+  CPU_LEVELS,
+  CPU_PARTS_MAX,
+  type CpuChoice,
+  cpuProblem,
+  HOST_MODEL,
+  parseCpu,
+} from '../../model/cpu-choice.ts';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/cpu-names.ts';
+import type { Host } from '../../model/host.ts';
+import { withNeeds } from '../../model/hyper-v.ts';
+import { EMULATED } from '../../model/live.ts';
+import type { VmSpec } from '../../model/vm.ts';
+import type { ClusterState } from '../state/state.ts';
+import { no, type Verdict } from '../verdict.ts';
+
+function guestProblem({ source, placement }: VmSpec): string | undefined {
+  if (source.kind === 'flake') return '--cpu cannot change your own flake: set microvm.cpu there instead';
+  if (source.hypervisor !== 'qemu')
+    return `${source.hypervisor} has no CPU models: use --hypervisor qemu, or --cpu default`;
+  return placement.system === 'aarch64-linux' ? '--cpu is for guests of x86_64: use --cpu default' : undefined;
+}
+
+function formProblem({ model, on, off, settings, malformed }: CpuChoice): string | undefined {
+  if (!/^\w[\w.-]*$/.test(model)) return '--cpu begins with a model, as in host,-vmx';
+  if (malformed.length > 0) {
+    return `--cpu cannot have "${malformed[0]}": write +FLAG, -FLAG, level=N, kvm=off or hv-vendor-id=NAME`;
+  }
+  if (on.length + off.length + settings.length > CPU_PARTS_MAX) {
+    return `--cpu has more than ${CPU_PARTS_MAX} flags: begin with a closer model`;
+  }
+  for (const flag of on) {
+    const needed = withNeeds(flag).find((one) => off.includes(one));
+    if (needed !== undefined) return `--cpu cannot have both +${flag} and -${needed}: remove one`;
+  }
+  return undefined;
+}
+
+function unknown(what: string, names: readonly string[], known: readonly string[]): string | undefined {
+  const name = names.find((one) => !known.includes(one));
+  if (name === undefined) return undefined;
+  const near = nearest(name, known);
+  const wayOut = near === undefined ? '`n3xctl host show HOST` lists those of a host' : `did you mean ${near}?`;
+  return `no host has a CPU ${what} ${name}: ${wayOut}`;
+}
+
+/** A host may have names that are newer than n3x. */
+function nameProblem({ model, on, off }: CpuChoice, hosts: readonly Host[]): string | undefined {
+  const sets = (field: 'allModels' | 'features') => [...new Set(hosts.map(({ facts }) => facts?.processor?.[field]))];
+  const models = sets('allModels').flatMap((packed) => [...CPU_MODELS.unpack(packed)]);
+  const flags = sets('features').flatMap((packed) => [...CPU_FEATURES.unpack(packed)]);
+  return (
+    unknown('model', [model], [HOST_MODEL, ...CPU_LEVELS.keys(), ...CPU_MODELS.names, ...models]) ??
+    unknown('flag', [...on, ...off], [...CPU_FEATURES.names, ...ENLIGHTENMENTS.names, ...CET, ...flags])
+  );
+}
+
+function hostProblem(cpu: string, hosts: readonly Host[]): string | undefined {
+  if (hosts.some(({ facts }) => cpuProblem(facts?.processor, cpu) === undefined)) return undefined;
+  const host = hosts.find(({ facts }) => facts?.processor?.features !== undefined) ?? hosts[0];
+  const processor = host?.facts?.processor;
+  const problem = cpuProblem(processor, cpu);
+  const kvm = processor?.id === EMULATED ? ' has no KVM, and' : '';
+  return problem && `no host can give it the CPU ${cpu}. ${host?.name}${kvm} lacks ${problem.lacks}: ${problem.wayOut}`;
+}
+
+/** Why a VM or set cannot have this spec. A CPU that it has had `before` stays allowed when its hosts have changed. */
+export function cpuRefusal(state: ClusterState, name: string, spec: VmSpec, before?: VmSpec): Verdict | undefined {
+  const { cpu } = spec;
+  if (cpu === undefined) return undefined;
+  const choice = parseCpu(cpu);
+  let message = guestProblem(spec) ?? formProblem(choice);
+  if (cpu !== before?.cpu) {
+    const hosts = [...state.hosts()].sort((a, b) => a.id - b.id);
+    message ??= nameProblem(choice, hosts) ?? hostProblem(cpu, hosts);
+  }
+  if (message === undefined) return undefined;
+  return no(ERROR_CODES.invalid, `VM ${name}: ${message}`, { issues: [{ path: 'cpu', message }] });
+}

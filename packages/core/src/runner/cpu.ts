@@ -1,0 +1,40 @@
+/** The value of QEMU's `-cpu` (qemu-cpu-models(7)). */
+
+import { offersFlag, parseCpu } from '../model/cpu-choice.ts';
+import { isNameable, surplusOf } from '../model/cpu-features.ts';
+import { CPU_FEATURES, ENLIGHTENMENTS } from '../model/cpu-names.ts';
+import { BASIC_HYPER_V } from '../model/hyper-v.ts';
+import { type BootState, EMULATED, type Processor } from '../model/live.ts';
+import { bootOf, type VmSpec } from '../model/vm.ts';
+
+function wholeProcessor({ processor }: BootState, { source }: VmSpec): string {
+  if (processor === EMULATED) return 'max';
+  // As in microvm.nix's runners: QEMU aborts if a microVM gets SGX.
+  return bootOf(source) === undefined ? 'host,+x2apic,-sgx' : 'host';
+}
+
+function enlightenments({ processor, hyperV }: BootState, { source }: VmSpec): string[] {
+  const ofRunner = bootOf(source)?.os === 'windows' && processor !== EMULATED ? BASIC_HYPER_V : [];
+  const flags = hyperV === undefined ? ofRunner : [...ENLIGHTENMENTS.unpack(hyperV)];
+  // The number of tries after which a vCPU says that it waits for a lock.
+  return flags.map((flag) => (flag === 'hv-spinlocks' ? `${flag}=0x1fff` : flag));
+}
+
+/** The value that gives a guest the CPU of `booted` on the processor `here`. Undefined if its runner's own does that. */
+export function cpuValue(booted: BootState, spec: VmSpec, here: Processor): string | undefined {
+  const { cpu, flags = [], features, without, hyperV } = booted;
+  const on = cpu === undefined ? [] : [...flags, ...CPU_FEATURES.unpack(features)];
+  const off = [
+    // QEMU refuses even to turn off a feature that it does not know.
+    ...[...CPU_FEATURES.unpack(without)].filter((flag) => offersFlag(here, flag)),
+    ...surplusOf(booted, here).filter((flag) => isNameable(flag, spec)),
+  ];
+  if ((spec.cpu ?? cpu ?? hyperV) === undefined && off.length === 0) return undefined;
+  return [
+    cpu ?? wholeProcessor(booted, spec),
+    ...on.map((flag) => `+${flag}`),
+    ...off.map((flag) => `-${flag}`),
+    ...enlightenments(booted, spec),
+    ...parseCpu(spec.cpu ?? '').settings,
+  ].join();
+}

@@ -1,0 +1,25 @@
+/** The processors of simulated hosts, and what QEMU makes of its `-cpu` on them. */
+
+import { PLAIN_MODEL } from '@n3x/core/model/cpu-choice';
+import { CPU_FEATURES, CPU_MODELS } from '@n3x/core/model/cpu-names';
+import type { Processor } from '@n3x/core/model/live';
+
+/** Two kinds have the same id, as after an update of the microcode. */
+function kindOf(hostId: number): { readonly id: string; readonly features: readonly string[] } {
+  if (hostId % 3 === 0) return { id: 'GenuineIntel-6-143-8', features: ['avx2', 'pcid', 'avx512f'] };
+  return { id: 'GenuineIntel-6-190-0', features: hostId % 3 === 1 ? ['avx2', 'sha-ni', 'pcid'] : ['avx2', 'sha-ni'] };
+}
+
+/** What a host reports. */
+export function processorOf(hostId: number): Processor {
+  const { id, features } = kindOf(hostId);
+  return { id, models: [], features: CPU_FEATURES.pack(features), allModels: CPU_MODELS.pack([PLAIN_MODEL]) };
+}
+
+/** The CPU that a guest sees. QEMU leaves out what the host lacks, and only warns. */
+export function seenCpu(hostId: number, value = 'host'): string {
+  const { id, features } = kindOf(hostId);
+  const [model, ...flags] = value.split(',');
+  const seen = features.filter((one) => (model === 'host' || flags.includes(`+${one}`)) && !flags.includes(`-${one}`));
+  return [model === 'host' ? id : model, ...seen.sort()].join(' ');
+}
