@@ -118,7 +118,7 @@ export class BareMachine {
     const guest = await this.launch(name, runner, prepare);
     await guest.prints(/n3x-guest-ready.*# /s);
     // Each character on the serial port takes milliseconds, so the shell gets no echo and no prompt.
-    guest.type('stty -echo; dmesg -n 1; killall -q udhcpc; echo quiet$?; cat | sh');
+    guest.type('stty -echo; dmesg -n 1; killall -q udhcpc; echo quiet$?; while read -r line; do eval "$line"; done');
     await guest.prints(/quiet\d/);
     return guest;
   }
