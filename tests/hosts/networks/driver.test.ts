@@ -71,6 +71,25 @@ async function inside(t: Test): Promise<void> {
     t.ok(await a.reaches('10.7.0.3', '-s', '1422'), 'the largest packet');
   });
 
+  await t.test(
+    'other machines send no larger segments than the network takes, whatever a guest asks for',
+    async (t) => {
+      await a.must('ip', 'route', 'add', two.address, 'via', '10.7.0.1', 'advmss', '1460');
+      const counted = (mss: number) => `tcp dport 7 tcp option maxseg size ${mss} counter;`;
+      await two.must(
+        'nft',
+        `table inet seen { chain syn { type filter hook input priority 0; ${counted(1410)} ${counted(1460)} }; }`,
+      );
+      await a.ask(two.address, 7);
+      t.match(
+        await two.must('nft', 'list', 'table', 'inet', 'seen'),
+        /1410 counter packets [1-9].*1460 counter packets 0/s,
+      );
+      await two.must('nft', 'delete', 'table', 'inet', 'seen');
+      await a.must('ip', 'route', 'del', two.address);
+    },
+  );
+
   await t.test('every host reaches every guest', async (t) => {
     for (const host of [one, two]) {
       for (const address of ['10.7.0.2', '10.7.0.3']) t.ok(await host.reaches(address), `${host.address} ${address}`);
