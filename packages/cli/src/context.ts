@@ -17,8 +17,8 @@ import { startPatience } from './wait/patience.ts';
 
 /** Time, in ms, a request may take when `--timeout` names none. */
 export const REQUEST_TIMEOUT_MS = 15_000;
-/** Time, in ms, that `--wait` waits when `--timeout` names none: the first build of a guest may be long. */
-export const WAIT_TIMEOUT_MS = 600_000;
+/** Time, in ms, that `--wait` waits when `--timeout` names none: enough for a first build, or a whole system's restart. */
+export const WAIT_TIMEOUT_MS = 900_000;
 /** Time, in ms, before the expiry of a key from which commands warn. */
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 

@@ -62,7 +62,7 @@ export function buildProgram(terminal: Terminal, first?: string, versionFlags = 
     .option('--socket <path>', 'socket of n3xd (default: $N3X_SOCKET, a development cluster, /run/n3x/n3xd.sock)')
     .option('--context <context>', 'remote cluster (default: $N3X_CONTEXT; without a socket, the current context)')
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
-    .option('--timeout <duration>', 'time limit, for example 30s (default: 15s; 10m with --wait)')
+    .option('--timeout <duration>', 'time limit, for example 30s (default: 15s; 15m with --wait)')
     .option('--stale', 'read the state of one host only, without a quorum; it may be out of date')
     .option('--project <project>', 'project of the VMs (default: $N3X_PROJECT, the context\'s project, or "default")')
     .option('--trace', 'print the ids of the traces that n3xd records')

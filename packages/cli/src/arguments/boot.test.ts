@@ -1,6 +1,8 @@
 import t from 'tap';
+import { WAIT_TIMEOUT_MS } from '../context.ts';
 import { checkCloudConfig } from './cloud-config.ts';
 import { changedSpec } from './vm-change.ts';
+import { asBefore } from './vm-defaults.ts';
 import { checkedSpec, vmRequest } from './vm-request.ts';
 
 const BASE = { cwd: '/', home: '/' };
@@ -28,6 +30,20 @@ t.test('an update changes only what it names', async (t) => {
   t.same(await changed(flags), spec);
   t.same(await changed({ iso: ['none'], disk: '20G' }), await specOf({ ...flags, disk: '20G' }));
   t.throws(() => changed({ image: 'other' }), /create another VM/);
+});
+
+t.test('a whole system has minutes to boot and to shut down, and an existing one keeps its timeouts', async (t) => {
+  const long = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 };
+  const short = { readyTimeoutSeconds: 120, stopTimeoutSeconds: 60 };
+  for (const flags of [{ image: 'haos' }, { iso: ['win'], os: 'windows' }, { boot: 'net' }])
+    t.has(await specOf(flags), long);
+  t.has(await specOf({}), short);
+  const spec = await specOf({ image: 'haos' });
+  const stored = { ...spec, ...short };
+  t.has(changedSpec(stored, 'a', { memory: '4G' }, BASE), short);
+  t.has(changedSpec(stored, 'a', { readyTimeout: 'default', stopTimeout: 'default' }, BASE), long);
+  t.same(asBefore(spec, {}, stored), stored, 'a repeated create is no conflict');
+  t.ok(WAIT_TIMEOUT_MS > (spec.stopTimeoutSeconds + spec.readyTimeoutSeconds) * 1000, '--wait outlasts a restart');
 });
 
 t.test('wrong flags are named', async (t) => {

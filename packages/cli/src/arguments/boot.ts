@@ -1,5 +1,11 @@
 /** The flags of a VM that boots its own system, and the defaults that follow from them. */
-import { BOOT_DEVICES, isMachineVolume, PASSWORD_HASH, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
+import {
+  BOOT_DEVICES,
+  isMachineVolume,
+  PASSWORD_HASH,
+  ROOT_VOLUME,
+  SYSTEM_TIMEOUTS,
+} from '@n3x/core/model/boot-limits';
 import { storedMib } from '@n3x/core/model/image-names';
 import { parseChoice } from './choices.ts';
 import type { Fields } from './flag-kinds.ts';
@@ -10,7 +16,7 @@ import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
 const DEFAULT_DISK_MIB = 10_240;
 /** Windows 11 refuses to install with less, and its installer has no drivers for virtio. */
 const WINDOWS = {
-  spec: { vcpu: 2, memoryMib: 4096, stopTimeoutSeconds: 300 },
+  spec: { vcpu: 2, memoryMib: 4096 },
   boot: { firmware: 'secure', tpm: true, diskBus: 'sata', nic: 'e1000e' },
 } as const;
 
@@ -59,10 +65,10 @@ export function withBoot(fields: Fields, flags: DiskFlags): Fields {
     (image !== undefined && windows === undefined) ||
     (boot.userData ?? boot.passwordHash ?? source.sshKeys) !== undefined;
   // Only the images of the catalogue are known to show a login on their serial port.
-  const ready = image?.includes('/') ? { readyTimeoutSeconds: 300 } : ({ readiness: { type: 'process' } } as const);
+  const ready = image?.includes('/') ? {} : ({ readiness: { type: 'process' } } as const);
   return {
     ...fields,
-    spec: { ...windows?.spec, ...ready, ...spec },
+    spec: { ...SYSTEM_TIMEOUTS, ...windows?.spec, ...ready, ...spec },
     source: { ...source, volumes, boot: { cloudInit, ...windows?.boot, ...boot } },
     // It reboots within its process. So the process ends only when the guest is switched off.
     restart: { policy: 'on-failure', ...restart },

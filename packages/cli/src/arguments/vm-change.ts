@@ -6,6 +6,7 @@ import { changedDisks } from './boot.ts';
 import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
 import { parseNetworkChoice, withKeptMacs } from './network.ts';
+import { withSystemTimeouts } from './system-timeouts.ts';
 import { UsageError } from './usage-error.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
@@ -156,7 +157,7 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
     ...(isSet(restart) && { restart: { ...spec.restart, ...restart } }),
     placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement.requireLabels } },
   };
-  return paths.reduce<unknown>(without, changed);
+  return withSystemTimeouts(paths.reduce<unknown>(without, changed));
 }
 
 /**

@@ -16,6 +16,8 @@ const WITH_USER_NETWORK: readonly string[] = ['qemu', 'kvmtool'];
 /** Flags that replace a default. */
 interface SayingFlags {
   readonly memory?: string;
+  readonly readyTimeout?: string;
+  readonly stopTimeout?: string;
   readonly net?: readonly string[];
   readonly forward?: readonly string[];
   readonly sshKey?: readonly string[];
@@ -62,5 +64,9 @@ export function asBefore(spec: Spec, flags: SayingFlags, before: VmView['spec'])
     ...(network === undefined ? {} : { interfaces: network }),
     ...(login === undefined ? {} : { sshKeys: login }),
   };
-  return { ...spec, source: same, ...(flags.memory === undefined ? { memoryMib: before.memoryMib } : {}) };
+  const timeouts = source.boot && {
+    ...(flags.readyTimeout === undefined && { readyTimeoutSeconds: before.readyTimeoutSeconds }),
+    ...(flags.stopTimeout === undefined && { stopTimeoutSeconds: before.stopTimeoutSeconds }),
+  };
+  return { ...spec, ...timeouts, source: same, ...(flags.memory === undefined ? { memoryMib: before.memoryMib } : {}) };
 }

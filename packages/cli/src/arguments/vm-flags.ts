@@ -259,7 +259,10 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--ready <probe>', `how to tell that the guest has booted: ${PROBE_FORMS}`)
       .sets('spec', 'readiness', one(parseProbe))
       .removedBy('default'),
-    flag('--ready-timeout <duration>', 'time limit for the boot; then the VM is unhealthy (default: 2m)')
+    flag(
+      '--ready-timeout <duration>',
+      'time limit for the boot; then the VM is unhealthy (default: 2m; own system: 5m)',
+    )
       .sets('spec', 'readyTimeoutSeconds', SECONDS)
       .removedBy('default'),
     flag('--health <probe>', 'how to tell that a booted guest is healthy (default: same as --ready)')
@@ -292,7 +295,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--restart-unhealthy <duration>', 'restart a VM that has been unhealthy this long (default: never)')
       .sets('restart', 'unhealthySeconds', SECONDS)
       .removedBy('default'),
-    flag('--stop-timeout <duration>', 'time limit for a shutdown; then the VM is killed (default: 1m)')
+    flag('--stop-timeout <duration>', 'time limit for a shutdown; then the VM is killed (default: 1m; own system: 8m)')
       .sets('spec', 'stopTimeoutSeconds', SECONDS)
       .removedBy('default'),
   ],

@@ -2,6 +2,7 @@
 import { PassThrough } from 'node:stream';
 import { declarationSchema, type Planned } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
+import { SYSTEM_TIMEOUTS } from '@n3x/core/model/boot-limits';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
 import { Context } from '../context.ts';
@@ -79,6 +80,18 @@ t.test('known values are checked beside unknown ones, with the names of tofu', a
   t.same(check({ ...vm({ sshKeys: [] }), protected: false }), check(vm()));
 });
 
+t.test('a whole system gets its timeouts, and a plan shows the shorter ones of an older VM', async (t) => {
+  const config = vm({ boot: {} });
+  const settings = checked(VM.schema, VM.shape, config);
+  t.has(settings, { spec: { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } });
+  const { task } = await setUp(t, [{ kind: 'vm', ...config }]);
+  t.same((await read(VM, task(config)))?.['spec'], {
+    ...config.spec,
+    readyTimeoutSeconds: 120,
+    stopTimeoutSeconds: 60,
+  });
+});
+
 t.test('any part of a configuration may be unknown', async (t) => {
   const variants = (value: unknown): unknown[] =>
     keysOf(value).flatMap((key) =>
@@ -121,7 +134,11 @@ t.test('what the cluster fills in or spells otherwise is no drift', async (t) =>
   const disk = { name: 'root', sizeMib: 64 };
   const booting = vm({ boot: { tpm: true }, volumes: [{ ...disk, image: 'base' }] });
   const cases: [string, Values, Values][] = [
-    ['vm', { ...booting, deleteData: true }, { ...booting, power: 'stopped', protected: true }],
+    [
+      'vm',
+      { ...booting, deleteData: true },
+      { spec: { ...booting.spec, ...SYSTEM_TIMEOUTS }, power: 'stopped', protected: true },
+    ],
     ['vm', vm({ volumes: [{ ...disk, from: 'v1-0' }] }), vm({ volumes: [{ ...disk, pool: 'fast' }] })],
     ['vm', vm({ volumes: [{ ...disk, pool: 'default' }] }), vm({ volumes: [disk] })],
     [

@@ -1,6 +1,7 @@
 /** The types of resources. */
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
 import { z } from 'zod';
+import { declaredWithTimeouts } from '../arguments/system-timeouts.ts';
 import { IMAGE } from './resources/image.ts';
 import { NETWORK } from './resources/network.ts';
 import { PROJECT } from './resources/project.ts';
@@ -44,5 +45,5 @@ export function stateKey({ kind }: Pick<ResourceType, 'kind'>, { project = DEFAU
 
 /** The settings in a state or a configuration, with their defaults; undefined if the schema refuses them. */
 export function settingsIn({ schema, shape }: ResourceType, values: unknown): Named | undefined {
-  return schema.safeParse(toInput(shape, values)).data;
+  return schema.safeParse(declaredWithTimeouts(toInput(shape, values))).data;
 }

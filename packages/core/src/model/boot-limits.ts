@@ -18,6 +18,8 @@ export const CDROMS = 2;
 export const [CHANGING_CDROM, CDROM_FAILED] = ['ChangingCdrom', 'CdromFailed'];
 /** Most characters of user-data. */
 export const USER_DATA_MAX = 65_536;
+/** The time that a whole system gets unless its user names another. Home Assistant OS allows itself 420 s to shut down. */
+export const SYSTEM_TIMEOUTS = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } as const;
 
 /** Name of the volume that `--disk` creates. */
 export const ROOT_VOLUME = 'root';

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
+import { SYSTEM_TIMEOUTS } from '@n3x/core/model/boot-limits';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { Marker } from '../microvm/marker.ts';
@@ -10,8 +11,8 @@ import type { FrozenVms } from './frozen-vms.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 import { unitStopSeconds } from './supervise/unit-drop-in.ts';
 
-/** Shutdown time in seconds for a guest with an unknown spec when its host goes down. */
-const STOP_SECONDS = 60;
+/** Shutdown time in seconds for a guest with an unknown spec when its host goes down. It may be a whole system. */
+const STOP_SECONDS = SYSTEM_TIMEOUTS.stopTimeoutSeconds;
 /** Time in ms that a unit may take beyond its own limit, and that an action in progress may take to end. */
 const UNIT_LATE_MS = 30_000;
 const IDLE_MS = 10_000;

@@ -5,6 +5,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { DECLARED_MAX } from '@n3x/core/model/collection';
 import { vmNameIn } from '../../arguments/project-name.ts';
+import { declaredWithTimeouts } from '../../arguments/system-timeouts.ts';
 import type { Context } from '../../context.ts';
 import { withoutDefaults } from '../../output/without-defaults.ts';
 import { stringify } from '../../output/yaml.ts';
@@ -16,7 +17,9 @@ function written(object: Declaration, withDefaults: boolean): unknown {
   if (withDefaults) return ordered;
   // Without `power`, a later apply does not start a VM that somebody has stopped.
   if ('power' in ordered && ordered.power === 'running') delete ordered.power;
-  return withoutDefaults(ordered, (short) => isDeepStrictEqual(declarationSchema.safeParse(short).data, ordered));
+  return withoutDefaults(ordered, (short) =>
+    isDeepStrictEqual(declarationSchema.safeParse(declaredWithTimeouts(short)).data, ordered),
+  );
 }
 
 async function read(context: Context, project?: string) {

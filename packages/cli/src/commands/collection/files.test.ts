@@ -33,6 +33,31 @@ t.test('a part of a collection does not get its name', async (t) => {
   t.match(await exported(), { stdout: /^collection: cluster/ });
 });
 
+t.test('a whole system gets its timeouts, and an export names those that differ', async (t) => {
+  const spec = { source: { kind: 'inline', boot: {} }, readyTimeoutSeconds: 300, stopTimeoutSeconds: 60 };
+  const objects = [
+    { kind: 'vm', name: 'old', spec },
+    { kind: 'vmset', name: 'new', replicas: 1, template: { ...spec, stopTimeoutSeconds: 480 } },
+  ].map((one) => declarationSchema.parse(one));
+  const api = await ApiDouble.start(t);
+  let sent: unknown;
+  api.on('exportObjects', () => ({
+    index: 1,
+    stale: false,
+    items: objects.map((object) => ({ collection: 'all', object })),
+  }));
+  api.on('planCollection', ({ body }) => {
+    sent = body;
+    return { collection: 'all', id: '0'.repeat(14), index: 1, objects: [] };
+  });
+  const place = { cwd: scratchDirectory(t), env: { N3X_SOCKET: api.socket } };
+  const { stdout } = await runCli(['export'], place);
+  t.same(stdout.match(/\w+TimeoutSeconds.*/g), ['stopTimeoutSeconds: 60']);
+  writeFileSync(join(place.cwd, 'all.yaml'), stdout);
+  await runCli(['diff', '-f', 'all.yaml'], place);
+  t.has(sent, { objects });
+});
+
 t.test('keys stay as written, and still merge', async (t) => {
   const [, merged] = documentsIn('a.yaml', '- &a { 1.10: a }\n- { <<: *a, 010: b }');
   t.strictSame(merged?.value, { '1.10': 'a', '010': 'b' });

@@ -8,6 +8,7 @@ import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
 import { z } from 'zod';
 import { reasonOf } from '../../arguments/file-error.ts';
 import { vmNameIn } from '../../arguments/project-name.ts';
+import { declaredWithTimeouts } from '../../arguments/system-timeouts.ts';
 import { inputName, readText } from '../../arguments/text-input.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
@@ -138,7 +139,8 @@ export async function readFiles(context: Context, paths: readonly string[], flag
           `${found.place()}: names collection ${collection}, but ${named.by} names ${named.collection}: apply one at a time`,
         );
       }
-      const object = checked(declarationSchema, isNamedInProject(kind) ? qualified(project, found, 'name') : found);
+      const declared = isNamedInProject(kind) ? qualified(project, found, 'name') : found;
+      const object = checked(declarationSchema, { ...declared, value: declaredWithTimeouts(declared.value) });
       bytes += Buffer.byteLength(JSON.stringify(object)) + 1;
       if (objects.push(object) > DECLARED_MAX || bytes > BYTES_MAX) {
         throw new UsageError(

@@ -1,6 +1,13 @@
 /** Makes the spec for a VM of another manager, and records every difference. It does no I/O. */
 import { type Boot, bootSchema } from '@n3x/core/model/boot';
-import { DISK_BUSES, DISK_PORTS, EFI_VOLUME, NIC_MODELS, TPM_VOLUME } from '@n3x/core/model/boot-limits';
+import {
+  DISK_BUSES,
+  DISK_PORTS,
+  EFI_VOLUME,
+  NIC_MODELS,
+  SYSTEM_TIMEOUTS,
+  TPM_VOLUME,
+} from '@n3x/core/model/boot-limits';
 import { macProblem, plainMac } from '@n3x/core/model/mac';
 import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm';
 import { type InterfaceInput, namesMac, parseInterface } from '../../arguments/network.ts';
@@ -179,7 +186,9 @@ export function planImport(
     );
   const spec: Plan['spec'] = {
     source: { kind: 'inline', volumes, interfaces, boot },
-    ...{ vcpu: vm.vcpu, memoryMib: vm.memoryMib, ...(vm.os === 'windows' && { stopTimeoutSeconds: 300 }) },
+    vcpu: vm.vcpu,
+    memoryMib: vm.memoryMib,
+    ...SYSTEM_TIMEOUTS,
     ...(vm.cpu !== undefined && { cpu: vm.cpu }),
     // The guest may have no login on its serial port, and stays off when it switches itself off.
     readiness: { type: 'process' },

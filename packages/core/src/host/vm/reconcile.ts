@@ -272,7 +272,8 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     const isRenamed = vm?.assignment?.hostId === hostId;
     // It may run on its new host already, if an operator was wrong about that.
     const isTwice = vm !== undefined && vm.assignment !== null && isFenced(vm.spec);
-    const seconds = isRenamed ? stopSecondsOf(vm, found) : isTwice ? 0 : ORPHAN_STOP_SECONDS;
+    const hasTime = vm !== undefined && (isRenamed || (vm.assignment === null && !isFenced(vm.spec)));
+    const seconds = hasTime ? stopSecondsOf(vm, found) : isTwice ? 0 : ORPHAN_STOP_SECONDS;
     const step = stepToGone(found, seconds, backoff, nowMs);
     // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
     const kept = vm?.assignment === null;
