@@ -48,8 +48,10 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
 /** For a VM that is held for exceeding a quota, the quota is the reason to show, whatever its host reports. */
 function held(vm: Vm): VmStatus {
   const { status, overQuota } = vm;
-  if (overQuota === undefined) return withDroppedDevices(vm);
-  return { ...status, reason: 'QuotaExceeded', message: overQuota };
+  if (overQuota !== undefined) return { ...status, reason: 'QuotaExceeded', message: overQuota };
+  // A stopped VM that was taken off a lost host gets no further report, so this reason would outlast the loss.
+  if (status.phase === 'stopped' && status.reason === 'HostLost') return { ...status, reason: '', message: '' };
+  return withDroppedDevices(vm);
 }
 
 /** A VM looks healthy after the rollback of a failed update, although it lacks the devices that the update added. */

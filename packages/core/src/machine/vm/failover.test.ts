@@ -1,6 +1,7 @@
 import t from 'tap';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';
+import { effectiveStatus } from './effective.ts';
 import { awaitsBoot } from './failover.ts';
 
 /** A cluster with a VM on its second host, and the command to take it off there. */
@@ -67,6 +68,8 @@ t.test('a VM that is being deleted goes with its lost host, a stopped one stays 
   other.cluster.apply({ type: 'vmSetPower', name: 'web', power: 'stopped' });
   other.cluster.apply(other.command);
   t.match(other.cluster.state.vm('web'), { assignment: null, status: { phase: 'stopped', reason: 'HostLost' } });
+  const stopped = other.cluster.state.vm('web');
+  t.has(stopped && effectiveStatus(stopped, undefined), { phase: 'stopped', reason: '', message: '' });
   t.end();
 });
 

@@ -79,6 +79,14 @@ t.test('a replica is late after the limit of loss, unless the VM has not run sin
   t.match(lab.copies(YEAR_MS).replica, { isCurrent: true, asked: { withoutMs: 0 }, problem: undefined });
 });
 
+t.test('a new VM has time for its first replica', async (t) => {
+  const lab = new Lab();
+  lab.idle.add(2).add(3);
+  lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 60 } });
+  t.equal(lab.copies().replica?.atMs, null);
+  t.same([lab.codes(), lab.codes(240_001)], [[], ['ReplicaLate']]);
+});
+
 t.test('scheduled snapshots are late, or fail for a reason', async (t) => {
   const lab = new Lab();
   lab.run({ type: 'volumeSet', uid: lab.uid(1), changes: { snapshotSeconds: 60 } });

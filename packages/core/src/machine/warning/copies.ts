@@ -119,7 +119,8 @@ function replicaCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefi
   const isAtRisk = !newest.isCurrent && vm.volumes.some(({ created }) => created);
   const withoutMs = isAtRisk ? ageMs(snapshot?.atMs ?? vm.createdAtMs, wallMs) : 0;
   const seconds = vm.spec.maxLossSeconds ?? limitSeconds(plan.everySeconds);
-  const isLate = isAtRisk && (snapshot === undefined || withoutMs > seconds * 1000);
+  // A new VM needs time for its first replica.
+  const isLate = withoutMs > (snapshot === undefined ? limitSeconds(plan.everySeconds) : seconds) * 1000;
   const late =
     snapshot === undefined
       ? ({ code: 'ReplicaLate', message: 'it has no replica yet' } as const)
