@@ -69,7 +69,7 @@ export const bootIdentitySchema = z.strictObject({
     .string()
     .regex(/^[\w-]{1,64}$/)
     .optional(),
-  /** Set if its disks were copied from another machine, and so have that machine's id. */
+  /** Set if its disks may be copies from another machine, and so have that machine's id. */
   isClone: z.literal(true).optional(),
 });
 /** What makes a machine the same one for its guest. */

@@ -1,6 +1,8 @@
 /** VMs that boot their own system: their rules, hosts, runner and seed. */
 import t from 'tap';
+import { identityNotes } from '../machine/backup/identity-notes.ts';
 import { SampleCluster } from '../machine/sample.ts';
+import { firstIdentity } from '../machine/vm/identity.ts';
 import { needsBuild } from '../machine/vm/revisions.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { bootChangeProblem, bootProblem } from '../model/boot-rules.ts';
@@ -108,6 +110,35 @@ t.test('the seed has the name, the address and the user-data as they are', async
   const bridged = { ...one.allocation, addresses: [{ position: 0, network: 'home', bridge: 'br0' }] };
   const { ethernets } = JSON.parse(seedFiles({ ...one, allocation: bridged })['network-config'] ?? '');
   t.match(ethernets.eth0, { dhcp4: true, 'dhcp-identifier': 'mac', addresses: undefined });
+});
+
+t.test('a copy asks for its address by MAC, and any other guest keeps its lease', async (t) => {
+  const one = machine({}, { interfaces: [{ type: 'bridge', bridge: 'br0' }] });
+  const asksBy = (origin: object) =>
+    JSON.parse(seedFiles({ ...one, ...origin })['network-config'] ?? '').ethernets.eth0['dhcp-identifier'];
+  t.same([{}, { isClone: true }, { isRestored: true }].map(asksBy), [undefined, 'mac', 'mac']);
+});
+
+t.test('a VM from an image counts as a clone, because the image may have booted', async (t) => {
+  const identityWith = (root: object) => {
+    const cluster = new SampleCluster();
+    const { spec } = machine({}, { volumes: [disk('root', root)] });
+    return firstIdentity(cluster.state, spec)?.identity;
+  };
+  t.same([{}, { image: 'base' }, { from: 'v1-0' }].map(identityWith), [
+    undefined,
+    { isClone: true },
+    { isClone: true },
+  ]);
+});
+
+t.test('a restore tells of a new MAC, and of the identity that a copy keeps', async (t) => {
+  const notes = (name: string, card: object) =>
+    identityNotes(new SampleCluster().state, 'db', name, machine({}, { interfaces: [card] }).spec).join('\n');
+  const bridge = { type: 'bridge', bridge: 'br0' };
+  t.match(notes('db', bridge), /^the VM gets a new MAC.*$/);
+  t.equal(notes('db', { ...bridge, mac: '52:54:00:00:00:01' }), '');
+  t.match(notes('old', { type: 'user' }), /^the guest keeps the machine id and ssh host keys of db/);
 });
 
 t.test('a long name gives the same serial number at any place', async (t) => {

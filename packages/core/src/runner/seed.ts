@@ -6,9 +6,13 @@ import { guestNetworks } from '../guest/network.ts';
 import { SECRETS_MARK } from '../guest/secrets.ts';
 import { machineIdOf } from '../model/machine-id.ts';
 import { localName } from '../model/vm-name.ts';
+import { FORGET_NAMES, newMachineId } from './guest-identity.ts';
 import { disksOf, type Machine, SECRETS_SERIAL } from './qemu-arguments.ts';
 
-type Seeded = Omit<Machine, 'machineType' | 'hardware'>;
+type Seeded = Omit<Machine, 'machineType' | 'hardware'> & {
+  /** Whether it comes from a backup or an export. Its original may still run. */
+  readonly isRestored?: boolean;
+};
 
 const SETTINGS = {
   // `vm ssh` logs in as root.
@@ -22,15 +26,8 @@ const FIND_DISK = `disk() { lsblk -dnpo NAME,SERIAL | while read -r path serial;
 /** Data for a volume must not end up on the root disk. */
 const BLOCK = `block() { mount -t tmpfs -o ro n3x-failed "$1"; echo "n3x: cannot mount the volume for $1" >/dev/console; }`;
 
-/** cloud-init leaves the machine id alone. This changes it once, so the user may choose another. The journal is filed by it. */
-function newMachineId(id: string): string {
-  const write = `for file in /etc/machine-id /var/lib/dbus/machine-id; do [ ! -f $file ] || echo ${id} >$file; done`;
-  const mark = '/var/lib/cloud/n3x-machine-id';
-  return `grep -qs ${id} ${mark} || { ${write}; sync; echo ${id} >${mark}; systemctl --no-block try-restart systemd-journald || true; }`;
-}
-
 /** A script that runs early in every boot, so that it also finds a volume that was added later. */
-function bootHook({ source, spec, allocation, instanceId, isClone }: Seeded): string[] {
+function bootHook({ source, spec, allocation, instanceId, isClone }: Seeded): string {
   const mounted = disksOf(source).flatMap(({ mountPoint, ...disk }) => (mountPoint ? { ...disk, mountPoint } : []));
   // A mount point has no quotes.
   const lines = mounted
@@ -60,13 +57,14 @@ function bootHook({ source, spec, allocation, instanceId, isClone }: Seeded): st
       `mountpoint -q ${path} || { mkdir -p ${path} && mount -t ramfs -o mode=0700 ramfs ${path} && ${unpack}; }`,
     );
   }
-  return lines.length === 0 ? [] : [['#!/bin/sh', FIND_DISK, BLOCK, ...lines, ''].join('\n')];
+  return ['#!/bin/sh', FIND_DISK, BLOCK, FORGET_NAMES, ...lines, ''].join('\n');
 }
 
 /** In version 2 of cloud-init's format. An interface without an address from n3x uses DHCP. */
-function networkConfig({ source, allocation, isClone }: Seeded): object {
-  // By default netplan asks with the machine id, and at its first boot a clone still has its source's id.
-  const dhcp = { dhcp4: true, ...(isClone && { 'dhcp-identifier': 'mac' }) };
+function networkConfig({ source, allocation, isClone, isRestored }: Seeded): object {
+  // By default netplan asks with the machine id. A restored VM has that of its original, and so has a clone at its first boot.
+  // Other guests would lose their lease by a change.
+  const dhcp = { dhcp4: true, ...((isClone || isRestored) && { 'dhcp-identifier': 'mac' }) };
   const networks = guestNetworks(source, allocation);
   const ethernets = allocation.macs.map((macaddress, position) => {
     const given = networks.find((one) => one.position === position);
@@ -93,7 +91,7 @@ export function seedFiles(machine: Seeded): Record<string, string> {
   const login = password && { chpasswd: { expire: false, users: [{ name: 'root', password, type: 'hash' }] } };
   const parts = [
     { type: 'text/cloud-config', content: `#cloud-config\n${json({ ...SETTINGS, ...login })}` },
-    ...bootHook(machine).map((content) => ({ type: 'text/cloud-boothook', filename: 'n3x', content })),
+    { type: 'text/cloud-boothook', filename: 'n3x', content: bootHook(machine) },
   ];
   return {
     'meta-data': json({

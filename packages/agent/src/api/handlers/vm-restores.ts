@@ -15,6 +15,7 @@ import {
   restoredSpec,
   testSpec,
 } from '@n3x/core/machine/backup/draft';
+import { identityNotes } from '@n3x/core/machine/backup/identity-notes';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
@@ -114,6 +115,7 @@ async function create(
   const notes = [
     ...leftOut.map(({ message }) => message),
     ...(machine?.notes ?? []),
+    ...(after === 'test' ? [] : identityNotes(state, manifest.name, name, spec)),
     ...setNotes(wanted),
     ...(after === 'test' ? [] : protectionNotes(name, manifest)),
     ...(notesOn(state, spec).notes ?? []),

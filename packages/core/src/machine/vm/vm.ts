@@ -33,6 +33,7 @@ import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
 import { forceRestart, forceStop } from './force.ts';
+import { firstIdentity } from './identity.ts';
 import { macRefusal } from './macs.ts';
 
 /** Most differences named in a message. */
@@ -214,6 +215,7 @@ export function draftVm(
     },
     uid: command.uid,
     ...(drafted.volumes.length === 0 ? {} : { volumes: drafted.volumes }),
+    ...firstIdentity(state, spec),
   };
   const overQuota = quotaRefusal(state, undefined, vm, 'be created', drafted.taken);
   if (overQuota !== undefined) return { type: 'refused', verdict: overQuota };

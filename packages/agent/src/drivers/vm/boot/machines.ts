@@ -33,7 +33,15 @@ function qemuFor({ probes: { qemu } }: MachineHost, vm: DriverVm, boot: Boot): H
 
 function machineOf(vm: DriverVm, boot: Boot) {
   const { instanceId = vm.uid, isClone = false } = vm.identity ?? {};
-  return { ...vm, boot, source: inlineOf(vm), hardware: hardwareOf(vm), instanceId, isClone };
+  return {
+    ...vm,
+    boot,
+    source: inlineOf(vm),
+    hardware: hardwareOf(vm),
+    instanceId,
+    isClone,
+    isRestored: instanceId !== vm.uid,
+  };
 }
 
 /** Puts the runner into the Nix store. Rejects with a `DriverFailure` or a system error. */

@@ -1,0 +1,22 @@
+/** Lines of the boot hook that rid a guest of an earlier identity, which cloud-init leaves on its disk. */
+
+/**
+ * Changes the machine id once, so the user may choose another. A fresh image has taken this id from the firmware already.
+ * The journal is filed by it.
+ */
+export function newMachineId(id: string): string {
+  const write = `for file in /etc/machine-id /var/lib/dbus/machine-id; do [ ! -f $file ] || echo ${id} >$file; done`;
+  const change = `${write}; sync; systemctl --no-block try-restart systemd-journald`;
+  const mark = '/var/lib/cloud/n3x-machine-id';
+  return `grep -qs ${id} ${mark} || { grep -qs ${id} /etc/machine-id || { ${change}; }; echo ${id} >${mark}; }`;
+}
+
+/**
+ * Takes earlier host names out of /etc/hosts, where they would hide the VMs that have them now. cloud-init only adds lines:
+ * a loopback address and the name twice. It adds that of the present name after the hook.
+ */
+export const FORGET_NAMES = [
+  `former='NF == 3 && $1 ~ /^127[.]0[.][01][.]1$/ && $2 == $3 && $2 != "localhost" && $2 != name { print NR "d" }'`,
+  `lines=$(awk -v name="$(uname -n)" "$former" /etc/hosts)`,
+  '[ -z "$lines" ] || sed -i -e "$lines" /etc/hosts',
+].join('\n');
