@@ -40,8 +40,9 @@ t.test('a whole system has minutes to boot and to shut down, and an existing one
   t.has(await specOf({}), short);
   const spec = await specOf({ image: 'haos' });
   const stored = { ...spec, ...short };
-  t.has(changedSpec(stored, 'a', { memory: '4G' }, BASE), short);
-  t.has(changedSpec(stored, 'a', { readyTimeout: 'default', stopTimeout: 'default' }, BASE), long);
+  const changed = (given: object) => changedSpec(stored, 'a', given, BASE);
+  t.has(changed({ memory: '4G' }), short);
+  t.has(changed({ readyTimeout: 'default', stopTimeout: 'default' }), long);
   t.same(asBefore(spec, {}, stored), stored, 'a repeated create is no conflict');
   t.ok(WAIT_TIMEOUT_MS > (spec.stopTimeoutSeconds + spec.readyTimeoutSeconds) * 1000, '--wait outlasts a restart');
 });
