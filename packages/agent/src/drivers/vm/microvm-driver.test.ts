@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { lstat, readFile, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { exists } from '../../base/files.ts';
@@ -121,6 +122,21 @@ t.test('a guest that ignores the request is stopped hard at the deadline', async
   t.notOk(await isAlive(running?.pid ?? 0));
   t.match(await host.log('deaf', 'console'), /power button pressed, ignored/);
   t.ok(host.lines.some((line) => line.includes('stoppedHard')));
+});
+
+t.test('the limit of a stop does not run while it is held, and ends when it has expired', async (t) => {
+  await using host = await TestHost.create();
+  const modules = '{ microvm.preStart = "exec sleep 1000"; }';
+  const usual = await inlineVm('held', { modules });
+  const vm = { ...usual, spec: { ...usual.spec, stopTimeoutSeconds: 1 } };
+  t.same(await host.act({ type: 'build', vm }), OK);
+  t.same(await host.act({ type: 'start', vm, restarts: 0 }), OK);
+  host.driver.watch([{ vm: { ...vm, stopLimit: 'held' }, power: 'stopped' }]);
+  const stopped = host.act({ type: 'stop', name: 'held', uid: vm.uid, timeoutSeconds: 1 });
+  t.equal(await Promise.race([stopped, sleep(3_000, 'waits')]), 'waits');
+  host.driver.watch([{ vm: { ...vm, stopLimit: 'expired' }, power: 'stopped' }]);
+  t.same(await stopped, OK);
+  t.equal((await host.until('held', ({ process }) => process === undefined)).killed, undefined);
 });
 
 t.test('a guest that ends on its own is reported with its exit', async (t) => {

@@ -165,7 +165,7 @@ t.test('the tiny guest, in their place, takes every option that is written', asy
       vcpu: 3,
       mem: 700,
       vsock: { cid: 9 },
-      kernelParams: ['n3x.name=vm', 'n3x.uid=u', 'systemd.hostname=vm'],
+      kernelParams: ['n3x.name=vm', 'n3x.uid=u', 'nosoftlockup', 'systemd.hostname=vm'],
     });
   }
 });
