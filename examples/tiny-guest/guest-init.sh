@@ -90,14 +90,25 @@ if [ -n "$bytes" ] && [ -n "$first" ] && [ ! -e "$first/bytes" ]; then
 fi
 
 if [ -x /bin/qemu-ga ]; then
-  mkdir -p /run/n3x-agent
+  mkdir -p /run/n3x-agent /sbin
+  # qemu-ga calls these two.
+  ln -sf /bin/busybox /sbin/hwclock
+  cat >/sbin/shutdown <<'END'
+#!/bin/sh
+echo "tiny-guest: the agent shuts it down" >/dev/console
+sync
+umount -a -r 2>/dev/null
+poweroff -f
+END
+  chmod +x /sbin/shutdown
   (
     until port=$(grep -l . /sys/class/virtio-ports/*/name 2>/dev/null); do sleep 1; done
     port=${port%/name}
     hook=
     [ ! -s /etc/freeze-hook ] || hook=--fsfreeze-hook=/etc/freeze-hook
+    qemu-ga --path="/dev/${port##*/}" --statedir=/run/n3x-agent --pidfile=/run/n3x-agent/pid $hook &
+    until ls -l /proc/$!/fd | grep -q vport; do usleep 100000; done
     say "starts qemu-ga"
-    exec qemu-ga --path="/dev/${port##*/}" --statedir=/run/n3x-agent --pidfile=/run/n3x-agent/pid $hook
   ) &
 fi
 

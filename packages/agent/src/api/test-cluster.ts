@@ -156,6 +156,7 @@ export class TestHost implements ApiBackend {
     far.pipe(far);
     return { stream: near, startedAtMs: 1234 };
   };
+  askGuest: ApiBackend['askGuest'] = async () => null;
   poolUsage: ApiBackend['poolUsage'] = async () => [{ name: 'default', sizeBytes: 2 ** 30, freeBytes: 2 ** 29 }];
   usage: ApiBackend['usage'] = steadyMeter(() => this.cluster.state?.vmsOnHost(this.hostId) ?? []);
   #keyring: Keyring | undefined;

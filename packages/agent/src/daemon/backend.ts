@@ -226,6 +226,8 @@ export class DaemonBackend implements ApiBackend {
     return this.#pools.measure(this.#daemon.config.pools);
   }
 
+  readonly askGuest: ApiBackend['askGuest'] = (vm) => this.#daemon.driver.agents.report(vm);
+
   get usage(): ApiBackend['usage'] {
     return this.#daemon.driver.usage;
   }

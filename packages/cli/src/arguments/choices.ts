@@ -73,7 +73,8 @@ export const OFFLINE_MODES = ['skip', 'wait'] as const;
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 
 /** How a probe is written. */
-export const PROBE_FORMS = 'process, notify, console:REGEX, tcp:PORT, http:PORT[/PATH], command:PROGRAM [ARGUMENT...]';
+export const PROBE_FORMS =
+  'process, notify, agent, console:REGEX, tcp:PORT, http:PORT[/PATH], command:PROGRAM [ARGUMENT...]';
 
 /** `text` as one of `words`. Throws `UsageError` that lists them. */
 export function parseChoice<T extends string>(flag: string, text: string, words: readonly T[]): T {

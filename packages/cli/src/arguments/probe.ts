@@ -31,7 +31,7 @@ export function parseWords(flag: string, text: string): string[] {
 
 /** Reads a probe. Throws `UsageError`; `flag` is named in it. */
 export function parseProbe(flag: string, text: string): ProbeInput {
-  if (text === 'process' || text === 'notify') return { type: text };
+  if (text === 'process' || text === 'notify' || text === 'agent') return { type: text };
   const colon = text.indexOf(':');
   const type = text.slice(0, Math.max(0, colon));
   const rest = text.slice(colon + 1);

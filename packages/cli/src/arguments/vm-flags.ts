@@ -120,7 +120,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--boot <devices>', 'boot order of disk, cdrom and net; net alone means disk,net (default: disk,cdrom)')
       .sets('boot', 'order', one(parseBootOrder))
       .removedBy('default'),
-    flag('--user-data <file>', 'user-data for cloud-init, which reads it at the first boot')
+    flag('--user-data <file>', 'user-data for cloud-init, which runs most of it only at the first boot')
       .sets('boot', 'userData', one(readUserData))
       .removedBy('none'),
     flag('--password-hash <hash>', 'password of root for the screen, from "openssl passwd -6"; set at the first boot')

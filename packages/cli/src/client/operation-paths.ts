@@ -113,6 +113,7 @@ export const OPERATIONS = {
   getUsage: { method: 'GET', path: '/v1/usage' },
   getHostUsage: { method: 'GET', path: '/v1/hosts/:name/usage' },
   getVmUsage: { method: 'GET', path: '/v1/vms/:name/usage' },
+  getVmGuest: { method: 'GET', path: '/v1/vms/:name/guest' },
   listFound: { method: 'GET', path: '/v1/hosts/:name/found' },
   listOrphans: { method: 'GET', path: '/v1/hosts/:name/orphans' },
   cleanOrphans: { method: 'POST', path: '/v1/hosts/:name/orphans/clean' },

@@ -2,18 +2,12 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume, machineVolumes } from '@n3x/core/model/boot-limits';
 import { usedDevices } from '@n3x/core/model/device-uses';
+import { keysText } from '@n3x/core/model/ssh-key';
 import { isImported } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
 import { printable } from './table.ts';
 
 type InlineSource = Extract<VmView['spec']['source'], { kind: 'inline' }>;
-
-/** Whose keys may log in: their comments, else how many there are. */
-export function keysText(keys: readonly string[]): string {
-  const names = keys.flatMap((key) => key.split(' ').slice(2).join(' ') || []);
-  const named = [...new Set(names)].join(', ');
-  return printable(names.length === keys.length ? named : `${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`);
-}
 
 function networkText({ interfaces }: InlineSource): string {
   if (interfaces.length === 0) return 'no network';
@@ -65,31 +59,6 @@ export function sourceText(source: VmView['spec']['source']): string {
   const image = source.volumes[0]?.image;
   if (image === undefined) return 'own system';
   return isImported(image) ? 'imported' : `image ${image}`;
-}
-
-/** Changes of a VM that its guest will not notice. */
-export function unnoticedChanges(
-  name: string,
-  { source: before }: VmView['spec'],
-  { source: after }: VmView['spec'],
-): string[] {
-  if (before.kind !== 'inline' || after.kind !== 'inline' || !before.boot || !after.boot) return [];
-  const notes: string[] = [];
-  if (before.boot.userData !== after.boot.userData || before.sshKeys?.join() !== after.sshKeys?.join())
-    notes.push(
-      'cloud-init reads keys and user-data only at the first boot: change a guest that has booted from within',
-    );
-  if (before.boot.passwordHash !== after.boot.passwordHash)
-    notes.push('cloud-init sets the password only at the first boot: in a guest that has booted, use `passwd`');
-  if (before.boot.firmware !== 'secure' && after.boot.firmware === 'secure')
-    notes.push(
-      `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${name} --volume n3x-efi\``,
-    );
-  if (before.boot.firmware === 'secure' && after.boot.firmware === 'uefi')
-    notes.push(
-      "the keys of Secure Boot stay in the UEFI variables: if it is still on, turn it off in the firmware's menu",
-    );
-  return notes;
 }
 
 /** A note if a change takes devices or folders from a VM while it gives it others. The user may have meant to add them. */

@@ -14,6 +14,8 @@ function probeText(probe: Probe): string {
       return `console matches ${probe.pattern}`;
     case 'notify':
       return "the guest's systemd says so";
+    case 'agent':
+      return 'its guest agent answers';
     case 'tcp':
       return `tcp port ${probe.port}`;
     case 'http':

@@ -1,17 +1,21 @@
 /** VMs as text for people. */
 
+import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { COPY_KINDS } from '@n3x/core/model/copies';
 import { claimedDevices, DEVICE_MISSING, sharesOf } from '@n3x/core/model/device-uses';
+import { KEYS_PENDING } from '@n3x/core/model/guest-keys';
 import { RESTART_NEEDED, VOLUME_FAILED } from '@n3x/core/model/hot-plug';
 import { revisionText, SOURCE_NAMES } from '@n3x/core/model/source-text';
+import { keysText } from '@n3x/core/model/ssh-key';
 import type { AllocatedAddress } from '@n3x/core/model/vm-address';
 import { DEFAULT_PROJECT } from '../arguments/project-name.ts';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { backupFields } from './backup-text.ts';
-import { filesText, keysText, sourceText } from './guest-text.ts';
+import { reportFields } from './guest-report-text.ts';
+import { filesText, sourceText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { hardwareFields, machineFields } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
@@ -22,6 +26,8 @@ import { standbyText } from './standby-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
 import { copyCell, copyFields, copyProblem } from './warning-text.ts';
+
+type ShownVm = VmView & { readonly guest?: GuestReport };
 
 /** How a phase is painted. */
 export const PHASE_TONES: Readonly<Record<VmView['phase'], Tone>> = {
@@ -95,7 +101,7 @@ function troubleText(vm: VmView): string {
   const { phase, status } = vm;
   const problem = phase === 'running' || phase === 'stopped' ? copyProblem(vm) : undefined;
   if (problem !== undefined) return reasonText({ reason: problem.code, message: problem.message });
-  const lacksPart = [RESTART_NEEDED, VOLUME_FAILED, DEVICE_MISSING].includes(status.reason);
+  const lacksPart = [RESTART_NEEDED, VOLUME_FAILED, DEVICE_MISSING, KEYS_PENDING].includes(status.reason);
   return phase === 'running' && !lacksPart ? '' : reasonText(status);
 }
 
@@ -152,7 +158,15 @@ function builtFrom({ status }: VmView): (readonly [string, string])[] {
   return versions.length === 0 ? [] : [['Built from', printable(versions.join(', '))]];
 }
 
-function inlineFields(vm: VmView): (readonly [string, string])[] {
+/** A guest with its own system has its keys on its disk, so only it can say which ones open it. */
+function loginFields({ spec: { source }, keyChange, guest }: ShownVm): (readonly [string, string])[] {
+  if (source.kind === 'flake' || (source.sshKeys ?? keyChange) === undefined) return [];
+  const keys = source.sshKeys === undefined ? 'none' : keysText(source.sshKeys);
+  if (source.boot === undefined) return [['SSH login', keys]];
+  return [['SSH login', `${keys} (${guest?.login?.message ?? 'not confirmed by the guest'})`]];
+}
+
+function inlineFields(vm: ShownVm): (readonly [string, string])[] {
   const { source } = vm.spec;
   if (source.kind === 'flake') return [];
   return [
@@ -170,7 +184,7 @@ function inlineFields(vm: VmView): (readonly [string, string])[] {
       'Module',
       module.kind === 'flake' ? `${module.ref}#${module.attribute}` : printable(module.name),
     ]),
-    ...(source.sshKeys === undefined ? [] : [['SSH login', keysText(source.sshKeys)] as const]),
+    ...loginFields(vm),
     ...(source.nixpkgs === undefined ? [] : [['Nixpkgs', source.nixpkgs] as const]),
     ...(source.microvm === undefined ? [] : [['microvm.nix', source.microvm] as const]),
   ];
@@ -242,7 +256,7 @@ function buildText({ revision }: VmView): string | undefined {
 }
 
 /** Everything about one VM. */
-export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
+export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
   const { status, spec } = vm;
   const needs = resources(vm);
   return renderFields([
@@ -266,6 +280,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Shape', shapeText(vm.shape)],
     ['Ports', portsText(vm)],
     ['vsock CID', String(vm.allocation.cid)],
+    ...(vm.guest ? reportFields(vm.guest) : []),
     ...careFields(vm),
     ['Failover', failoverText(vm)],
     ['Standby', vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby)))],

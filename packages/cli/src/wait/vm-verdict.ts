@@ -1,6 +1,7 @@
 /** Whether a VM is where a command wants it: a pure judgement of one state of it. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/boot-limits';
+import { CHANGING_KEYS } from '@n3x/core/model/guest-keys';
 import { reasonText } from '../output/vm-text.ts';
 import { vmWork } from '../output/work.ts';
 
@@ -82,7 +83,8 @@ export function judge(goal: VmGoal, baseline: VmBaseline, vm: VmView): Verdict {
     return { type: 'failed', text: reasonText(status) || 'it failed', log };
   }
   if (!current) return waiting;
-  if (goal === 'updated' && status.reason === CHANGING_CDROM) return { type: 'waiting', text: status.message };
+  if (goal === 'updated' && [CHANGING_CDROM, CHANGING_KEYS].includes(status.reason))
+    return { type: 'waiting', text: status.message };
   if (goal === 'updated' && status.reason === CDROM_FAILED)
     return { type: 'failed', text: status.message, log: 'console' };
   if ((goal === 'running' || goal === 'updated') && vm.phase === 'running') return { type: 'reached' };

@@ -12,6 +12,7 @@ import { COLLECTION_ROUTES } from './collection-routes.ts';
 import { DEVICE_ROUTES } from './device-routes.ts';
 import { DOCTOR_ROUTES } from './doctor-routes.ts';
 import { FORECAST_ROUTES } from './forecast-routes.ts';
+import { GUEST_ROUTES } from './guest-routes.ts';
 import { HOST_NETWORK_ROUTES } from './host-network-routes.ts';
 import { HOST_ROUTES } from './host-routes.ts';
 import { HOST_SYSTEM_ROUTES } from './host-system-routes.ts';
@@ -63,6 +64,7 @@ export const ROUTES = {
   ...PLACEMENT_ROUTES,
   ...MOVE_ROUTES,
   ...USAGE_ROUTES,
+  ...GUEST_ROUTES,
   ...ADOPTION_ROUTES,
   ...REVISION_ROUTES,
   ...SET_ROUTES,

@@ -7,6 +7,7 @@ import { setQuotaExcess } from '../machine/project/quota.ts';
 import { same } from '../machine/state/difference.ts';
 import { waitsForHost } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { changeNotes } from '../machine/vm/change-notes.ts';
 import { needsBuild } from '../machine/vm/revisions.ts';
 import { draftVm } from '../machine/vm/vm.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
@@ -30,7 +31,11 @@ function failedBefore(object: Vm | VmSet, spec: VmSpec): string[] {
 }
 
 /** The consequences of a change. */
-export function ofChange(before: Declarable, after: Declarable): Pick<Planned, 'restarts' | 'notes'> {
+export function ofChange(
+  state: ClusterState,
+  before: Declarable,
+  after: Declarable,
+): Pick<Planned, 'restarts' | 'notes'> {
   if (before.kind === 'network' && after.kind === 'network') {
     const told = ({ spec }: typeof before) => [spec.dns, spec.ipv4?.gateway, spec.ipv6?.gateway];
     const notes = same(told(before), told(after))
@@ -47,14 +52,16 @@ export function ofChange(before: Declarable, after: Declarable): Pick<Planned, '
     return { restarts: false, notes: [] };
   }
   const causes = BUILT_FROM.filter((field) => needsBuild(old, { ...old, [field]: next[field] }));
-  if (causes.length === 0) return { restarts: false, notes: ['takes effect without a restart'] };
+  const inGuest = changeNotes(state, after.kind === 'vm' ? after.name : memberName(after.name, 0), old, next);
+  if (causes.length === 0)
+    return { restarts: false, notes: inGuest.length > 0 ? inGuest : ['takes effect without a restart'] };
   const hasGuests = before.kind === 'vm' ? before.assignment !== null : before.replicas > 0;
   const restarts = hasGuests && before.power !== 'stopped' && after.power !== 'stopped';
   const pace = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
   const effect = restarts
     ? `rebuilds and restarts${pace}, because of ${causes.join(' and ')}`
     : 'takes effect at the next start';
-  return { restarts, notes: [effect, ...failedBefore(before, next)] };
+  return { restarts, notes: [effect, ...inGuest, ...failedBefore(before, next)] };
 }
 
 /** Warns if a new VM gets an empty volume although the data of its predecessor is still there. */

@@ -152,7 +152,7 @@ class Trial {
     const taken = isForeign ? [`it ${ownerText(before)}, and is taken over`] : [];
     const fields = differences(describedWhole(before), describedWhole(after));
     if (fields.length === 0) return outcome(declared, isMember ? 'none' : 'take', { notes: taken }, NO_WORK, true);
-    const { restarts, notes } = ofChange(before, after);
+    const { restarts, notes } = ofChange(this.state, before, after);
     return outcome(declared, 'change', { fields, drift, restarts, notes: [...taken, ...notes] }, work, true);
   }
 

@@ -9,6 +9,7 @@ import { assert } from '../base/assert.ts';
 import { usedDevices } from '../model/device-uses.ts';
 import { emulatedOn } from '../model/emulation.ts';
 import { FIRST_HARDWARE, hardwareOf } from '../model/hardware-revision.ts';
+import { getsAgent } from '../model/guest-agent.ts';
 import type { NixSystem } from '../model/names.ts';
 import {
   type Allocation,
@@ -115,7 +116,7 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     ...(input.spec.secrets === undefined ? [] : [file('secrets', SECRETS_MODULE)]),
     ...(usedDevices(input.spec).length === 0 ? [] : [file('devices', devicesModule(input.spec))]),
     ...(isMounting ? [mountOptions(source.volumes)] : []),
-    ...(isMounting && source.hypervisor === 'qemu' ? [file('agent', AGENT_MODULE)] : []),
+    ...(getsAgent(source) ? [file('agent', AGENT_MODULE)] : []),
     ...(keepers.length === 0 ? [] : [file('user-ids', USER_IDS_MODULE, nixValue(keepers, '          '))]),
   ];
   files['flake.nix'] = flakeText(input, inputs, modules, outputs);

@@ -1,6 +1,7 @@
 /** Limits of hypervisors that a user should know before creating a VM. */
 
 import { emulatedOn, offersSystem } from '../model/emulation.ts';
+import { mayHaveAgent } from '../model/guest-agent.ts';
 import type { Host } from '../model/host.ts';
 import { missingHyperV } from '../model/hyper-v.ts';
 import type { NixSystem } from '../model/names.ts';
@@ -49,6 +50,9 @@ export function findImpossible(spec: VmSpec): string[] {
     volumes.length === volumesMax || (devices === slots?.max && spec.placement.system !== otherThan(slots.system));
   if (spec.secrets !== undefined && isFull)
     found.push(`secrets need one more disk, and ${hypervisor} has no room for it`);
+  if ([spec.readiness.type, spec.health?.probe?.type].includes('agent') && !mayHaveAgent(spec)) {
+    found.push('the probe agent needs a guest agent, which n3x adds on qemu with a mounted volume: use another probe');
+  }
   if (spec.readiness.type === 'notify' && !notify) {
     found.push(`${hypervisor} does not report that its guest has booted: readiness by notify needs cloud-hypervisor`);
   }

@@ -23,3 +23,10 @@ export function sshKeysIn(text: string, known: readonly string[] = []): string[]
   }
   return keys;
 }
+
+/** Whose keys may log in: their comments, else how many there are. */
+export function keysText(keys: readonly string[]): string {
+  const names = keys.flatMap((key) => key.split(' ').slice(2).join(' ') || []);
+  const named = [...new Set(names)].join(', ');
+  return names.length === keys.length ? named : `${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`;
+}

@@ -5,6 +5,7 @@ import { bootIdentitySchema } from './boot.ts';
 import { agentIdSchema, knownBuildSchema, lookupSchema, PINS_MAX, pinSchema, stateVersionSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { decisionSchema } from './decision.ts';
+import { REMOVED_KEYS_MAX } from './guest-keys.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
 import { killedSchema } from './killed.ts';
 import { arrivalSchema, bootStateSchema } from './live.ts';
@@ -294,6 +295,10 @@ export const vmSchema = z.strictObject({
   hardware: hardwareRevisionSchema.optional(),
   /** Of a VM that boots its own system. */
   identity: bootIdentitySchema.optional(),
+  /** With its own system: its generation and `restarts` when its ssh keys last changed, and its former keys, oldest first. */
+  keyChange: z
+    .strictObject({ generation: z.int().min(1), restarts: z.int(), removed: z.array(z.string()).max(REMOVED_KEYS_MAX) })
+    .optional(),
   /** Generation at which the cluster last changed its host ports. Older builds forward the old ports. */
   portsGeneration: z.int().min(1).optional(),
   /** Its last known addresses on networks with a bridge. */

@@ -7,6 +7,7 @@
 import type { BootIdentity } from '../model/boot.ts';
 import type { Built, Pin } from '../model/built.ts';
 import type { NamedMapping } from '../model/device.ts';
+import type { Keyed, WantedKeys } from '../model/guest-keys.ts';
 import type { Killed } from '../model/killed.ts';
 import type { BootState, Processor } from '../model/live.ts';
 import type { Evaluated } from '../model/revision.ts';
@@ -69,6 +70,7 @@ export interface DriverVm {
   readonly hardware?: number;
   /** For the runner and the seed that n3x writes. */
   readonly identity?: BootIdentity;
+  readonly keyChange?: Keyed['keyChange'];
   /** Whether its guest must stop executing when the host's dead-man's switch fires. */
   readonly fenced: boolean;
   /** With `fenced`: the switch freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */
@@ -118,6 +120,8 @@ export type DriverAction =
       readonly incoming?: Incoming;
     }
   | LiveAction
+  /** Begin to set the keys of its running guest through the agent. This waits for no guest: `ObservedVm.keys` has the result. */
+  | { readonly type: 'keys'; readonly name: string; readonly uid: string; readonly wanted: WantedKeys }
   /** Change the CD-ROMs of its process, if it has one. The images are on this host. */
   | { readonly type: 'insert'; readonly name: string; readonly uid: string; readonly cdroms: Cdroms }
   /** Give its process, if it has one, these volumes of `source` as disks. They are checked and stamped as for a start. */
@@ -213,6 +217,8 @@ export interface ObservedVm {
   readonly built?: Built;
   /** What n3x has last put into its drives. The guest may have opened them since. */
   readonly cdroms?: Cdroms;
+  /** The last action `keys` on this process, as far as this run of the daemon knows. */
+  readonly keys?: ObservedKeys;
   /** A device or folder that its process has lost, with the way out. One line. */
   readonly lacks?: string;
   /** Why its build has not begun, when that is for lack of memory. One line. */
@@ -234,6 +240,13 @@ export interface ObservedVm {
   readonly transfer?: Transfer;
   /** How this host serves the disks and network cards of its process. */
   readonly io?: VmIo;
+}
+
+/** What has become of the keys of one generation. It has no text of the guest, so a guest cannot fill the log. */
+export interface ObservedKeys {
+  readonly generation: number;
+  /** `confirmed`: the guest has said that it has them. `noAgent` becomes `failed` when an agent appears. */
+  readonly state: 'asked' | 'confirmed' | 'noAgent' | 'failed';
 }
 
 /** How a process exited. `atMs` counts as in {@link ObservedVm}. */

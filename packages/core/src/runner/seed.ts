@@ -8,6 +8,7 @@ import { machineIdOf } from '../model/machine-id.ts';
 import { localName } from '../model/vm-name.ts';
 import { FORGET_NAMES, newMachineId } from './guest-identity.ts';
 import { disksOf, type Machine, SECRETS_SERIAL } from './qemu-arguments.ts';
+import { keysHook } from './seed-keys.ts';
 
 type Seeded = Omit<Machine, 'machineType' | 'hardware'> & {
   /** Whether it comes from a backup or an export. Its original may still run. */
@@ -92,6 +93,7 @@ export function seedFiles(machine: Seeded): Record<string, string> {
   const parts = [
     { type: 'text/cloud-config', content: `#cloud-config\n${json({ ...SETTINGS, ...login })}` },
     { type: 'text/cloud-boothook', filename: 'n3x', content: bootHook(machine) },
+    ...keysHook(machine).map((content) => ({ type: 'text/cloud-boothook', filename: 'n3x-keys', content })),
   ];
   return {
     'meta-data': json({

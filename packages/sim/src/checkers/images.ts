@@ -15,6 +15,7 @@ import { Violation } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { IMAGE_MIB, type SimulatedImages } from '../world/simulated-images.ts';
 import type { World } from '../world/world.ts';
+import { wrongKeys } from './guest-keys.ts';
 
 /** Name of the rule. */
 export const IMAGE_CONTENT = 'image-content';
@@ -122,6 +123,8 @@ export class ImageRules {
       );
       if (found?.process !== undefined && (found.cdroms ?? []).join('') !== wanted.join(''))
         return `VM ${vm.name} runs with other CD-ROMs than its spec has`;
+      const keys = wrongKeys(vm, found);
+      if (keys !== undefined) return keys;
     }
     const held = [...state.vms()].find((vm) => lacksImage(vm) && couldRun(vm));
     return held && `VM ${held.name} says that it cannot have its images, but it can`;

@@ -26,6 +26,19 @@ export const IMAGE_MUTATIONS: readonly Mutation[] = [
     'id === null || id === found.cdroms?.[at]',
   ),
   bug(
+    'removed-key-forgotten',
+    'a VM forgets the ssh key that an update has replaced',
+    '?? []), ...keysOf(vm.spec)];',
+    '?? [])];',
+  ),
+  bug('keys-not-retried', 'a guest keeps its keys after one failure of its agent', " || keysState === 'failed'", ''),
+  bug(
+    'old-key-in-silence',
+    'a guest without an agent keeps a removed key, and its VM does not say so',
+    'const hasBooted = hasBootedSince(vm, vm.keyChange, found);',
+    'const hasBooted = true;',
+  ),
+  bug(
     'image-cut-off',
     'a volume is made from an image that has turned out larger',
     '&& mismatchOf(image, use) === undefined ? image.id',

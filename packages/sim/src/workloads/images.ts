@@ -27,11 +27,16 @@ function aboutImage(state: ClusterState, random: Random, name: string, on: numbe
   return { type: 'imageCreate', name, request: { source, ...(['single', 'iso'].includes(name) && { spares: false }) } };
 }
 
-/** Takes the CD-ROM of a running VM out, or puts one in. */
-function otherCdrom({ name, spec, status }: Vm): Asked[] {
+function sshKey(number: number): string {
+  return `ssh-ed25519 ${String(number).repeat(68)}`;
+}
+
+/** Takes the CD-ROM of a running VM out, or puts one in. Its ssh key changes too. */
+function otherCdrom({ name, spec, status, generation }: Vm): Asked[] {
   if (status.phase !== 'running' || spec.source.kind !== 'inline' || spec.source.boot === undefined) return [];
   const boot = { ...spec.source.boot, cdroms: spec.source.boot.cdroms.length === 0 ? ['iso'] : [] };
-  return [{ type: 'vmUpdate', name, spec: { ...spec, source: { ...spec.source, boot } }, rebuild: false }];
+  const sshKeys = [sshKey(generation % 3)];
+  return [{ type: 'vmUpdate', name, spec: { ...spec, source: { ...spec.source, boot, sshKeys } }, rebuild: false }];
 }
 
 /** One VM is too small for its image, one is disposable, and two have a CD-ROM. */
@@ -43,7 +48,7 @@ function aboutVm(state: ClusterState, random: Random, pick: Pick): Asked[] {
   const image = pick([...DISKS, 'debian/13']);
   const volumes = [{ name: 'root', fsType: 'none', sizeMib: number === 0 ? IMAGE_MIB - 1 : IMAGE_MIB, image }];
   const boot = { firmware: 'bios', cdroms: number > 2 ? ['iso'] : [] };
-  const source = { kind: 'inline', boot, volumes: number === 4 ? [] : volumes };
+  const source = { kind: 'inline', boot, sshKeys: [sshKey(0)], volumes: number === 4 ? [] : volumes };
   const spec = vmSpecSchema.parse({ source, memoryMib: 64, ...(number === 1 && { disposable: true }) });
   return [{ type: 'vmCreate', name, uid: `o${random.below(2 ** 30)}`, spec, power: 'running' }];
 }

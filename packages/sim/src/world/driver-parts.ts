@@ -38,6 +38,7 @@ export function durationOf(profile: DriverProfile, action: DriverAction): readon
       return profile.paces?.get(action.vm.name)?.buildMs ?? profile.buildMs;
     case 'start':
     case 'insert':
+    case 'keys':
     case 'send':
     case 'resume':
     case 'plug':

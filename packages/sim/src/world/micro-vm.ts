@@ -1,7 +1,7 @@
 /** A microVM on the disk of a simulated host, and its observed form. */
 
 import type { BootState } from '@n3x/core/model/live';
-import type { Cdroms, LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import type { Cdroms, LastExit, ObservedKeys, ObservedVm } from '@n3x/core/ports/driver';
 import type { Transfer } from '@n3x/core/ports/live';
 import type { Tenant } from './tenant.ts';
 
@@ -27,6 +27,9 @@ export interface MicroVm {
   illSinceMs: number | undefined;
   bootedRunner: string;
   cdroms?: Cdroms | undefined;
+  /** The keys that open its guest, and what the driver knows about them. */
+  authorizedKeys?: readonly string[];
+  keys?: ObservedKeys | undefined;
   process: { readonly pid: number; readonly startedAtMs: number } | undefined;
   ready: boolean;
   /** Whether its process was started under a lease. */
@@ -83,6 +86,7 @@ export function observedOf(vm: MicroVm): ObservedVm {
     ready,
     ...(vm.cdroms && { cdroms: vm.cdroms }),
     ...(vm.bootState && process && { bootState: vm.bootState }),
+    ...(vm.keys && process && { keys: vm.keys }),
     ...(vm.transfer && { transfer: vm.transfer }),
     ...(vm.evaluated === undefined ? {} : { evaluated: vm.evaluated }),
     ...(vm.unhealthy ? { unhealthy: true, said: 'the simulated probe fails' } : {}),

@@ -31,6 +31,7 @@ import {
 } from './driver-parts.ts';
 import { BAD_SOURCE, builtFor, planMishaps } from './guest-life.ts';
 import { type MicroVm, observedOf, unstarted } from './micro-vm.ts';
+import { askForKeys, bootWithKeys } from './simulated-keys.ts';
 import { isOf, NOBODY, type Tenant } from './tenant.ts';
 
 /** Slowdown factor of a slow driver. */
@@ -384,6 +385,8 @@ export class SimulatedDriver {
       case 'insert':
         Object.assign(this.#own(action.name, action.uid) ?? {}, { cdroms: action.cdroms });
         return { ok: true };
+      case 'keys':
+        return askForKeys(this.#own(action.name, action.uid), action.wanted);
       case 'plug':
         if (this.#own(action.name, action.uid)?.process) this.#machine.disks.open(action.volumes, action.epoch);
         return { ok: true };
@@ -443,6 +446,7 @@ export class SimulatedDriver {
       return refusal('VolumeMissing', `a mirror of ${name} is not open for epoch ${epoch}`);
     vm.fenced = fenced;
     vm.cdroms = cdroms;
+    bootWithKeys(vm, wanted);
     this.#list(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
     vm.leaseLost = false;
     vm.illSinceMs = undefined;

@@ -1,7 +1,7 @@
 /** The form that changes a VM. */
 import { changedSpec, keptFailover } from '@n3x/cli/arguments/vm-change';
 import { checkedSpec } from '@n3x/cli/arguments/vm-request';
-import { uncheckedChanges, unnoticedChanges } from '@n3x/cli/output/guest-text';
+import { uncheckedChanges } from '@n3x/cli/output/guest-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { differences, shown } from '@n3x/core/machine/state/difference';
 import { formatSizeMib } from '@n3x/core/model/quantity';
@@ -74,11 +74,7 @@ function findings(before: VmView, { name, spec, revision, generation, power, hos
   const restarts = revision?.generation === generation && power === 'running' && hostName !== null;
   return {
     effects: differences(before.spec, spec).map((one) => `${one.path}: ${shown(one.old)} → ${shown(one.new)}`),
-    warnings: [
-      ...(restarts ? ['The guest restarts.'] : []),
-      ...unnoticedChanges(name, before.spec, spec),
-      ...uncheckedChanges(name, name, before.spec, spec),
-    ],
+    warnings: [...(restarts ? ['The guest restarts.'] : []), ...uncheckedChanges(name, name, before.spec, spec)],
   };
 }
 

@@ -6,6 +6,7 @@
 import type { Duplex, Readable, Writable } from 'node:stream';
 import type { FoundVmView, LeftVolumeView, OrphanView } from '@n3x/core/api/adoption-routes';
 import type { Examination } from '@n3x/core/api/doctor-routes';
+import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { GenerationsView } from '@n3x/core/api/host-system-routes';
 import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
 import type { LocalStatus } from '@n3x/core/api/schemas';
@@ -168,6 +169,8 @@ export interface ApiBackend extends AccessHost {
   readonly usage: HostMeter;
   /** The real space in this host's pools. A pool that does not answer is left out. */
   poolUsage(): Promise<PoolUsage[]>;
+  /** What the guest of a VM on this host says; null without a process. Never rejects. */
+  askGuest(vm: Vm): Promise<GuestReport | null>;
   /** Only on a boot server. */
   readonly netboot?: Pick<BootServer, 'machines' | 'builds'> | undefined;
   readonly systems: HostSystems;

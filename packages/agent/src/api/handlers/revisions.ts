@@ -2,12 +2,13 @@
 
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
+import { returningKeyNotes } from '@n3x/core/machine/vm/change-notes';
 import type { Vm } from '@n3x/core/model/vm';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
 import { DeviceCheck } from './device-check.ts';
-import { checkVmRequest, notesOn } from './vm-request.ts';
+import { checkVmRequest, notesOnChange } from './vm-request.ts';
 
 /** `POST /v1/vms/:name/spec` */
 async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>> {
@@ -22,7 +23,7 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   });
   return {
     ...(await changedVm(call, call.params.name, { changed, index })),
-    ...(changed ? notesOn(call.stateNow(), spec) : {}),
+    ...(changed ? notesOnChange(call.stateNow(), name, before, spec) : {}),
   };
 }
 
@@ -34,7 +35,9 @@ async function rollbackVm(call: Call<'rollbackVm'>): Promise<RouteResult<'rollba
     ...{ type: 'vmRollback', name: call.params.name, ...condition(call) },
     ...(to === undefined ? {} : { to }),
   });
-  return await changedVm(call, call.params.name, { changed, index });
+  const answer = await changedVm(call, call.params.name, { changed, index });
+  const notes = returningKeyNotes(call.params.name, vm?.spec, answer.vm.spec);
+  return notes.length === 0 ? answer : { ...answer, notes };
 }
 
 /** What tells the builds of a VM apart. */

@@ -3,13 +3,14 @@
 import { randomUUID } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
+import { returningKeyNotes } from '@n3x/core/machine/vm/change-notes';
 import type { VmSpec } from '@n3x/core/model/vm';
-import { templateRevision } from '@n3x/core/model/vm-set';
+import { memberName, templateRevision } from '@n3x/core/model/vm-set';
 import { setView } from '../../views/set-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { DeviceCheck } from './device-check.ts';
-import { checkVmRequest, notesOn } from './vm-request.ts';
+import { checkVmRequest, notesOn, notesOnChange } from './vm-request.ts';
 
 type RunCall = Call<'startSet'> | Call<'stopSet'> | Call<'restartSet'>;
 type ChangeCall = RunCall | Call<'scaleSet'> | Call<'updateSet'> | Call<'rollbackSet'>;
@@ -101,24 +102,28 @@ async function scaleSet(call: Call<'scaleSet'>): Promise<RouteResult<'scaleSet'>
 async function updateSet(call: Call<'updateSet'>): Promise<RouteResult<'updateSet'>> {
   const { name } = call.params;
   const { template, rebuild, maxUnavailable, onFailure } = call.body;
-  checkVmRequest({ spec: template }, templateOf(call, name));
-  await new DeviceCheck(call).require(name, template, templateOf(call, name));
+  const before = templateOf(call, name);
+  checkVmRequest({ spec: template }, before);
+  await new DeviceCheck(call).require(name, template, before);
   const answer = await change(call, name, {
     ...{ type: 'vmSetUpdate', name, template, rebuild, ...condition(call) },
     ...(maxUnavailable === undefined ? {} : { maxUnavailable }),
     ...(onFailure === undefined ? {} : { onFailure }),
   });
-  return { ...answer, ...(answer.changed && notesOn(call.stateNow(), template)) };
+  return { ...answer, ...(answer.changed && notesOnChange(call.stateNow(), memberName(name, 0), before, template)) };
 }
 
 /** `POST /v1/sets/:name/rollback` */
 async function rollbackSet(call: Call<'rollbackSet'>): Promise<RouteResult<'rollbackSet'>> {
   const { name } = call.params;
   const { to } = call.body;
-  return await change(call, name, {
+  const before = templateOf(call, name);
+  const answer = await change(call, name, {
     ...{ type: 'vmSetRollback', name, ...condition(call) },
     ...(to === undefined ? {} : { to }),
   });
+  const notes = returningKeyNotes(name, before, answer.set.template);
+  return notes.length === 0 ? answer : { ...answer, notes };
 }
 
 /** Handlers for sets, by operation id. */

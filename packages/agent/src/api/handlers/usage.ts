@@ -1,4 +1,4 @@
-/** Usage of hosts and VMs. It needs no quorum. Another host is believed only about itself and the VMs assigned to it. */
+/** Usage of hosts and VMs, and reports of guests. It needs no quorum. Another host is believed only about itself and the VMs assigned to it. */
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
@@ -7,6 +7,8 @@ import { type Vm, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { z } from 'zod';
 import { withDeadline } from '../../base/waiting.ts';
+import { guestText } from '../../drivers/guest-agent/commands.ts';
+import { REPORT_MS } from '../../drivers/guest-agent/report.ts';
 import { hostRates, vmRates } from '../../drivers/usage/rates.ts';
 import type { Call } from '../calls/call.ts';
 import { askHost } from '../calls/forward.ts';
@@ -15,6 +17,9 @@ import { mayPass } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'request' | 'stateNow'>;
+
+/** Time in ms for the way to the host of a guest. It is short, because `vm show` waits for it. */
+const HOST_MS = 1500;
 
 const isHere = (call: AnyCall, host: Host): boolean => host.id === call.backend.local().hostId;
 
@@ -30,9 +35,15 @@ async function measure(call: AnyCall, host: Host, vms: readonly Vm[]): Promise<R
 }
 
 /** The answer of another host to the same request. The time limit includes the whole answer. */
-async function ask<T>(call: AnyCall, { id, name }: Host, schema: z.ZodType<T>, limitMs: number): Promise<T> {
+async function ask<T>(
+  call: AnyCall,
+  { id, name }: Host,
+  schema: z.ZodType<T>,
+  limitMs: number,
+  connectMs = limitMs,
+): Promise<T> {
   mayPass(call, name);
-  const tunnel = await openTunnel(call.backend, { type: 'there', hostId: id, hostName: name }, limitMs, '');
+  const tunnel = await openTunnel(call.backend, { type: 'there', hostId: id, hostName: name }, connectMs, '');
   const failure = (what: string) =>
     new N3xError('N3X_UNREACHABLE', `host ${name} ${what}`, { details: { host: name } });
   try {
@@ -130,5 +141,21 @@ async function getVmUsage(call: Call<'getVmUsage'>): Promise<RouteResult<'getVmU
   return { usage: believed(usage === null ? [] : [usage], host, [vm])[0] ?? null };
 }
 
+/** `GET /v1/vms/:name/guest` */
+async function getVmGuest(call: Call<'getVmGuest'>): Promise<RouteResult<'getVmGuest'>> {
+  const { name } = call.params;
+  const vm = call.stateNow().vm(name) ?? (await call.stateFor('linearizable')).vm(name);
+  if (vm === undefined) throw unknownObject(call.stateNow(), 'vm', name);
+  const host = call.stateNow().host(vm.assignment?.hostId ?? 0);
+  if (host === undefined) return { guest: null };
+  if (isHere(call, host)) return { guest: await call.backend.askGuest(vm) };
+  try {
+    return await ask(call, host, ROUTES.getVmGuest.answer.schema, REPORT_MS + HOST_MS, HOST_MS);
+  } catch (error) {
+    if (!(error instanceof N3xError)) throw error;
+    return { guest: { problem: { code: 'NotAsked', message: guestText(`not asked: ${error.message}`) } } };
+  }
+}
+
 /** The handlers by operation id. */
-export const USAGE_HANDLERS = { getUsage, getHostUsage, getVmUsage };
+export const USAGE_HANDLERS = { getUsage, getHostUsage, getVmUsage, getVmGuest };

@@ -13,7 +13,7 @@ import type { Call } from '../calls/call.ts';
 import { knownVm } from '../calls/unknown-object.ts';
 import { DeviceCheck } from './device-check.ts';
 import { checkMaxLoss } from './max-loss.ts';
-import { checkVmRequest, notesOn } from './vm-request.ts';
+import { checkVmRequest, notesOnChange } from './vm-request.ts';
 
 /** The permission to check first. A caller without any gets the same refusal whether or not the VM exists. */
 export function accessOfPut(backend: ApiBackend, caller: Caller, name: string): Access {
@@ -54,11 +54,18 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
   if (!creates && 'power' in command) {
     caller.require({ action: command.power === 'running' ? 'vm.start' : 'vm.stop', name, project: projectOf(name) });
   }
-  checkVmRequest(body, before.vm(name)?.spec);
+  const present = before.vm(name)?.spec;
+  checkVmRequest(body, present);
   checkMaxLoss(before, { ...body, name });
-  await new DeviceCheck(call).require(name, body.spec, before.vm(name)?.spec);
+  await new DeviceCheck(call).require(name, body.spec, present);
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
   const vm = knownVm(state, name);
-  return { vm: vmView(state, vm), changed, created: creates && changed, index, ...notesOn(state, body.spec) };
+  return {
+    vm: vmView(state, vm),
+    changed,
+    created: creates && changed,
+    index,
+    ...notesOnChange(state, name, present, body.spec),
+  };
 }

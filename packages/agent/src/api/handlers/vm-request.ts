@@ -5,6 +5,7 @@ import type { RouteBody } from '@n3x/core/api/routes';
 import { findImpossible, hypervisorNotes } from '@n3x/core/guest/hypervisor-limits';
 import { portClaims } from '@n3x/core/machine/network/cluster-ports';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { changeNotes } from '@n3x/core/machine/vm/change-notes';
 import { newUses, specImages } from '@n3x/core/model/image-uses';
 import { parseAddress } from '@n3x/core/model/ip';
 import type { Issue } from '@n3x/core/model/issues';
@@ -70,6 +71,17 @@ export function notesOn(state: ClusterState, spec: VmSpec): { notes?: string[] }
   if ((spec.hostLossGraceSeconds ?? 0) > 0 && !isFenced(spec)) {
     notes.push('--host-loss-grace has no effect, because the VM stays with its host: it needs --failover restart');
   }
+  return notes.length === 0 ? {} : { notes };
+}
+
+/** Like {@link notesOn}, with what a change from `before` does in the guest of the VM `name`. */
+export function notesOnChange(
+  state: ClusterState,
+  name: string,
+  before: VmSpec | undefined,
+  spec: VmSpec,
+): { notes?: string[] } {
+  const notes = [...changeNotes(state, name, before ?? spec, spec), ...(notesOn(state, spec).notes ?? [])];
   return notes.length === 0 ? {} : { notes };
 }
 

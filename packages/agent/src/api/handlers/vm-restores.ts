@@ -19,6 +19,7 @@ import { identityNotes } from '@n3x/core/machine/backup/identity-notes';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
+import { returningKeyNotes } from '@n3x/core/machine/vm/change-notes';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
 import { formatRetention } from '@n3x/core/model/retention';
@@ -117,6 +118,9 @@ async function create(
     ...(machine?.notes ?? []),
     ...(after === 'test' ? [] : identityNotes(state, manifest.name, name, spec)),
     ...setNotes(wanted),
+    ...(after === 'test' || !call.caller.sees('vm', manifest.name)
+      ? []
+      : returningKeyNotes(name, state.vm(manifest.name)?.spec, spec)),
     ...(after === 'test' ? [] : protectionNotes(name, manifest)),
     ...(notesOn(state, spec).notes ?? []),
   ];

@@ -7,7 +7,7 @@ import t, { type Test } from 'tap';
 import { execPiped } from '../../base/exec.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { eventually, inlineVm, TestHost } from '../vm/test-host.ts';
-import { whileFrozen } from './guest-agent.ts';
+import { whileFrozen } from './guest-freeze.ts';
 import { whilePaused } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 

@@ -7,6 +7,7 @@ import { rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
+import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { readLive } from '../microvm/live-file.ts';
@@ -46,8 +47,10 @@ export class RunningGuests implements Guests {
   readonly turns = new KeyedQueue();
   readonly #layout: Layout;
   readonly #supervisorOf: (marker: Marker) => Inspector;
+  readonly #agents: Pick<GuestAgents, 'notePause'>;
 
-  constructor(layout: Layout, supervisorOf: (marker: Marker) => Inspector) {
+  constructor(layout: Layout, supervisorOf: (marker: Marker) => Inspector, agents: Pick<GuestAgents, 'notePause'>) {
+    this.#agents = agents;
     this.#layout = layout;
     this.#supervisorOf = supervisorOf;
   }
@@ -81,6 +84,7 @@ export class RunningGuests implements Guests {
         if (!(await exists(this.#layout.path(name, noteFile(what))))) continue;
         await this.hold(name, async (guest) => {
           if (guest !== undefined) await undo[what](guest).catch(failed);
+          if (guest !== undefined) this.#agents.notePause(guest, false);
           await rm(this.#layout.path(name, noteFile(what)), { force: true });
         });
       }
@@ -117,6 +121,7 @@ export class RunningGuests implements Guests {
     const runner = (await layout.readLink(name, 'booted')) ?? layout.path(name, 'current');
     const { hypervisor = 'qemu' } = await readRunner(runner);
     const note = async (what: Held, isSo: boolean): Promise<void> => {
+      if (what === 'paused') this.#agents.notePause({ name, pid }, isSo);
       if (isSo) await layout.writeFile(name, noteFile(what), '');
       else await rm(layout.path(name, noteFile(what)), { force: true });
     };

@@ -8,7 +8,7 @@ interface Command<Given, Result> {
 }
 
 /** A command with arguments of the type `Given`. Its result is ignored, unless `returns` follows. */
-function takes<Given extends object | undefined>() {
+export function takes<Given extends object | undefined>() {
   const returns = <Result>(result: z.ZodType<Result>): Command<Given, Result> => ({ result });
   return { ...returns(z.unknown()), returns };
 }
@@ -77,7 +77,9 @@ const TABLE = {
   cont: plain,
 
   'query-cpus-fast': plain.returns(z.array(z.object({ 'qom-path': z.string() }))),
-  'query-chardev': plain.returns(z.array(z.object({ label: z.string(), filename: z.string() }))),
+  'query-chardev': plain.returns(
+    z.array(z.object({ label: z.string(), filename: z.string(), 'frontend-open': z.boolean() })),
+  ),
   'qom-list': takes<{ path: string }>().returns(names),
   'qom-get': takes<{ path: string; property: string }>().returns(z.unknown()),
   device_add: takes<Options>(),

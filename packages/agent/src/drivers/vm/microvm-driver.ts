@@ -27,10 +27,11 @@ import { SourceKeeper } from '../../nix/source-keeper.ts';
 import { serveStore } from '../../nix/store-exchange.ts';
 import { VmDevices } from '../devices/vm-devices.ts';
 import { RUNTIME_UNITS } from '../fence/fence-directory.ts';
-import { thawGuest } from '../guests/guest-agent.ts';
+import { GuestAgents } from '../guest-agent/guest-agents.ts';
+import { thawGuest } from '../guests/guest-freeze.ts';
 import { resumeGuest } from '../guests/guest-pause.ts';
 import { RunningGuests } from '../guests/running-guests.ts';
-import { closeVmFiles, Layout } from '../microvm/layout.ts';
+import { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
@@ -50,6 +51,7 @@ import type { Supervisor } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice } from './supervise/supervisor-choice.ts';
 import { SystemdSupervisor } from './supervise/systemd-supervisor.ts';
 import { VmActions } from './vm-actions.ts';
+import { closeOldFiles } from './old-files.ts';
 
 const BUILD_CANCELLED: DriverOutcome = {
   ...{ ok: false, reason: CANCELLED, retriable: true },
@@ -84,6 +86,7 @@ export class MicrovmDriver implements DriverPort {
   #watched: readonly DriverVm[] = [];
   readonly choice: SupervisorChoice;
   readonly guests: RunningGuests;
+  readonly agents: GuestAgents;
   readonly transfers: Transfers;
   #found: readonly ObservedVm[] = [];
   /** Measures the host, and the VMs that n3x manages on it. */
@@ -104,7 +107,8 @@ export class MicrovmDriver implements DriverPort {
     const lending = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
     const onChange = () => this.observeAgain();
     this.#devices = options.devices && new VmDevices({ ...options.devices, ...lending, onChange });
-    this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker));
+    this.agents = new GuestAgents(journal, () => this.#observer.refresh());
+    this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker), this.agents);
     this.transfers = new Transfers({
       ...{ layout, journal, volumes: options.volumes, cluster: () => options.cluster?.() },
       supervisorOf: (marker) => this.#supervisorOf(marker),
@@ -143,6 +147,7 @@ export class MicrovmDriver implements DriverPort {
       layout,
       supervisorOf: (marker) => this.#supervisorOf(marker),
       frozen: this.#frozen,
+      agents: this.agents,
       exec,
       onObserved: (vms) => this.#report(vms),
       onError: (error) => log('microvm.observeFailed', { error: String(error) }),
@@ -187,6 +192,7 @@ export class MicrovmDriver implements DriverPort {
       volumes: this.#options.volumes,
       secrets: options.secrets,
       devices: this.#devices,
+      agents: this.agents,
       frozen: this.#frozen,
       checkStateDirectory: async () => await this.#options.marks?.checkStateDirectory(this.#options.stateDir),
       builder: new VmBuilder({
@@ -327,24 +333,13 @@ export class MicrovmDriver implements DriverPort {
 
   /** Starts to watch. The first report follows. */
   start(): void {
-    void this.#closeFiles();
+    void closeOldFiles(this.#layout, this.#options.journal);
     this.#recoverGuests();
     this.#observer.start();
   }
 
   #recoverGuests(): void {
     void this.guests.recover({ paused: resumeGuest, frozen: thawGuest }, this.#options.journal);
-  }
-
-  /** Closes the files of VMs from a time when every user of the host could read them. */
-  async #closeFiles(): Promise<void> {
-    try {
-      for (const name of await this.#layout.names()) {
-        if ((await this.#layout.claim(name)).kind === 'managed') await closeVmFiles(this.#layout, name);
-      }
-    } catch (error) {
-      this.#options.journal.log('warn', 'microvm.filesNotClosed', { error: describeError(error) });
-    }
   }
 
   perform(token: number, action: DriverAction): void {

@@ -9,6 +9,8 @@ import type { Exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { readProcess, ticksMs } from '../../base/process-identity.ts';
 import { Watcher } from '../../base/watcher.ts';
+import type { GuestAgents } from '../guest-agent/guest-agents.ts';
+import { agentAnswers } from '../guest-agent/port.ts';
 import { readBuilt } from '../microvm/built-file.ts';
 import { readCdroms } from '../microvm/cdroms-file.ts';
 import type { Layout, Left } from '../microvm/layout.ts';
@@ -41,6 +43,7 @@ export interface ObserverOptions {
   readonly layout: Layout;
   readonly supervisorOf: (marker: Marker) => Supervisor;
   readonly frozen: FrozenVms;
+  readonly agents?: GuestAgents;
   /** Runs a program with the rights of the VMs' runners. */
   readonly exec: Exec;
   readonly onObserved: (vms: readonly ObservedVm[]) => void;
@@ -100,6 +103,7 @@ export class Observer {
     for (const probed of this.#probes.values()) probed.loop.stop();
     this.#probes.clear();
     this.#stalled.keep(new Set());
+    this.#options.agents?.close();
   }
 
   /** Sets which VMs to probe, and how. Replaces the previous list. */
@@ -155,7 +159,7 @@ export class Observer {
       managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
     );
     this.#stalled.keep(new Set(running.values()));
-    return found;
+    return this.#options.agents?.tend(found) ?? found;
   }
 
   async #lookAt(name: string, surveys: Surveys): Promise<ObservedVm | undefined> {
@@ -174,7 +178,7 @@ export class Observer {
       if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer)) {
         // A stop must learn soon that its guest cannot shut down.
         const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
-        if (isTended || isUrgent || !this.#stalled.executes(process.pid)) void this.#stalled.ask(process.pid);
+        if (isTended || isUrgent || !this.#stalled.executes(process.pid)) this.#askQemu(name, process.pid);
       }
       if (isTended) await supervisor.tend(name);
       // The check itself may have found that a run has ended.
@@ -238,6 +242,11 @@ export class Observer {
     const thawedAtMs = this.#options.frozen.thawedAtMs(name);
     const continuedAtMs = this.#stalled.continuedAtMs(pid);
     return continuedAtMs === undefined ? thawedAtMs : Math.max(continuedAtMs, thawedAtMs ?? 0);
+  }
+
+  /** A pause in a full pool may be over before any look has shown it. */
+  #askQemu(name: string, pid: number): void {
+    void this.#stalled.ask(pid, () => this.#options.agents?.notePause({ name, pid }, false));
   }
 
   /** The VM's registration with the dead-man's switch may have been removed along with its directory. */
@@ -308,6 +317,7 @@ export class Observer {
         const booted = await layout.readLink(name, 'booted');
         return booted === undefined ? [] : await readForwards(booted);
       },
+      agentAnswers: (timeoutMs) => agentAnswers({ name, pid }, timeoutMs),
       listens: (port) => listensOn(pid, port),
       accepted: (hostPort, clientPort) => guestAccepted(pid, hostPort, clientPort),
       run: (argv, env, timeoutMs) => {

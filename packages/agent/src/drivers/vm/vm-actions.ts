@@ -1,4 +1,4 @@
-/** The driver's actions on one VM: build, start, insert, plug, send, resume, stop, remove. Each may be repeated. */
+/** The driver's actions on one VM: build, start, insert, keys, plug, send, resume, stop, remove. Each may be repeated. */
 
 import { createHash } from 'node:crypto';
 import { emulatedOn } from '@n3x/core/model/emulation';
@@ -14,6 +14,7 @@ import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { ROOTS } from '../../nix/nix-build.ts';
 import type { VmDevices } from '../devices/vm-devices.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
+import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { readBuilt, writeBuilt } from '../microvm/built-file.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
@@ -37,6 +38,7 @@ export interface ActionContext extends MachineHost {
   readonly transfers: Transfers;
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
+  readonly agents?: Pick<GuestAgents, 'beginKeys'>;
   /** The switch of the present membership. */
   readonly fence: FenceDirectory;
   /** Rejects while the disk with the state directory is not mounted. */
@@ -75,6 +77,8 @@ export class VmActions {
         return await this.#start(action, firings);
       case 'insert':
         return await this.#insert(action);
+      case 'keys':
+        return this.#context.agents?.beginKeys(action);
       case 'plug':
         return await this.#plug(action);
       case 'send':

@@ -4,14 +4,13 @@ import type { Duplex } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { sshKeyIdentity } from '@n3x/core/model/ssh-key';
+import { keysText, sshKeyIdentity } from '@n3x/core/model/ssh-key';
 import { callerKeys } from '../../arguments/ssh-keys.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import { GUEST_STARTED_HEADER, TUNNEL_UPGRADE } from '../../client/operations.ts';
 import { throwIfRevoked } from '../../client/revocation.ts';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { keysText } from '../../output/guest-text.ts';
 import { stateText } from '../../wait/vm-verdict.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { findEither, isSet } from '../vm/vm-or-set.ts';
@@ -116,8 +115,7 @@ async function tellKeys(context: Context, { name, spec }: VmView, { identity }: 
   if (keys === undefined || identity !== undefined || context.quiet) return;
   const own = (await callerKeys(context.terminal.env)).map(sshKeyIdentity);
   if (keys.some((key) => own.includes(sshKeyIdentity(key)))) return;
-  const update =
-    'boot' in spec.source ? '' : `, or name all keys that it should accept: n3xctl vm update ${name} --ssh-key FILE`;
+  const update = `, or name all keys that it should accept: n3xctl vm update ${name} --ssh-key FILE`;
   context.note(`hint: vm ${name} accepts ${keysText(keys)}: log in with that key (-i FILE)${update}`);
 }
 

@@ -28,7 +28,11 @@ export async function rollback(
   const request = { deadline: deadlines.request, params: { name }, body };
   if ('set' in found) {
     (await import('../k3s/parts.ts')).checkRollback(found.set, body.to);
-    return await showSet(context, await context.call('rollbackSet', request), until, 'rollback');
+    const answer = await context.call('rollbackSet', request);
+    context.warn(answer.notes ?? []);
+    return await showSet(context, answer, until, 'rollback');
   }
-  await showVm(context, await context.call('rollbackVm', { ...request }), until, 'rollback');
+  const answer = await context.call('rollbackVm', request);
+  context.warn(answer.notes ?? []);
+  await showVm(context, answer, until, 'rollback');
 }

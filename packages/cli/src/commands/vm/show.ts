@@ -1,4 +1,9 @@
+import type { GuestReport } from '@n3x/core/api/guest-routes';
+import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
+import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { mayAnswer } from '@n3x/core/model/guest-agent';
+import type { Deadline } from '../../client/deadline.ts';
 import type { Context, StaleMark } from '../../context.ts';
 import { vmDetails } from '../../output/vm-text.ts';
 import { findStale } from '../stale-lookup.ts';
@@ -8,6 +13,17 @@ async function showSet(context: Context, set: SetView, mark?: StaleMark): Promis
   const { setDetails } = await import('../../output/set-text.ts');
   const text = () => setDetails(set, context.paint, Date.now());
   await context.show({ ...set, ...mark }, { names: [set.name], text, ...(mark === undefined ? {} : { mark }) });
+}
+
+/** A host that does not answer must not hide what the cluster knows about its VM. */
+async function askGuest(context: Context, vm: VmView, deadline: Deadline): Promise<GuestReport | null> {
+  if (context.quiet || !mayAnswer(vm)) return null;
+  try {
+    return (await context.call('getVmGuest', { deadline, params: { name: vm.name } })).guest;
+  } catch (error) {
+    if (!(error instanceof N3xError)) throw error;
+    return isUnknownRoute(error) ? null : { problem: { code: 'NotAsked', message: error.message } };
+  }
 }
 
 /** `vm show NAME`: a VM or a set. */
@@ -27,6 +43,7 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
   }
   const found = await findEither(context, name, deadline);
   if ('set' in found) return await showSet(context, found.set);
-  const { vm } = found;
+  const guest = await askGuest(context, found.vm, deadline);
+  const vm = { ...found.vm, ...(guest && { guest }) };
   await context.show(vm, { names: [vm.name], text: () => vmDetails(vm, context.paint, Date.now()) });
 }

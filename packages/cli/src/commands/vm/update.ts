@@ -12,7 +12,7 @@ import { userDataNotes } from '../../arguments/user-data.ts';
 import { changedSpec, keptFailover } from '../../arguments/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../arguments/vm-request.ts';
 import type { Context } from '../../context.ts';
-import { replacedDevices, uncheckedChanges, unnoticedChanges } from '../../output/guest-text.ts';
+import { replacedDevices, uncheckedChanges } from '../../output/guest-text.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { findEither, showSet, showVm } from './vm-or-set.ts';
 
@@ -73,8 +73,7 @@ async function change(
     const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
     const spec = { ...asked, ...kept };
     const tell = (notes: readonly string[] = []) => {
-      for (const note of [...privateKeyNotes(spec), ...unnoticedChanges(name, present, spec)])
-        context.note(`note: ${note}`);
+      for (const note of privateKeyNotes(spec)) context.note(`note: ${note}`);
       context.warn(replacedDevices(name, present, spec));
       context.warn(uncheckedChanges(name, 'set' in found ? `${name}-0` : name, present, spec));
       if (spec.maxLossSeconds !== undefined && present.maxLossSeconds === undefined)

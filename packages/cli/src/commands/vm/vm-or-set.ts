@@ -2,6 +2,7 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { KEYS_PENDING } from '@n3x/core/model/guest-keys';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
@@ -67,6 +68,7 @@ function doneText(change: keyof typeof DONE, { changed }: Answer, waited: boolea
 interface Answer {
   readonly changed: boolean;
   readonly index: number;
+  readonly notes?: readonly string[] | undefined;
 }
 
 /** Shows the result of a change of a VM. With `until` it waits for that first. */
@@ -76,11 +78,12 @@ export async function showVm(
   until: Deadline | undefined,
   change: keyof typeof DONE,
 ): Promise<void> {
-  const { changed, index } = answer;
+  const { changed, index, notes } = answer;
   const waits = until !== undefined && answer.vm.power === 'running';
   const vm = waits ? await waitForVm(context, { goal: 'updated', vm: answer.vm, deadline: until }) : answer.vm;
+  if (waits && vm.status.reason === KEYS_PENDING) context.warn([vm.status.message]);
   const text = () => vmLine(vm, doneText(change, answer, waits));
-  await context.show({ vm, changed, index }, { names: [vm.name], text });
+  await context.show({ vm, changed, index, ...(notes && { notes }) }, { names: [vm.name], text });
 }
 
 /** Shows the result of a change of a set. With `until` it waits for that first. */
@@ -90,8 +93,8 @@ export async function showSet(
   until: Deadline | undefined,
   change: keyof typeof DONE,
 ): Promise<void> {
-  const { changed, index } = answer;
+  const { changed, index, notes } = answer;
   const set = until === undefined ? answer.set : await waitForSet(context, answer.set, until);
   const text = () => setLine(set, doneText(change, answer, until !== undefined));
-  await context.show({ set, changed, index }, { names: [set.name], text });
+  await context.show({ set, changed, index, ...(notes && { notes }) }, { names: [set.name], text });
 }

@@ -48,6 +48,8 @@ export function purposeOf(action: DriverAction): string {
       return `${action.uid}/${action.move}`;
     case 'insert':
       return `${action.uid}/${action.cdroms.join()}`;
+    case 'keys':
+      return `${action.uid}/${action.wanted.generation}`;
     case 'plug':
       return `${action.uid}/${action.volumes.map(({ uid }) => uid).join()}`;
     case 'stop':
@@ -105,6 +107,7 @@ export class Backoff implements BackoffView {
     });
     // After a start, an earlier stop no longer matters, and the other way round.
     if (action.type === 'start') byType.delete('stop');
+    if (action.type === 'start') byType.delete('keys');
     if (action.type === 'remove' && outcome.ok) this.#attempts.delete(name);
     else this.#attempts.set(name, byType);
   }

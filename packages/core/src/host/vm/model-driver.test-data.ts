@@ -99,8 +99,9 @@ export class ModelDriver {
         delete vm.leaseLost;
         return { ok: true };
       case 'insert':
+      case 'keys':
       case 'plug':
-        throw new Error('no VM of this model has a CD-ROM or a volume');
+        throw new Error('no VM of this model has a CD-ROM, keys or a volume');
       case 'stop':
         if (vm?.managed?.uid === action.uid) {
           delete vm.process;

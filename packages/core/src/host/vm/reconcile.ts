@@ -36,6 +36,7 @@ import { deviceHold, withDevices, withLack } from './devices.ts';
 import { recentRestarts } from './ended.ts';
 import { type Gate, seenUpdating } from './gate.ts';
 import { type CpuHost, cpuHold, reportedBootState, withCpu } from './guest-cpu.ts';
+import { withKeys } from './keys.ts';
 import { withLateVolumes } from './late-volumes.ts';
 import { awaitsReturn, mayThaw, SEEN_FROZEN } from './lease-lost.ts';
 import { type LiveReport, type LiveStep, liveStep, receiverHold, targetStep } from './live.ts';
@@ -183,7 +184,7 @@ function seenWhile(
 }
 
 /** Actions that change no phase. */
-const QUIET: ReadonlySet<DriverAction['type']> = new Set(['insert', 'plug', 'send', 'resume']);
+const QUIET: ReadonlySet<DriverAction['type']> = new Set(['insert', 'keys', 'plug', 'send', 'resume']);
 
 /** Actions in progress from which on new VMs wait for their first build. Each waiting build has files, and is observed. */
 export const ACTIONS_MAX = 256;
@@ -334,7 +335,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       const plain = stepFor(vm, epoch, found, backoff, input, hold);
       const usual = withCdroms(input, vm, found, plain);
       // Nothing may hide why a guest stands still.
-      const step = found?.runState !== undefined ? plain : withLack(found, withLateVolumes(input, vm, found, usual));
+      const step = found?.runState !== undefined ? plain : withKeys(input, vm, found, withLack(found, withLateVolumes(input, vm, found, usual)));
       const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
       if (inUse !== undefined) ports.push(inUse);
       // The VM will start with other ports, so do not report a failure to the user.

@@ -84,6 +84,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(vm.stateVersion === undefined ? {} : { stateVersion: vm.stateVersion }),
     ...(vm.identity === undefined ? {} : { identity: vm.identity }),
     ...(vm.hardware === undefined ? {} : { hardware: vm.hardware }),
+    ...(vm.keyChange === undefined ? {} : { keyChange: vm.keyChange }),
     ...known,
   };
 }

@@ -108,12 +108,13 @@ function extrasOf(state: ClusterState, vm: Vm): string[] {
 }
 
 /** What the data needs: the same system, and the same kind of machine. */
-function inherited(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identity'> {
+function inherited(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identity' | 'keyChange'> {
   const { name, stateVersion, identity: { machineType } = {} } = source;
   const pins = ownPins(source) ?? [];
   return {
     clonedFrom: { name, ...(pins.length > 0 && { pins: [...pins] }) },
     ...(stateVersion && { stateVersion }),
+    ...(source.keyChange && { keyChange: { ...source.keyChange, generation: 1, restarts: 0 } }),
     ...(bootOf(source.spec.source) && { identity: { isClone: true, ...(machineType && { machineType }) } }),
   };
 }

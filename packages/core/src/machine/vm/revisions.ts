@@ -6,6 +6,7 @@ import { diskSettingsOf } from '../../model/vm-io.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { formerGrace } from './grace.ts';
+import { keyChangeTo, withPresentKeys } from './key-change.ts';
 import { agentOf } from './vouching.ts';
 
 /**
@@ -102,8 +103,10 @@ export interface NextBuild {
 }
 
 /** The VM with its new spec. The allocation is left unchanged. */
-export function withSpec(tx: Transaction, before: Vm, { spec, rebuild, restores, failure }: NextBuild): Vm {
-  const vm = { ...before, ...formerGrace(tx.state, before, spec) };
+export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
+  const { rebuild, restores, failure } = next;
+  const spec = restores === undefined ? next.spec : withPresentKeys(tx.state, before, next.spec);
+  const vm = { ...before, ...formerGrace(tx.state, before, spec), ...keyChangeTo(tx.state, before, spec) };
   const generation = vm.generation + 1;
   if (rebuild !== true && restores === undefined && !needsBuild(vm.spec, spec)) return { ...vm, spec, generation };
   const rebuilds =

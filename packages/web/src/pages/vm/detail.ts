@@ -5,6 +5,7 @@ import { standbyText } from '@n3x/cli/output/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import { mayAnswer } from '@n3x/core/model/guest-agent';
 import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { hasScreen } from '@n3x/core/model/screen';
@@ -34,6 +35,7 @@ import { Placement } from './placement.ts';
 
 const Console = onDemand<{ name: string }>('terminal', async () => (await import('./terminal.ts')).Console);
 const Screen = onDemand<{ vm: VmView; runs: boolean }>('screen', async () => (await import('./screen/view.ts')).Screen);
+const Guest = onDemand<{ name: string }>(null, async () => (await import('./guest.ts')).Guest);
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
 const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
@@ -43,14 +45,14 @@ const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.
 function reasons(vm: VmView): View {
   const { name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, standby } = vm;
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
-  const lacksDevice = status.reason === 'DeviceMissing';
+  const lacksPart = ['DeviceMissing', 'KeysPending'].includes(status.reason);
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
   return [
     status.message &&
       notice(
-        lacksDevice ? 'warn' : PHASES[phase],
+        lacksPart ? 'warn' : PHASES[phase],
         `${name} ${phase === 'failed' ? 'has' : 'is'} ${phase}`,
-        box('reason', lacksDevice ? prose(status.message) : status.message),
+        box('reason', lacksPart ? prose(status.message) : status.message),
         hasLog && link(`/vms/${name}?tab=logs&log=${log}`, `Read the ${log} log`),
       ),
     movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm)),
@@ -128,6 +130,7 @@ function overview(vm: VmView): View {
         ),
       ),
     ),
+    mayAnswer(vm) && h(Guest, { name: vm.name }),
     vm.volumes &&
       card(
         'Volumes',

@@ -1,4 +1,6 @@
 /** Probes the guest of one process until it is ready, and afterwards checks its health. */
+
+import { agentCountsAfterMs } from '@n3x/core/host/vm/agent-readiness';
 import { healthOf, healthProbe } from '@n3x/core/model/care';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { bootMs } from '../../../base/boot-clock.ts';
@@ -78,14 +80,20 @@ export class ProbeLoop {
     const { readiness } = this.#options.vm.spec;
     for (let wait = FIRST_PAUSE_MS; !signal.aborted; wait = Math.min(LONGEST_PAUSE_MS, wait * PAUSE_GROWTH)) {
       const answer = await this.#ask(readiness);
+      const byAgent = !answer.ok && (await this.#agentStandsIn());
       if (signal.aborted) return;
-      if (answer.ok) {
+      if (answer.ok || byAgent) {
         this.#become({ ready: true, unhealthy: false });
         return;
       }
       this.#said(answer.said);
       await pause(wait, signal);
     }
+  }
+
+  async #agentStandsIn(): Promise<boolean> {
+    const { vm, startedAtMs } = this.#options;
+    return bootMs() - startedAtMs >= agentCountsAfterMs(vm.spec) && (await this.#ask({ type: 'agent' })).ok;
   }
 
   async #whileItRuns(answered: boolean): Promise<void> {

@@ -25,6 +25,7 @@ async function answer(
     forwards: async () => [],
     listens: async () => true,
     accepted: async () => true,
+    agentAnswers: async () => false,
     run: (argv: readonly [string, ...string[]], env: NodeJS.ProcessEnv, timeoutMs: number) =>
       exec(argv, { env, timeoutMs }),
   };
@@ -148,6 +149,7 @@ t.test('a program of the host that has the port is not taken for the guest', asy
     forwards: async () => forwards,
     listens: (hostPort) => listensOn(owner, hostPort),
     accepted: async () => true,
+    agentAnswers: async () => false,
     run: () => t.fail('no command') as never,
   });
   const forwarded = await inlineVm('vm');
@@ -178,6 +180,7 @@ t.test('tcp: a connection counts once the guest has accepted it, not only QEMU',
     forwards: async () => [],
     listens: async () => true,
     accepted: async (hostPort) => asked.push(hostPort) > after,
+    agentAnswers: async () => false,
     run: () => t.fail('no command') as never,
   });
   const probe = { type: 'tcp', port: 80 } as const;

@@ -24,6 +24,8 @@ export interface ProbeContext {
   consoleText(): Promise<string>;
   /** The notification from the guest's systemd to its unit. */
   notified(): Promise<Answer>;
+  /** Whether the guest's agent answers in time. */
+  agentAnswers(timeoutMs: number): Promise<boolean>;
   /** The ports of the host that the running runner forwards to the guest. */
   forwards(): Promise<readonly RunnerForward[]>;
   /** Whether the VM's own process listens on a TCP port of the host. */
@@ -53,6 +55,9 @@ export async function ask(probe: Probe, vm: DriverVm, context: ProbeContext, tim
         : no(`no line of the console matches ${probe.pattern}`);
     case 'notify':
       return await context.notified();
+    case 'agent':
+      // One text for all causes, because each change is an entry of the log.
+      return (await context.agentAnswers(timeoutMs)) ? OK : no('its guest agent does not answer');
     case 'tcp':
       return await atPort(vm, context, probe, (end) => staysOpen(end, timeoutMs, context));
     case 'http':

@@ -25,7 +25,7 @@ interface Finding {
 }
 
 /** Tells a guest that was paused for lack of disk space to continue. Returns what is still wrong. */
-async function examine(pid: number, signal: AbortSignal): Promise<Finding> {
+async function examine(pid: number, signal: AbortSignal, onContinued?: () => void): Promise<Finding> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return {};
   using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_MS, TURN_MS);
@@ -34,6 +34,7 @@ async function examine(pid: number, signal: AbortSignal): Promise<Finding> {
     await qmp.execute('cont');
     await sleep(RETRY_MS);
     runState = await qmp.runState();
+    if (runState === 'running') onContinued?.();
   }
   // A snapshot keeps the socket during its pause. So this one is from an earlier n3xd, and is about to be undone.
   if (runState === 'paused' && (await exists(pathOf(pid, noteFile('paused'))))) return {};
@@ -81,13 +82,13 @@ export class StalledGuests {
   }
 
   /** Asks QEMU, and lets the guest continue if its disk has room. Never rejects, and does nothing while an answer is awaited. */
-  async ask(pid: number): Promise<void> {
+  async ask(pid: number, onContinued?: () => void): Promise<void> {
     if (this.#asking.has(pid)) return;
     const asking = new AbortController();
     this.#asking.set(pid, asking);
     const was = this.#found.get(pid);
     // If another client holds the control socket, or the process has ended, the next attempt will tell.
-    const is = await examine(pid, asking.signal).catch(() => undefined);
+    const is = await examine(pid, asking.signal, onContinued).catch(() => undefined);
     this.#asking.delete(pid);
     if (is === undefined) return;
     const hasContinued = was?.runState !== undefined && is.runState === undefined;

@@ -1,13 +1,16 @@
 /**
- * Asks a guest to shut down, through its runner's own script. This handles three traps of real runners and guests. Some
+ * Asks a guest to shut down, through its agent and its runner's own script.
+ *
+ * This handles three traps of real runners and guests. Some
  * scripts wait for their standard input to end (microvm.nix before its pull request 578), so it stays open. Some wait
  * for the process in `MAINPID`, which only systemd would set. A guest that is still booting misses its power button, so
  * the request is repeated.
  */
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { childEnvironment, type Exec } from '../../../base/exec.ts';
 import { exists } from '../../../base/files.ts';
 import { pause } from '../../../base/waiting.ts';
+import { shutDownByAgent } from '../../guest-agent/shutdown.ts';
 
 /**
  * Time in ms between two requests, at first and at most. The gap is large enough that no guest takes a repeat for a
@@ -16,6 +19,8 @@ import { pause } from '../../../base/waiting.ts';
 const FIRST_REPEAT_MS = 3000;
 const LONGEST_REPEAT_MS = 15_000;
 const REPEAT_GROWTH = 1.5;
+/** Longest time in ms for each of the agent's two answers. The power button waits for them. */
+const AGENT_MS = 2000;
 
 /**
  * Runs the runner's shutdown script repeatedly until `timeoutMs` have passed. Returns a function that stops this.
@@ -57,7 +62,11 @@ async function repeat(
 ): Promise<void> {
   const { directory, pid, timeoutMs, signal } = options;
   const deadline = performance.now() + timeoutMs;
+  const guest = { name: basename(directory), pid };
+  let hasAgentAgreed = false;
   for (let every = FIRST_REPEAT_MS; !signal.aborted; every = Math.min(LONGEST_REPEAT_MS, every * REPEAT_GROWTH)) {
+    if (!hasAgentAgreed) hasAgentAgreed = await shutDownByAgent(guest, Math.min(AGENT_MS, timeoutMs / 8));
+    if (signal.aborted) return;
     const next = performance.now() + every;
     // A script that still waits is ended before the next one. Some hypervisors listen to only one client.
     await exec([script], {

@@ -1,0 +1,107 @@
+/** One connection to qemu-ga. Whoever is root in the guest can send anything on it. */
+import type { Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { GuestReport } from '@n3x/core/api/guest-routes';
+import { backoffDelay } from '@n3x/core/base/backoff';
+import { LineSocket } from '../qmp/line-socket.ts';
+import { CommandRefused, request } from '../qmp/request.ts';
+import { COMMANDS, type CommandName, type Given, guestText, type Result } from './commands.ts';
+
+/** Default time in ms for one answer. */
+export const ANSWER_MS = 15_000;
+/** What a guest may send on one connection. */
+const BYTES_MAX = 1_048_576;
+const LINES_MAX = 1000;
+/** This byte makes the agent drop the half request of an earlier client. */
+const RESET = Buffer.from([0xff]);
+
+type Code = Exclude<NonNullable<GuestReport['problem']>['code'], 'NotAsked'>;
+
+const MESSAGES: Readonly<Record<Code, string>> = {
+  NoPort: 'its runner has no port for qemu-ga',
+  NoAgent: 'qemu-ga does not run in the guest: install and start qemu-guest-agent there',
+  Busy: 'qemu-ga is busy, for example with a snapshot: try again',
+  Paused: 'the guest is paused',
+  NoAnswer: 'qemu-ga in the guest does not answer: if the guest works, restart qemu-guest-agent there',
+  BadAnswer: 'qemu-ga in the guest sends too much, or no valid answer: restart qemu-guest-agent there',
+};
+
+/** The agent cannot be used now. */
+export class AgentFailure extends Error {
+  readonly code: Code;
+
+  constructor(code: Code, cause?: unknown) {
+    super(MESSAGES[code], { cause });
+    this.code = code;
+  }
+}
+
+/** Undefined if the agent refuses: it is too old for the command, has it blocked, or the guest is frozen. */
+export async function unlessRefused<T>(answer: Promise<T>): Promise<T | undefined> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (error instanceof CommandRefused) return undefined;
+    throw error;
+  }
+}
+
+type Call<Name extends CommandName> =
+  Given<Name> extends undefined ? [given?: undefined, timeoutMs?: number] : [given: Given<Name>, timeoutMs?: number];
+
+/** A connection, for one call at a time. Calls reject with {@link AgentFailure} or `CommandRefused`. */
+export class GuestAgent {
+  readonly lines: LineSocket;
+  #isFlooded = false;
+
+  constructor(socket: Socket) {
+    this.lines = new LineSocket(socket);
+    let lineCount = 0;
+    socket.on('data', (chunk: string) => {
+      lineCount += chunk.split('\n', LINES_MAX + 2).length - 1;
+      this.#isFlooded = socket.bytesRead > BYTES_MAX || lineCount > LINES_MAX;
+      if (this.#isFlooded) socket.destroy();
+    });
+  }
+
+  /** Resolves once the agent has answered. A frozen guest does so too, and logs nothing for it. */
+  async greet(timeoutMs: number): Promise<void> {
+    this.lines.socket.write(RESET);
+    await unlessRefused(this.execute('guest-sync', { id: 1 }, timeoutMs));
+  }
+
+  async execute<Name extends CommandName>(name: Name, ...[given, timeoutMs]: Call<Name>): Promise<Result<Name>> {
+    const answer = await request(this.lines, name, timeoutMs ?? ANSWER_MS, given).catch((error: unknown) => {
+      if (error instanceof CommandRefused) throw error;
+      throw new AgentFailure(this.#isFlooded || error instanceof SyntaxError ? 'BadAnswer' : 'NoAnswer');
+    });
+    const result = COMMANDS[name].result.safeParse(answer);
+    if (result.success) return result.data;
+    throw new AgentFailure('BadAnswer');
+  }
+
+  /** The first 64 KiB of a file. */
+  async read(path: string): Promise<string> {
+    const handle = await this.execute('guest-file-open', { path });
+    try {
+      return (await this.execute('guest-file-read', { handle, count: 65_536 }))['buf-b64'];
+    } finally {
+      await this.execute('guest-file-close', { handle });
+    }
+  }
+
+  /** Starts a shell script as root, and returns its pid. */
+  async start(script: string): Promise<number> {
+    const input = Buffer.from(script).toString('base64');
+    return (await this.execute('guest-exec', { path: '/bin/sh', 'input-data': input, 'capture-output': true })).pid;
+  }
+
+  /** Waits for a script as long as the connection lasts. Returns its exit code, if it has one, and its last error. */
+  async ended(pid: number): Promise<{ code: number | undefined; said: string }> {
+    for (let looks = 1; ; looks += 1) {
+      await sleep(backoffDelay(looks, [20, 500]));
+      const { exited, exitcode, 'err-data': errors = '' } = await this.execute('guest-exec-status', { pid });
+      if (exited) return { code: exitcode, said: guestText(errors.slice(errors.trimEnd().lastIndexOf('\n') + 1)) };
+    }
+  }
+}

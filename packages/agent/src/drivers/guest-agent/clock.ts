@@ -1,0 +1,43 @@
+/** Sets the clock of a guest, which stands still while QEMU pauses it. */
+import { type GuestAgent, unlessRefused } from './client.ts';
+
+/** A smaller difference in ms is left alone. */
+const TOLERANCE_MS = 50;
+/** A reading with a larger error in ms does not show that a clock is right. */
+const ERROR_MAX_MS = 100;
+const READINGS = 3;
+/** On a busy host, the time may be outdated when it arrives. */
+const CORRECTIONS = 3;
+
+/** The guest's clock minus the host's, and by how much that may be wrong. It takes the quickest of a few readings. */
+export async function readClock(agent: GuestAgent): Promise<{ offsetMs: number; errorMs: number }> {
+  let best = { offsetMs: 0, errorMs: Number.POSITIVE_INFINITY };
+  for (let count = 0; count < READINGS; count += 1) {
+    const began = performance.now();
+    const guestMs = (await agent.execute('guest-get-time')) / 1e6;
+    const errorMs = (performance.now() - began) / 2;
+    if (errorMs < best.errorMs) best = { offsetMs: guestMs + errorMs - Date.now(), errorMs };
+  }
+  return best;
+}
+
+/** Brings the guest's clock to the host's. Resolves only after a reading has shown that. */
+export async function setClock(agent: GuestAgent): Promise<void> {
+  let wasRefused = false;
+  for (let count = 0; ; count += 1) {
+    const { offsetMs, errorMs } = await readClock(agent);
+    if (Math.abs(offsetMs) <= TOLERANCE_MS + errorMs) {
+      if (errorMs <= ERROR_MAX_MS) return;
+      throw new Error('the guest answers too slowly to compare its clock');
+    }
+    if (count === CORRECTIONS) throw new Error(`its clock still differs by ${Math.round(offsetMs)} ms`);
+    // Without hwclock, new agents set the clock and report an error. Older ones do nothing, so GNU's date must.
+    if (wasRefused) {
+      await agent.ended(await agent.start(`date -s '${(-offsetMs / 1000).toFixed(3)} seconds'`));
+      wasRefused = false;
+    } else {
+      const time = Math.round(Date.now() + errorMs) * 1e6;
+      wasRefused = (await unlessRefused(agent.execute('guest-set-time', { time }))) === undefined;
+    }
+  }
+}

@@ -1,0 +1,164 @@
+/** The work of a host with the agents of its guests. It runs in the background, so no action and no look waits for a guest. */
+import type { GuestReport } from '@n3x/core/api/guest-routes';
+import { backoffDelay } from '@n3x/core/base/backoff';
+import { describeError } from '@n3x/core/base/errors';
+import type { Keyed } from '@n3x/core/model/guest-keys';
+import type { DriverAction, ObservedKeys, ObservedVm } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { isUnderWay } from '@n3x/core/ports/live';
+import { AgentFailure } from './client.ts';
+import { setClock } from './clock.ts';
+import { setKeys } from './keys.ts';
+import { findOpenPort, type GuestProcess, leaveAgent, withAgent } from './port.ts';
+import { askGuest } from './report.ts';
+
+/** Time in ms for one attempt at a clock. The attempts together outlast the longest freeze of file systems. */
+const CLOCK_MS = 15_000;
+const CLOCK_ATTEMPTS = 8;
+/** Time in ms between two looks for an agent, while keys wait for one. */
+const PORT_LOOK_MS = 15_000;
+
+/** What is known about one process. Times are those of `performance.now()`. */
+interface Guest extends GuestProcess {
+  uid?: string;
+  /** Set from a pause until its clock is right. */
+  clock?: { attempts: number; dueMs: number } | undefined;
+  isSettingClock?: boolean;
+  hasClockWarning?: boolean;
+  keys?: ObservedKeys;
+  keysProblem?: string | undefined;
+  isSettingKeys?: boolean;
+  portLookMs?: number;
+  /** The report in progress, and the generation of the keys that it judges. */
+  report?: { generation: number | undefined; answer: Promise<GuestReport> } | undefined;
+}
+
+function codeOf(error: unknown): AgentFailure['code'] | undefined {
+  return error instanceof AgentFailure ? error.code : undefined;
+}
+
+/** The agents of a host's guests. */
+export class GuestAgents {
+  readonly #guests = new Map<string, Guest>();
+  readonly #journal: Pick<JournalPort, 'log'>;
+  readonly #onChange: () => void;
+
+  /** `onChange` asks for a new look at the host. */
+  constructor(journal: Pick<JournalPort, 'log'>, onChange: () => void) {
+    this.#journal = journal;
+    this.#onChange = onChange;
+  }
+
+  /** Takes each look at the host, begins the work that is due, and adds what is known about keys. */
+  tend(vms: readonly ObservedVm[]): ObservedVm[] {
+    const running = new Set(vms.map(({ process }) => process?.pid));
+    for (const guest of this.#guests.values()) if (!running.has(guest.pid)) this.#forget(guest);
+    return vms.map((vm) => {
+      if (vm.process === undefined || vm.managed === undefined) return vm;
+      const guest = this.#of({ name: vm.name, pid: vm.process.pid });
+      guest.uid = vm.managed.uid;
+      if (vm.frozen === true || vm.runState !== undefined || isUnderWay(vm.transfer)) this.notePause(guest, true);
+      else if (guest.clock !== undefined) void this.#setClock(guest);
+      else if (guest.keys?.state === 'noAgent') void this.#lookForAgent(guest);
+      return guest.keys === undefined ? vm : { ...vm, keys: guest.keys };
+    });
+  }
+
+  /** A pause begins or has ended. The beginning counts too, because a guard may end a pause without n3xd. */
+  notePause(process: GuestProcess, isPaused: boolean): void {
+    const guest = this.#of(process);
+    guest.clock = { attempts: 0, dueMs: 0 };
+    if (!isPaused) void this.#setClock(guest);
+  }
+
+  /** The action `keys`. While a script runs, it does nothing, and the loop asks again. */
+  beginKeys({ name, uid, wanted }: Extract<DriverAction, { type: 'keys' }>): void {
+    const guest = this.#guests.get(name);
+    if (guest?.uid !== uid || guest.isSettingKeys) return;
+    const { generation } = wanted;
+    // A retry keeps the last result, so that the VM's status does not change with each attempt.
+    if (guest.keys?.generation !== generation) guest.keys = { generation, state: 'asked' };
+    guest.isSettingKeys = true;
+    const end = (state: ObservedKeys['state'], problem?: string): void => {
+      guest.keys = { generation, state };
+      guest.keysProblem = problem;
+      guest.isSettingKeys = false;
+      this.#onChange();
+    };
+    setKeys(guest, uid, wanted).then(
+      () => end('confirmed'),
+      (error: unknown) => (codeOf(error) === 'NoAgent' ? end('noAgent') : end('failed', describeError(error))),
+    );
+  }
+
+  /** What the guest of a VM says; null without a process. Requests at the same time share one answer. Never rejects. */
+  async report(vm: Keyed & { readonly name: string; readonly uid: string }): Promise<GuestReport | null> {
+    const guest = this.#guests.get(vm.name);
+    if (guest?.uid !== vm.uid) return null;
+    const keys = () => ({
+      isConfirmed: guest.keys?.state === 'confirmed' && guest.keys.generation === vm.keyChange?.generation,
+      problem: guest.keys?.state === 'failed' ? guest.keysProblem : undefined,
+    });
+    const generation = vm.keyChange?.generation;
+    if (guest.report === undefined || guest.report.generation !== generation) {
+      const answer = askGuest(guest, vm, keys).finally(() => {
+        guest.report = undefined;
+      });
+      guest.report = { generation, answer };
+    }
+    return await guest.report.answer;
+  }
+
+  /** Ends all work. */
+  close(): void {
+    for (const guest of this.#guests.values()) this.#forget(guest);
+  }
+
+  #of({ name, pid }: GuestProcess): Guest {
+    const known = this.#guests.get(name);
+    const guest = known?.pid === pid ? known : { name, pid };
+    this.#guests.set(name, guest);
+    return guest;
+  }
+
+  #forget(guest: Guest): void {
+    this.#guests.delete(guest.name);
+    guest.clock = undefined;
+    leaveAgent(guest.pid);
+  }
+
+  async #lookForAgent(guest: Guest): Promise<void> {
+    if (performance.now() < (guest.portLookMs ?? 0)) return;
+    guest.portLookMs = performance.now() + PORT_LOOK_MS;
+    const port = await findOpenPort(guest.pid).catch(() => undefined);
+    if (port === undefined || guest.keys?.state !== 'noAgent') return;
+    guest.keys = { ...guest.keys, state: 'failed' };
+    this.#onChange();
+  }
+
+  async #setClock(guest: Guest): Promise<void> {
+    const { clock } = guest;
+    if (clock === undefined || guest.isSettingClock || performance.now() < clock.dueMs) return;
+    guest.isSettingClock = true;
+    const isOver = await withAgent(guest, CLOCK_MS, setClock).then(
+      () => true,
+      (error: unknown) => this.#givesUp(guest, ++clock.attempts, error),
+    );
+    guest.isSettingClock = false;
+    clock.dueMs = performance.now() + backoffDelay(clock.attempts);
+    // Another pause has come meanwhile.
+    if (guest.clock !== clock) void this.#setClock(guest);
+    else if (isOver) guest.clock = undefined;
+  }
+
+  #givesUp(guest: Guest, attempts: number, error: unknown): boolean {
+    const code = codeOf(error);
+    // Just after a live move, QEMU may not have opened the port yet.
+    if (code === 'NoPort' || (code === 'NoAgent' && attempts > 1)) return true;
+    if (code === 'Paused' || attempts < CLOCK_ATTEMPTS) return false;
+    if (!guest.hasClockWarning)
+      this.#journal.log('warn', 'microvm.clockNotSet', { vm: guest.name, message: describeError(error) });
+    guest.hasClockWarning = true;
+    return true;
+  }
+}

@@ -1,0 +1,74 @@
+/** Sets and reads the ssh keys of a guest through its agent. */
+import { createHash } from 'node:crypto';
+import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
+import { keysWithout, type WantedKeys } from '@n3x/core/model/guest-keys';
+import { keysText, SSH_KEY } from '@n3x/core/model/ssh-key';
+import { KEYS_TOO_EARLY, keysScript } from '@n3x/core/runner/seed-keys';
+import { type GuestAgent, unlessRefused } from './client.ts';
+import { guestText, ITEMS_MAX } from './commands.ts';
+import { type GuestProcess, withAgent } from './port.ts';
+
+/** Time in ms for the script to start, and to end. */
+const START_MS = 15_000;
+const SCRIPT_MS = 60_000;
+
+/** Resolves once the guest has confirmed the keys. The agent's own commands for keys know no other account, and keep no record. */
+export async function setKeys(guest: GuestProcess, uid: string, wanted: WantedKeys): Promise<void> {
+  // Two turns, so that a freeze between them does not start a second script.
+  const pid = await withAgent(guest, START_MS, (agent) => agent.start(keysScript(uid, wanted)));
+  const { code, said } = await withAgent(guest, SCRIPT_MS, (agent) => agent.ended(pid));
+  if (code === KEYS_TOO_EARLY) throw new Error('cloud-init has not finished');
+  if (code !== 0) throw new Error(said || 'the script for the keys has failed');
+}
+
+/** The key in a line of authorized_keys, without its options. */
+function keyIn(line: string): string[] {
+  const words = line.trim().split(/\s+/, 64);
+  const at = words.findIndex((word, index) => SSH_KEY.test(`${word} ${words[index + 1]}`));
+  if (at < 0 || words[0]?.startsWith('#')) return [];
+  return [`${words[at]} ${words[at + 1]} ${guestText(words.slice(at + 2).join(' '))}`.trim()];
+}
+
+/** Undefined if the agent does not tell them. Agents before 5.2 can only read the file, and NixOS has a second one. */
+export async function readRootKeys(agent: GuestAgent, isNixos: boolean): Promise<string[] | undefined> {
+  const linesOf = async (path: string) => (await unlessRefused(agent.read(path)))?.split('\n', ITEMS_MAX);
+  const listed = await unlessRefused(agent.execute('guest-ssh-get-authorized-keys', { username: 'root' }));
+  const own = listed?.keys ?? (await linesOf('/root/.ssh/authorized_keys'));
+  const declared = isNixos ? await linesOf('/etc/ssh/authorized_keys.d/root') : undefined;
+  return (own ?? declared) && [...(own ?? []), ...(declared ?? [])].flatMap(keyIn);
+}
+
+/** Keys as a report has them. The fingerprint is that of `ssh-keygen -l`. */
+export function shownKeys(found: readonly string[], { keys }: WantedKeys): GuestReport['rootKeys'] {
+  return found.slice(0, GUEST_LIST_MAX).map((key) => {
+    const [, , blob = '', comment = ''] = SSH_KEY.exec(key) ?? [];
+    const digest = createHash('sha256').update(blob, 'base64').digest('base64').replace(/=+$/, '');
+    return { fingerprint: `SHA256:${digest}`, comment, isInSpec: keysWithout([key], keys).length === 0 };
+  });
+}
+
+/** The last attempt of {@link setKeys} at the wanted keys. */
+export interface KeysResult {
+  readonly isConfirmed: boolean;
+  readonly problem?: string | undefined;
+}
+
+function doubtOf(wanted: WantedKeys, ofRoot: readonly string[] | undefined, isSet: boolean): string | undefined {
+  if (ofRoot === undefined) return isSet ? undefined : 'no agent tells its keys';
+  const kept = keysWithout(wanted.removed, keysWithout(wanted.removed, ofRoot));
+  if (kept.length > 0) return `root still accepts ${keysText(kept)}`;
+  const lacking = keysWithout(wanted.keys, ofRoot);
+  if (lacking.length > 0) return `root lacks ${keysText(lacking)}`;
+  return isSet || wanted.removed.length === 0 ? undefined : 'root has them, but a removed key may open another account';
+}
+
+/** Whether the guest has the wanted keys, by its own word. */
+export function judgeLogin(
+  wanted: WantedKeys,
+  ofRoot: readonly string[] | undefined,
+  last: KeysResult,
+): GuestReport['login'] {
+  const why = [doubtOf(wanted, ofRoot, last.isConfirmed), last.problem].filter(Boolean).join('; ');
+  if (why === '') return { isConfirmed: true, message: 'confirmed by the guest' };
+  return { isConfirmed: false, message: guestText(`not confirmed by the guest: ${why}`) };
+}

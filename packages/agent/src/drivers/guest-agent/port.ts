@@ -1,0 +1,138 @@
+/** The serial port of a guest's agent. It serves one client, so all users in n3xd take turns here. */
+import { AGENT_PORT } from '@n3x/core/guest/volume-care';
+import { KeyedQueue } from '../../base/keyed-queue.ts';
+import { connectOwned } from '../microvm/owned-socket.ts';
+import { controlSocket, pathOf, valuesOf } from '../qmp/process-arguments.ts';
+import { Qmp } from '../qmp/qmp.ts';
+import { AgentFailure, GuestAgent } from './client.ts';
+
+/** The port of the flakes that n3x writes, and the usual one. */
+const PORTS = [AGENT_PORT, 'org.qemu.guest_agent.0'];
+/** Time in ms for QEMU to say whether the port is open. */
+const QEMU_MS = 1000;
+
+/** The process of a VM. */
+export interface GuestProcess {
+  readonly name: string;
+  readonly pid: number;
+}
+
+type Work<T> = (agent: GuestAgent) => Promise<T>;
+
+/** A user of a port, waiting or at work. */
+interface Turn {
+  readonly pid: number;
+  readonly givesWay: boolean;
+  readonly abort: AbortController;
+  hasAnswer: boolean;
+}
+
+const queue = new KeyedQueue();
+const turns = new Set<Turn>();
+const GAVE_WAY = new AgentFailure('Busy');
+
+/** The value of `key` in an option of QEMU, such as `socket,id=a,path=b`. */
+function optionOf(option: string | undefined, key: string): string | undefined {
+  return option
+    ?.split(',')
+    .find((part) => part.startsWith(`${key}=`))
+    ?.slice(key.length + 1);
+}
+
+async function askQemu(pid: number, chardev: string): Promise<'NoAgent' | 'Paused' | undefined> {
+  const path = await controlSocket(pid);
+  if (path === undefined) return undefined;
+  using qmp = await Qmp.open(path, QEMU_MS);
+  const port = (await qmp.execute('query-chardev')).find(({ label }) => label === chardev);
+  if (port?.['frontend-open'] === false) return 'NoAgent';
+  return (await qmp.execute('query-status')).running ? undefined : 'Paused';
+}
+
+/** The socket of the port. Rejects at once with an `AgentFailure` if QEMU knows that no answer can come. */
+export async function findOpenPort(pid: number): Promise<string> {
+  const devices = await valuesOf(pid, '-device');
+  const [device] = PORTS.flatMap((name) => devices.filter((one) => optionOf(one, 'name') === name));
+  const id = optionOf(device, 'chardev');
+  const chardev = (await valuesOf(pid, '-chardev')).find((one) => optionOf(one, 'id') === id);
+  const path = optionOf(chardev, 'path');
+  if (id === undefined || path === undefined) throw new AgentFailure('NoPort');
+  // While QEMU serves another client, only the agent itself can tell.
+  const obstacle = await askQemu(pid, id).catch(() => undefined);
+  if (obstacle !== undefined) throw new AgentFailure(obstacle);
+  return pathOf(pid, path);
+}
+
+/** Runs `work` in its turn. An abort ends the turn at once, whatever it waits for. */
+async function take<T>({ name, pid }: GuestProcess, turn: Turn, greetMs: number, work: Work<T>): Promise<T> {
+  const { signal } = turn.abort;
+  const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+  const use = async (): Promise<T> => {
+    signal.throwIfAborted();
+    const path = await findOpenPort(pid);
+    const socket = await connectOwned(name, path, pid).catch((cause: unknown) => {
+      throw new AgentFailure('NoAnswer', cause);
+    });
+    try {
+      signal.throwIfAborted();
+      signal.addEventListener('abort', () => socket.destroy());
+      const agent = new GuestAgent(socket);
+      await agent.greet(greetMs);
+      turn.hasAnswer = true;
+      return await work(agent);
+    } finally {
+      socket.destroy();
+    }
+  };
+  turns.add(turn);
+  try {
+    return await Promise.race([aborted, queue.run(String(pid), () => Promise.race([aborted, use()]))]);
+  } finally {
+    turns.delete(turn);
+  }
+}
+
+/**
+ * Runs `work` with the agent, and rejects with an `AgentFailure` after `limitMs` in all. It gives way to
+ * {@link withAgentNow} and then begins again, so `work` must be safe to repeat.
+ */
+export async function withAgent<T>(guest: GuestProcess, limitMs: number, work: Work<T>): Promise<T> {
+  const deadline = performance.now() + limitMs;
+  for (;;) {
+    const turn: Turn = { pid: guest.pid, givesWay: true, abort: new AbortController(), hasAnswer: false };
+    const giveUp = (): void => {
+      const servesOther = [...turns].some((one) => one !== turn && one.pid === turn.pid && one.hasAnswer);
+      turn.abort.abort(new AgentFailure(servesOther ? 'Busy' : 'NoAnswer'));
+    };
+    const timer = setTimeout(giveUp, Math.max(0, deadline - performance.now()));
+    try {
+      return await take(guest, turn, limitMs, work);
+    } catch (error) {
+      if (error !== GAVE_WAY) throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+/** Takes the port from all other work, for a freeze or a shutdown. `greetMs` limits the agent's first answer. */
+export function withAgentNow<T>(guest: GuestProcess, greetMs: number, work: Work<T>): Promise<T> {
+  for (const { pid, givesWay, abort } of turns) if (pid === guest.pid && givesWay) abort.abort(GAVE_WAY);
+  return take(
+    guest,
+    { pid: guest.pid, givesWay: false, abort: new AbortController(), hasAnswer: false },
+    greetMs,
+    work,
+  );
+}
+
+/** Whether the agent answers in time. An answer to other work counts, so a long snapshot makes no guest unhealthy. */
+export function agentAnswers(guest: GuestProcess, limitMs: number): Promise<boolean> {
+  return withAgent(guest, limitMs, async () => true).catch(
+    (error: unknown) => error instanceof AgentFailure && error.code === 'Busy',
+  );
+}
+
+/** Ends the work that {@link withAgent} does for a process. */
+export function leaveAgent(pid: number): void {
+  for (const turn of turns) if (turn.pid === pid && turn.givesWay) turn.abort.abort(new AgentFailure('NoAnswer'));
+}

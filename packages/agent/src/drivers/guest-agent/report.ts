@@ -1,0 +1,66 @@
+/** Asks a guest about itself, for people to read. */
+import { isIP } from 'node:net';
+import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
+import { type Keyed, wantedKeys } from '@n3x/core/model/guest-keys';
+import { bootOf } from '@n3x/core/model/vm';
+import { AgentFailure, type GuestAgent, unlessRefused } from './client.ts';
+import { readClock } from './clock.ts';
+import { judgeLogin, type KeysResult, readRootKeys, shownKeys } from './keys.ts';
+import { memoryByAgent, memoryByBalloon } from './memory.ts';
+import { type GuestProcess, withAgent } from './port.ts';
+
+/** Time in ms that a guest has for all answers. */
+export const REPORT_MS = 4000;
+
+const LOCAL_ADDRESS = /^(?:127\.|169\.254\.|::1$|fe80:)/i;
+/** These are always full. */
+const READ_ONLY_TYPES = ['squashfs', 'erofs', 'iso9660', 'udf', 'cdfs'];
+
+async function readAddresses(agent: GuestAgent): Promise<GuestReport['addresses']> {
+  return (await agent.execute('guest-network-get-interfaces'))
+    .flatMap(({ name, 'ip-addresses': all = [] }) =>
+      all.map((one) => ({ link: name, address: one['ip-address'], prefix: one.prefix })),
+    )
+    .filter(({ address }) => isIP(address) !== 0 && !LOCAL_ADDRESS.test(address))
+    .slice(0, GUEST_LIST_MAX);
+}
+
+async function readFileSystems(agent: GuestAgent): Promise<GuestReport['fileSystems']> {
+  return (await agent.execute('guest-get-fsinfo'))
+    .flatMap(({ mountpoint: mountPoint, type, 'total-bytes': totalBytes, 'used-bytes': used }) => {
+      if (totalBytes === undefined || used === undefined || READ_ONLY_TYPES.includes(type.toLowerCase())) return [];
+      return { mountPoint, type, totalBytes, freeBytes: Math.max(0, totalBytes - used) };
+    })
+    .sort((a, b) => a.mountPoint.length - b.mountPoint.length)
+    .slice(0, GUEST_LIST_MAX);
+}
+
+/** Never rejects. After a failure, the report has the problem and the answers before it. */
+export async function askGuest(guest: GuestProcess, vm: Keyed, keys: () => KeysResult): Promise<GuestReport> {
+  const deadline = performance.now() + REPORT_MS;
+  const hasOwnSystem = bootOf(vm.spec.source) !== undefined;
+  const report: GuestReport = { memory: await memoryByBalloon(guest.pid).catch(() => undefined) };
+  let ofRoot: string[] | undefined;
+  await withAgent(guest, deadline - performance.now(), async (agent) => {
+    report.agentVersion = (await unlessRefused(agent.execute('guest-info')))?.version;
+    if ((await unlessRefused(agent.execute('guest-fsfreeze-status'))) === 'frozen') throw new AgentFailure('Busy');
+    const os = await unlessRefused(agent.execute('guest-get-osinfo'));
+    report.system = os?.['pretty-name'];
+    report.kernel = os?.['kernel-release'];
+    report.hostName = (await unlessRefused(agent.execute('guest-get-host-name')))?.['host-name'];
+    report.addresses = await unlessRefused(readAddresses(agent));
+    const clock = await unlessRefused(readClock(agent));
+    report.clockOffsetMs = clock && Math.round(clock.offsetMs);
+    report.memory ??= await unlessRefused(memoryByAgent(agent));
+    // These come last, because they wait for the guest's disks.
+    ofRoot = await readRootKeys(agent, !hasOwnSystem);
+    report.fileSystems = await unlessRefused(readFileSystems(agent));
+  }).catch((error: unknown) => {
+    const { code, message } = error instanceof AgentFailure ? error : new AgentFailure('NoAnswer');
+    report.problem = { code, message };
+  });
+  const wanted = wantedKeys(vm);
+  report.rootKeys = ofRoot && shownKeys(ofRoot, wanted);
+  if (hasOwnSystem && wanted.keys.length + wanted.removed.length > 0) report.login = judgeLogin(wanted, ofRoot, keys());
+  return report;
+}

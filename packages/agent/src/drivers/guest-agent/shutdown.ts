@@ -1,0 +1,16 @@
+/** Asks a guest to shut down through its agent. That also works where a desktop or a setting catches the power button. */
+import { AgentFailure } from './client.ts';
+import { type GuestProcess, withAgentNow } from './port.ts';
+
+/**
+ * Returns whether the agent took the request. It has `waitMs` for its first answer, and the same time to refuse. Never
+ * rejects: the power button follows in any case.
+ */
+export function shutDownByAgent(guest: GuestProcess, waitMs: number): Promise<boolean> {
+  return withAgentNow(guest, waitMs, (agent) =>
+    agent.execute('guest-shutdown', undefined, waitMs).then(
+      () => true,
+      (error: unknown) => error instanceof AgentFailure && error.code === 'NoAnswer',
+    ),
+  ).catch(() => false);
+}

@@ -1,0 +1,90 @@
+/** Freezes the file systems of a guest through its agent. */
+import { describeError } from '@n3x/core/base/errors';
+import { ANSWER_MS, type GuestAgent } from '../guest-agent/client.ts';
+import { withAgentNow } from '../guest-agent/port.ts';
+import { commandText } from '../qmp/request.ts';
+import type { RunningGuest } from './running-guests.ts';
+import { startGuard } from './undo-guard.ts';
+
+/** Longest freeze in ms. The timer inside a guest that n3x configures is longer. */
+export const FREEZE_LIMIT_MS = 50_000;
+/** Time in ms for the first answer. The agent may first have to finish a command of the work that gave way. */
+const GREET_MS = 10_000;
+const THAW = 'guest-fsfreeze-thaw';
+const UNDO = { request: commandText(THAW, 'n3x-undo'), answer: 'n3x-undo' };
+
+/** How a freeze went. */
+export interface Freeze {
+  readonly frozenMs: number;
+  /** Why the file systems were not frozen all the time. */
+  readonly problem?: string;
+}
+
+/** Runs `work` with the agent, after it has thawed what an earlier attempt left frozen. */
+async function withThawed<T>(guest: RunningGuest, work: (agent: GuestAgent) => Promise<T>): Promise<T> {
+  if (guest.hypervisor !== 'qemu')
+    throw new Error(`n3x reaches a guest agent only on qemu, not on ${guest.hypervisor}`);
+  return await withAgentNow(guest, GREET_MS, async (agent) => {
+    if ((await agent.execute('guest-fsfreeze-status')) === 'frozen') await agent.execute(THAW);
+    return await work(agent);
+  });
+}
+
+/** Rejects before `work` if the guest does not freeze. */
+async function freezeFor(
+  guest: RunningGuest,
+  agent: GuestAgent,
+  work: () => Promise<void>,
+  limitMs: number,
+): Promise<Freeze> {
+  await guest.note('frozen', true);
+  const guard = await startGuard(agent.lines, UNDO, limitMs);
+  const began = performance.now();
+  const frozen = await agent
+    .execute('guest-fsfreeze-freeze', undefined, Math.min(ANSWER_MS, limitMs))
+    .catch((error: unknown) => {
+      // A freeze that is late still happens. The guard's request follows it.
+      guard.end(false);
+      throw new Error(`the guest did not freeze (${describeError(error)})`);
+    });
+  let thawed: number | undefined;
+  let wasInTime = false;
+  try {
+    if (frozen <= 0) throw new Error('the guest has no file system that can be frozen');
+    await work();
+    wasInTime = guard.isWaiting();
+  } finally {
+    thawed = await agent.execute(THAW).catch(() => undefined);
+    guard.end(thawed !== undefined);
+    if (thawed !== undefined) await guest.note('frozen', false);
+  }
+  const frozenMs = performance.now() - began;
+  if (thawed === undefined) return { frozenMs, problem: 'qemu-ga did not confirm that the guest stayed frozen' };
+  // The agent counts the file systems that were still frozen.
+  const stayed = wasInTime && thawed >= frozen;
+  return stayed ? { frozenMs } : { frozenMs, problem: 'the guest was thawed before the snapshot was done' };
+}
+
+/**
+ * Runs `work` once, with the guest's file systems frozen if that is possible. They are thawed after `limitMs` at the
+ * latest, even if n3xd dies. Rejects only if `work` does.
+ */
+export async function whileFrozen(guest: RunningGuest, work: () => Promise<void>, limitMs: number): Promise<Freeze> {
+  let hasBegun = false;
+  const begin = (): Promise<void> => {
+    hasBegun = true;
+    return work();
+  };
+  try {
+    return await withThawed(guest, (agent) => freezeFor(guest, agent, begin, limitMs));
+  } catch (error) {
+    if (hasBegun) throw error;
+    await work();
+    return { frozenMs: 0, problem: describeError(error) };
+  }
+}
+
+/** Thaws a guest that an earlier n3xd has frozen. */
+export function thawGuest(guest: RunningGuest): Promise<void> {
+  return withThawed(guest, async () => undefined);
+}

@@ -1,0 +1,58 @@
+/** What a guest says about itself. Its host asks it on request. Nothing of it goes into the log, or into a decision. */
+import { z } from 'zod';
+import { vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
+import { READ } from './route-errors.ts';
+
+/** Most items of a list in a report. */
+export const GUEST_LIST_MAX = 64;
+/** Most characters of a text in a report. */
+export const GUEST_TEXT_MAX = 256;
+
+const text = z
+  .string()
+  .max(GUEST_TEXT_MAX)
+  .refine((one) => !/\p{C}/u.test(one));
+const space = z.object({ totalBytes: z.number().min(0), freeBytes: z.number().min(0) });
+const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(GUEST_LIST_MAX).optional();
+
+/** A field is absent if the guest does not tell it. */
+const guestReportSchema = z.object({
+  /** Why the agent has said nothing, or not all. `NotAsked`: the VM's host gave no answer. */
+  problem: z
+    .object({
+      code: z.enum(['NoPort', 'NoAgent', 'Busy', 'Paused', 'NoAnswer', 'BadAnswer', 'NotAsked']),
+      message: text,
+    })
+    .optional(),
+  agentVersion: text.optional(),
+  system: text.optional(),
+  kernel: text.optional(),
+  hostName: text.optional(),
+  /** Without loopback and link-local addresses. */
+  addresses: list(z.object({ link: text, address: text, prefix: z.int() })),
+  fileSystems: list(space.extend({ mountPoint: text, type: text })),
+  /** Caches that the guest can drop count as free. */
+  memory: space.optional(),
+  /** Its clock minus its host's. */
+  clockOffsetMs: z.number().optional(),
+  rootKeys: list(z.object({ fingerprint: text, comment: text, isInSpec: z.boolean() })),
+  /** With its own system: whether it has the keys of its spec, and none that was removed from that. */
+  login: z.object({ isConfirmed: z.boolean(), message: text }).optional(),
+});
+/** What a guest says about itself. */
+export type GuestReport = z.infer<typeof guestReportSchema>;
+
+/** The routes by operation id. */
+export const GUEST_ROUTES = routeTable('vms', {
+  getVmGuest: {
+    method: 'GET',
+    path: '/v1/vms/:name/guest',
+    summary: 'Ask the guest for its system, addresses, free space and keys',
+    description: 'The guest may lie. `guest` is null while the VM has no process.',
+    access: { action: 'read', resource: 'vm', verb: 'get' },
+    params: z.strictObject({ name: vmNameSchema }),
+    answer: { type: 'json', schema: z.object({ guest: guestReportSchema.nullable() }) },
+    errors: [...READ, 'N3X_NOT_FOUND'],
+  },
+});

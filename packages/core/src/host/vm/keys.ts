@@ -1,0 +1,41 @@
+/** Gives a running guest its changed keys through its agent, or says that it still has the earlier ones. */
+import { CHANGING_KEYS, KEYS_PENDING, setsKeysAtBoot, wantedKeys } from '../../model/guest-keys.ts';
+import { type Vm, wishGeneration } from '../../model/vm.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import { type BackoffView, purposeOf } from './backoff.ts';
+import type { Step } from './want.ts';
+
+interface Turn {
+  readonly backoff: BackoffView;
+  readonly nowMs: number;
+}
+
+/** Whether the guest has booted since its keys changed. Undefined if a live move hides that: it starts a process too. */
+function hasBootedSince(
+  vm: Vm,
+  { generation, restarts }: NonNullable<Vm['keyChange']>,
+  { managed }: ObservedVm,
+): boolean | undefined {
+  if (managed === undefined || (managed.startedGeneration ?? 0) < generation) return false;
+  if (vm.arrival?.epoch !== managed.epoch) return true;
+  return managed.restarts > restarts || wishGeneration(vm) >= generation ? true : undefined;
+}
+
+/** The step of a VM, with what its keys need. Each process is asked: its disk may be older, and its cloud-init off. */
+export function withKeys({ backoff, nowMs }: Turn, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
+  if (vm.keyChange === undefined || found?.process === undefined || !setsKeysAtBoot(vm.spec)) return step;
+  if (step.action !== undefined || found.frozen || !['running', 'unhealthy'].includes(step.seen.phase)) return step;
+  const wanted = wantedKeys(vm);
+  const keysState = found.keys?.generation === wanted.generation ? found.keys.state : undefined;
+  if (keysState === 'confirmed') return step;
+  const action: DriverAction = { type: 'keys', name: vm.name, uid: vm.uid, wanted };
+  const isDue = nowMs >= (backoff.attempt(vm.name, 'keys', purposeOf(action))?.notBeforeMs ?? nowMs);
+  const next = isDue && (keysState === undefined || keysState === 'failed') ? { ...step, action } : step;
+  const hasBooted = hasBootedSince(vm, vm.keyChange, found);
+  // The seed of its boot had these keys. Other trouble matters more.
+  if (hasBooted || step.seen.reason !== '') return next;
+  if (keysState === undefined || keysState === 'asked')
+    return { ...next, seen: { ...step.seen, reason: CHANGING_KEYS, message: 'gives the guest its ssh keys' } };
+  const message = `its earlier ssh keys ${hasBooted === false ? 'still' : 'may still'} open it, because no guest agent has changed them: run \`n3xctl vm restart ${vm.name}\``;
+  return { ...next, seen: { ...step.seen, reason: KEYS_PENDING, message } };
+}

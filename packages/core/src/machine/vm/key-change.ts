@@ -1,0 +1,22 @@
+/** Remembers the keys that a VM with its own system has lost, because any copy of its disk may bring them back. */
+import { haveSameKeys, keysOf, keysWithout, REMOVED_KEYS_MAX } from '../../model/guest-keys.ts';
+import { bootOf, type Vm, type VmSpec } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** The record for a VM that gets `spec` with its next generation. Empty if its keys stay. */
+export function keyChangeTo(state: ClusterState, vm: Vm, spec: VmSpec): Pick<Vm, 'keyChange'> {
+  if (!inForce(state, 7) || bootOf(spec.source) === undefined || haveSameKeys(vm.spec, spec)) return {};
+  const former = [...(vm.keyChange?.removed ?? []), ...keysOf(vm.spec)];
+  const removed = keysWithout(former, keysOf(spec)).slice(-REMOVED_KEYS_MAX);
+  return { keyChange: { generation: vm.generation + 1, restarts: vm.restarts, removed } };
+}
+
+/** An earlier spec with the VM's present keys, which are no part of its build. A member has the keys of its set. */
+export function withPresentKeys(state: ClusterState, vm: Vm, earlier: VmSpec): VmSpec {
+  if (!inForce(state, 7) || vm.memberOf !== undefined || haveSameKeys(vm.spec, earlier)) return earlier;
+  if (earlier.source.kind !== 'inline' || earlier.source.boot?.cloudInit !== true) return earlier;
+  const { sshKeys: _, ...source } = earlier.source;
+  const sshKeys = [...keysOf(vm.spec)];
+  return { ...earlier, source: sshKeys.length === 0 ? source : { ...source, sshKeys } };
+}

@@ -1,0 +1,106 @@
+/**
+ * The script that keeps the ssh keys of a guest in step with its spec. The seed runs it at every boot, and the guest agent
+ * after a change. It records on the guest's disk which keys it gave, so it can tell them from the user's, in a copy too.
+ */
+import { type Keyed, setsKeysAtBoot, type WantedKeys, wantedKeys } from '../model/guest-keys.ts';
+
+/** Exit code of the script while cloud-init may still write the keys of its seed. */
+export const KEYS_TOO_EARLY = 75;
+
+const DIRECTORY = '/var/lib/n3x';
+
+/**
+ * Filters one authorized_keys (sshd(8)). Root gets every wanted key. Another account gets the new ones if it had a key
+ * from n3x, as the image's default user does. They inherit the options of that key, such as those of `disable_root`.
+ * A key with a forced command in another account is the user's, for example for git.
+ */
+const FILTER = String.raw`
+function blobs(text, into,  lines, words, at) {
+  for (at = split(text, lines, "\n"); at > 0; at--) if (split(lines[at], words, " ") > 1) into[words[2]] = 1
+}
+BEGIN { blobs(ENVIRON["wanted"], wanted); blobs(ENVIRON["given"], given); blobs(ENVIRON["removed"], removed) }
+/^[ \t]*#/ || (ENVIRON["account"] != "root" && /command="/) { print; next }
+{
+  for (at = 2; at <= NF; at++) {
+    blob = $at
+    sub(/\r$/, "", blob)
+    if (!(blob in wanted || blob in given || blob in removed)) continue
+    if (!holds++) { options = substr($0, 1, index($0, blob) - 1); sub(/[^ \t]+[ \t]+$/, "", options) }
+    if (!(blob in wanted)) next
+    has[blob] = 1
+  }
+  print
+}
+END {
+  count = split(ENVIRON["wanted"], keys, "\n")
+  for (at = 1; at <= count; at++) {
+    split(keys[at], key, " ")
+    if (!(key[2] in has) && (ENVIRON["account"] == "root" || (holds && !(key[2] in given)))) print options keys[at]
+  }
+}`;
+
+/** Replaces the file whole or not at all. It runs as the account, whose links must not lead root to other files. */
+const REWRITE = `set -e
+umask 077
+mkdir -p "$(dirname "$file")"
+[ -e "$file" ] || : >"$file"
+file=$(readlink -f "$file")
+awk "$filter" "$file" >"$file.n3x"
+sync "$file.n3x"
+mv -f "$file.n3x" "$file"
+sync "$(dirname "$file")"`;
+
+const SET_KEYS = String.raw`given=$(cat ${DIRECTORY}/ssh-keys 2>/dev/null)
+export wanted removed given filter account file
+[ -n "$wanted$removed$given" ] || exit 0
+fail() { echo "n3x: $1" >&2; exit 1; }
+record() { mkdir -p ${DIRECTORY} && printf '%s\n' "$2" >"$1.new" && sync "$1.new" && mv -f "$1.new" "$1"; }
+failed=
+while IFS=: read -r account _ _ _ _ home _; do
+  file=$home/.ssh/authorized_keys
+  if [ -f "$file" ]; then
+    [ "$(awk "$filter" "$file" | cksum)" != "$(awk 1 "$file" | cksum)" ] || continue
+  elif [ "$account" != root ] || [ -z "$wanted" ]; then
+    continue
+  fi
+  if [ "$account" = root ]; then sh -c "$rewrite"
+  elif command -v runuser >/dev/null; then runuser -u "$account" -- sh -c "$rewrite"
+  else su -s /bin/sh -c "$rewrite" "$account"
+  fi </dev/null || failed=$file
+  ! command -v restorecon >/dev/null || restorecon "$home/.ssh" "$file"
+done </etc/passwd
+[ -z "$failed" ] || fail "cannot write $failed"
+[ "$given" = "$wanted" ] || record ${DIRECTORY}/ssh-keys "$wanted" || fail 'cannot write to ${DIRECTORY}'`;
+
+/** The agent confirms the keys only if sshd reads these files, and cloud-init is past the stage that writes them. */
+const CONFIRM = String.raw`! grep -ihs '^[[:space:]]*AuthorizedKeysFile' /etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf |
+  grep -qviE 'File[[:space:]=]+(%h/)?\.ssh/authorized_keys([[:space:]]|$)' || fail 'sshd has another AuthorizedKeysFile'
+! sed -n '/"init":/,/"finished":/p' /run/cloud-init/status.json 2>/dev/null | grep -q '"finished": null' || exit ${KEYS_TOO_EARLY}`;
+
+/** Only ASCII, so that the comment of a key cannot make cloud-init refuse the seed. */
+function quoted(text: string): string {
+  return `'${text.replace(/[^\n -~]/g, '?').replaceAll("'", "'\\''")}'`;
+}
+
+function script({ keys, removed }: WantedKeys, steps: readonly string[]): string {
+  const values = { wanted: keys.join('\n'), removed: removed.join('\n'), filter: FILTER, rewrite: REWRITE };
+  const assignments = Object.entries(values).map(([name, value]) => `${name}=${quoted(value)}`);
+  return ['(', 'export PATH="$PATH:/usr/sbin:/usr/bin:/sbin:/bin"', ...assignments, ...steps, ') </dev/null'].join(
+    '\n',
+  );
+}
+
+/** The seed's boot hook, if any. A guest that reboots inside QEMU has its old seed, which must not undo the agent's work. */
+export function keysHook(vm: Keyed & { readonly uid?: string }): string[] {
+  if (!setsKeysAtBoot(vm.spec)) return [];
+  const wanted = wantedKeys(vm);
+  const unlessOutdated = `set -- $(cat ${DIRECTORY}/ssh-keys-generation 2>/dev/null) none 0
+[ "$1" != ${quoted(vm.uid ?? '')} ] || [ "$2" -le ${wanted.generation} ] || exit 0`;
+  return [`#!/bin/sh\n${script(wanted, [unlessOutdated, SET_KEYS])}\n`];
+}
+
+/** The input for a shell that the agent starts. Exit code 0 confirms the keys. Otherwise its last error says why. */
+export function keysScript(uid: string, wanted: WantedKeys): string {
+  const stamp = `record ${DIRECTORY}/ssh-keys-generation ${quoted(`${uid} ${wanted.generation}`)} || fail 'cannot write to ${DIRECTORY}'`;
+  return `${script(wanted, [SET_KEYS, stamp, CONFIRM])}\n`;
+}

@@ -1,0 +1,14 @@
+/** After the faults, exactly the keys of its spec open a running guest. Only one without an agent may lag, and its VM says so. */
+import { same } from '@n3x/core/machine/state/difference';
+import { KEYS_PENDING, keysOf } from '@n3x/core/model/guest-keys';
+import type { Vm } from '@n3x/core/model/vm';
+import type { MicroVm } from '../world/micro-vm.ts';
+import { hasAgent } from '../world/simulated-keys.ts';
+
+/** What is wrong with the keys of a guest. */
+export function wrongKeys({ name, spec, status }: Vm, found: MicroVm | undefined): string | undefined {
+  if (found?.process === undefined || found.authorizedKeys === undefined) return undefined;
+  if (same(found.authorizedKeys, keysOf(spec))) return undefined;
+  if (hasAgent(name)) return `VM ${name} has an agent, and other keys than its spec`;
+  return status.reason === KEYS_PENDING ? undefined : `VM ${name} has other keys than its spec, and does not say so`;
+}

@@ -1,0 +1,29 @@
+/** The ssh keys inside a simulated guest with its own system. */
+import { keysWithout, setsKeysAtBoot, type WantedKeys, wantedKeys } from '@n3x/core/model/guest-keys';
+import type { DriverOutcome, DriverVm } from '@n3x/core/ports/driver';
+import type { MicroVm } from './micro-vm.ts';
+
+/** Whether a guest runs an agent. Its name decides. */
+export function hasAgent(name: string): boolean {
+  return !/[13]$/.test(name);
+}
+
+/** Runs the script for the keys. The disk has no record of them, like one that an older n3x has booted. */
+function writeKeys(vm: MicroVm, { keys, removed }: WantedKeys): void {
+  vm.authorizedKeys = [...keysWithout(vm.authorizedKeys ?? [], [...removed, ...keys]), ...keys];
+}
+
+/** A new process runs the boot hook. */
+export function bootWithKeys(vm: MicroVm, wanted: DriverVm): void {
+  vm.keys = undefined;
+  if (setsKeysAtBoot(wanted.spec)) writeKeys(vm, wantedKeys(wanted));
+}
+
+/** The action `keys`. The agent fails at its first attempt in each process. */
+export function askForKeys(vm: MicroVm | undefined, wanted: WantedKeys): DriverOutcome {
+  if (vm?.process === undefined) return { ok: true };
+  const ofAgent = vm.keys === undefined ? 'failed' : 'confirmed';
+  vm.keys = { generation: wanted.generation, state: hasAgent(vm.name) ? ofAgent : 'noAgent' };
+  if (vm.keys.state === 'confirmed') writeKeys(vm, wanted);
+  return { ok: true };
+}
