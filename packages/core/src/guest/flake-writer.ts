@@ -9,7 +9,6 @@ import { assert } from '../base/assert.ts';
 import { usedDevices } from '../model/device-uses.ts';
 import { emulatedOn } from '../model/emulation.ts';
 import { FIRST_HARDWARE, hardwareOf } from '../model/hardware-revision.ts';
-import { getsAgent } from '../model/guest-agent.ts';
 import type { NixSystem } from '../model/names.ts';
 import {
   type Allocation,
@@ -91,6 +90,8 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
   };
   const mounts = labelledMounts(source.volumes, input.volumes);
   const isMounting = source.volumes.some(({ mountPoint }) => mountPoint !== undefined);
+  // Its port is a device, which the first revision has only for snapshots.
+  const getsAgent = isMounting || (hardwareOf(input) !== FIRST_HARDWARE && hasRoomForSettings(input.spec));
   const keepers = idKeepers(source.volumes);
   const routes = routeCommands(source, input.allocation);
   const isEmulated = guestSystem(input) !== input.system;
@@ -116,7 +117,7 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     ...(input.spec.secrets === undefined ? [] : [file('secrets', SECRETS_MODULE)]),
     ...(usedDevices(input.spec).length === 0 ? [] : [file('devices', devicesModule(input.spec))]),
     ...(isMounting ? [mountOptions(source.volumes)] : []),
-    ...(getsAgent(source) ? [file('agent', AGENT_MODULE)] : []),
+    ...(source.hypervisor === 'qemu' && getsAgent ? [file('agent', AGENT_MODULE)] : []),
     ...(keepers.length === 0 ? [] : [file('user-ids', USER_IDS_MODULE, nixValue(keepers, '          '))]),
   ];
   files['flake.nix'] = flakeText(input, inputs, modules, outputs);

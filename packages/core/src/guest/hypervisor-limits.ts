@@ -51,7 +51,7 @@ export function findImpossible(spec: VmSpec): string[] {
   if (spec.secrets !== undefined && isFull)
     found.push(`secrets need one more disk, and ${hypervisor} has no room for it`);
   if ([spec.readiness.type, spec.health?.probe?.type].includes('agent') && !mayHaveAgent(spec)) {
-    found.push('the probe agent needs a guest agent, which n3x adds on qemu with a mounted volume: use another probe');
+    found.push(`n3x reaches a guest agent only on qemu: use another probe than agent with ${hypervisor}`);
   }
   if (spec.readiness.type === 'notify' && !notify) {
     found.push(`${hypervisor} does not report that its guest has booted: readiness by notify needs cloud-hypervisor`);

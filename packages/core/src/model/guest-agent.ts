@@ -1,15 +1,9 @@
-/** Which VMs have a port for qemu-guest-agent. */
-import type { InlineSource, VmPhase, VmSpec } from './vm.ts';
+/** Which VMs can have qemu-guest-agent. */
+import type { VmPhase, VmSpec } from './vm.ts';
 
-/** Whether n3x puts an agent into a guest that Nix builds. */
-export function getsAgent({ hypervisor, volumes }: InlineSource): boolean {
-  return hypervisor === 'qemu' && volumes.some(({ mountPoint }) => mountPoint !== undefined);
-}
-
-/** Whether a VM can have the port. A user's flake or module may add it. */
+/** Whether n3x could reach an agent in a VM. Only its process shows whether it has the port. */
 export function mayHaveAgent({ source }: VmSpec): boolean {
-  if (source.kind === 'flake' || source.boot !== undefined) return true;
-  return getsAgent(source) || (source.hypervisor === 'qemu' && source.modules.length > 0);
+  return source.kind === 'flake' || source.hypervisor === 'qemu';
 }
 
 /** Whether it is worth asking the guest of a VM about itself. */

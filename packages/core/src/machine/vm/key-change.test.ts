@@ -10,7 +10,14 @@ const key = (name: string) => `ssh-ed25519 ${name.padEnd(68, 'A')} ${name}`;
 
 function specWith(names: readonly string[], boot: object = {}) {
   const sshKeys = names.length === 0 ? {} : { sshKeys: names.map(key) };
-  return sampleSpec({ source: { kind: 'inline', boot: { firmware: 'bios', order: ['net'], ...boot }, ...sshKeys } });
+  return sampleSpec({
+    source: {
+      kind: 'inline',
+      interfaces: [{ type: 'user' }],
+      boot: { firmware: 'bios', order: ['net'], ...boot },
+      ...sshKeys,
+    },
+  });
 }
 
 class Keyed extends JudgedCluster {
