@@ -1,5 +1,5 @@
 /** Failures of a simulated driver's actions. */
-import type { DriverAction, DriverOutcome } from '@n3x/core/ports/driver';
+import { CANCELLED, type DriverAction, type DriverOutcome } from '@n3x/core/ports/driver';
 
 /** A failed action that may be retried. */
 export function refusal(reason: string, message: string): DriverOutcome {
@@ -12,3 +12,11 @@ export function failure(action: DriverAction, hung: boolean): DriverOutcome {
     ? refusal('TimedOut', `the simulated ${action.type} hung`)
     : refusal(action.type === 'build' ? 'BuildFailed' : 'StartFailed', `the simulated ${action.type} failed`);
 }
+
+/** The outcome of a build that the loop has cancelled. */
+export const BUILD_CANCELLED: DriverOutcome = {
+  ok: false,
+  reason: CANCELLED,
+  message: 'it is no longer needed',
+  retriable: true,
+};

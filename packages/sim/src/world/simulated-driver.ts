@@ -8,7 +8,6 @@ import type { Random } from '@n3x/core/base/random';
 import type { AttachedVolume } from '@n3x/core/model/volume';
 import {
   AGAIN_KEPT,
-  CANCELLED,
   type DriverAction,
   type DriverOutcome,
   type DriverPort,
@@ -17,7 +16,7 @@ import {
   NO_LEASE,
 } from '@n3x/core/ports/driver';
 import { cpuValue } from '@n3x/core/runner/cpu';
-import { failure, refusal } from './driver-failures.ts';
+import { BUILD_CANCELLED, failure, refusal } from './driver-failures.ts';
 import {
   BARE_MACHINE,
   type DriverListener,
@@ -365,12 +364,7 @@ export class SimulatedDriver {
     if (!this.#builds.delete(token)) return;
     this.#time.after(1, () => {
       if (incarnation !== this.#incarnation) return;
-      this.#listener?.done(token, {
-        ok: false,
-        reason: CANCELLED,
-        message: 'it is no longer needed',
-        retriable: true,
-      });
+      this.#listener?.done(token, BUILD_CANCELLED);
     });
   }
 

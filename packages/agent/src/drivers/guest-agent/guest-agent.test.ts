@@ -1,4 +1,6 @@
 /** The driver with the real qemu-ga, in one guest. What the guest has is read on its console. */
+
+import { deepStrictEqual } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ROUTES } from '@n3x/core/api/routes';
 import { vmSpecSchema } from '@n3x/core/model/vm';
@@ -10,7 +12,6 @@ import type { RunningGuest } from '../guests/running-guests.ts';
 import { eventually, inlineVm, TestHost } from '../vm/test-host.ts';
 import { readClock } from './clock.ts';
 import { agentAnswers, withAgent } from './port.ts';
-import { deepStrictEqual } from 'node:assert';
 
 t.setTimeout(600_000);
 const WAIT_MS = 120_000;

@@ -32,8 +32,12 @@ function keyIn(line: string): string[] {
 /** Undefined if the agent does not tell them. Agents before 5.2 can only read the file, and NixOS has a second one. */
 export async function readRootKeys(agent: GuestAgent, isNixos: boolean): Promise<string[] | undefined> {
   const linesOf = async (path: string) => (await unlessRefused(agent.read(path)))?.split('\n', ITEMS_MAX);
+  const linesInHome = async () => {
+    const home = (await linesOf('/etc/passwd'))?.find((line) => line.startsWith('root:'))?.split(':')[5];
+    return home === undefined ? undefined : await linesOf(`${home}/.ssh/authorized_keys`);
+  };
   const listed = await unlessRefused(agent.execute('guest-ssh-get-authorized-keys', { username: 'root' }));
-  const own = listed?.keys ?? (await linesOf('/root/.ssh/authorized_keys'));
+  const own = listed?.keys ?? (await linesInHome());
   const declared = isNixos ? await linesOf('/etc/ssh/authorized_keys.d/root') : undefined;
   return (own ?? declared) && [...(own ?? []), ...(declared ?? [])].flatMap(keyIn);
 }

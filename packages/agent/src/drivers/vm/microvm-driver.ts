@@ -44,6 +44,7 @@ import { shutDownGuests } from './host-going-down.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
 import { Transfers } from './live/transfers.ts';
 import { Observer } from './observer.ts';
+import { closeOldFiles } from './old-files.ts';
 import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { openGuestPort } from './ports/guest-port.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
@@ -51,7 +52,6 @@ import type { Supervisor } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice } from './supervise/supervisor-choice.ts';
 import { SystemdSupervisor } from './supervise/systemd-supervisor.ts';
 import { VmActions } from './vm-actions.ts';
-import { closeOldFiles } from './old-files.ts';
 
 const BUILD_CANCELLED: DriverOutcome = {
   ...{ ok: false, reason: CANCELLED, retriable: true },

@@ -335,7 +335,10 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       const plain = stepFor(vm, epoch, found, backoff, input, hold);
       const usual = withCdroms(input, vm, found, plain);
       // Nothing may hide why a guest stands still.
-      const step = found?.runState !== undefined ? plain : withKeys(input, vm, found, withLack(found, withLateVolumes(input, vm, found, usual)));
+      const step =
+        found?.runState !== undefined
+          ? plain
+          : withKeys(input, vm, found, withLack(found, withLateVolumes(input, vm, found, usual)));
       const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
       if (inUse !== undefined) ports.push(inUse);
       // The VM will start with other ports, so do not report a failure to the user.
