@@ -58,3 +58,15 @@ t.test('usage of the cluster, a host and a VM', async (t) => {
   t.same(usageOf(stuck).unanswered, [{ host: 'n2', message: 'no answer within 1000 ms' }]);
   t.same(namesOf(stuck), ['n1', 'blog.one']);
 });
+
+t.test("a guest's report comes from its host, which cannot pass on control characters", async (t) => {
+  const lab = await guarded(t);
+  lab.vm('web', PLAIN, 2);
+  lab.vm('pending');
+  const guestOf = async (name: string) => JSON.parse((await lab.root('GET', `/v1/vms/${name}/guest`)).text).guest;
+  lab.two.host.askGuest = async ({ name }) => ({ hostName: name });
+  t.strictSame(await guestOf('web'), { hostName: 'web' });
+  t.equal(await guestOf('pending'), null);
+  lab.two.host.askGuest = async () => ({ hostName: '\u001b[2J' });
+  t.equal((await guestOf('web')).problem.code, 'NotAsked');
+});

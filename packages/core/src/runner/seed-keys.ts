@@ -59,7 +59,9 @@ failed=
 while IFS=: read -r account _ _ _ _ home _; do
   file=$home/.ssh/authorized_keys
   if [ -f "$file" ]; then
-    [ "$(awk "$filter" "$file" | cksum)" != "$(awk 1 "$file" | cksum)" ] || continue
+    # No account may hold up the boot with a file of more than 16 MiB.
+    [ -z "$(find -L "$file" -size +32768)" ] || { failed=$file; continue; }
+    [ "$(awk "$filter" "$file")" != "$(cat "$file")" ] || continue
   elif [ "$account" != root ] || [ -z "$wanted" ]; then
     continue
   fi

@@ -8,6 +8,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { covers, newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { returningKeyNotes } from '@n3x/core/machine/vm/change-notes';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
@@ -165,7 +166,9 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const own = snapshotsOfVm(state, vm).filter((one) => call.caller.seesIn('snapshot', projectOf(one.vm)));
   const snapshot = ref === undefined ? newestOfAll(own, vm) : pick(own, ref, { vm: name });
   const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
-  return (await replaceVolumes(call, vm, snapshot, command)).answer;
+  const { answer } = await replaceVolumes(call, vm, snapshot, command);
+  const notes = returningKeyNotes(name, vm.spec, answer.vm.spec);
+  return notes.length === 0 ? answer : { ...answer, notes };
 }
 
 function noReplica({ name, volumes, replication }: Vm): N3xError {

@@ -35,7 +35,7 @@ host.driver.watch([{ vm, power: 'running' }]);
 deepStrictEqual(await host.act({ type: 'build', vm }), { ok: true });
 deepStrictEqual(await host.act({ type: 'start', vm, restarts: 0 }), { ok: true });
 const guest = { name: 'db', pid: (await host.until('db', ({ ready }) => ready)).process?.pid ?? 0 };
-await eventually(async () => (await host.log('db', 'console')).includes('built-in shell'));
+await eventually(async () => (await host.log('db', 'console')).includes('a shell on this console'));
 const terminal = await host.driver.openConsole('db', ended.signal);
 let printed = '';
 terminal.output.on('data', (chunk) => {
@@ -49,9 +49,14 @@ async function inGuest(line: string): Promise<string> {
   return /begin\n(.*)done\.\n/s.exec(printed)?.[1]?.trim() ?? '';
 }
 
+/** Kills whatever has the agent's port, which one process can open at a time. */
+async function freePort(): Promise<void> {
+  await inGuest('port=$(echo /dev/vport*p1); killall -9 qemu-ga; kill -9 $!; until true <$port; do sleep 1; done');
+}
+
 async function restartAgent(flags = ''): Promise<void> {
-  const start = `qemu-ga -d -p /dev/vport*p1 -t /run/n3x-agent -f /run/n3x-agent/pid ${flags}`;
-  await inGuest(`while killall -q -9 qemu-ga dd yes; do sleep 1; done; ${start}`);
+  await freePort();
+  await inGuest(`{ qemu-ga -p $port -t /run/n3x-agent ${flags} 2>/dev/null & }`);
   await eventually(() => agentAnswers(guest, 2000));
 }
 
@@ -71,7 +76,7 @@ const key = (name: string) => `ssh-ed25519 ${name.padEnd(32, 'A')} ${name}`;
 /** The VM, as if it had its own system and these keys. */
 function keyed(generation: number, keys: string[], removed: string[] = []) {
   const spec = vmSpecSchema.parse({
-    source: { kind: 'inline', boot: { firmware: 'bios', order: ['net'] }, sshKeys: keys },
+    source: { kind: 'inline', boot: { firmware: 'bios', cdroms: ['iso'] }, sshKeys: keys },
   });
   return { ...vm, spec, keyChange: { generation, removed } };
 }
@@ -178,11 +183,12 @@ t.test('an agent that hangs, is gone or sends 1 GiB gives one line, and the gues
   await inGuest('killall -STOP qemu-ga');
   t.match((await report('NoAnswer')).problem?.message, /does not answer/);
   t.equal((await host.until('db', (seen) => seen.unhealthy === true)).said, 'its guest agent does not answer');
-  await inGuest('killall -9 qemu-ga');
+  await freePort();
   t.match((await report('NoAgent')).problem?.message, /does not run in the guest/);
   t.equal(await giveKeys(5, [key('fifth')]), 'noAgent');
   for (const flood of ['dd if=/dev/zero bs=1M count=1024', "yes ''"]) {
-    await inGuest(`while killall -q -9 dd; do sleep 1; done; (${flood} >$(echo /dev/vport*p1) &)`);
+    await freePort();
+    await inGuest(`{ ${flood} >$port & }`);
     t.match((await report('BadAnswer')).problem?.message, /sends too much/);
   }
   await restartAgent();

@@ -1,4 +1,5 @@
 import { ERROR_CODES } from '@n3x/core/base/errors';
+import type { Boot } from '@n3x/core/model/boot';
 import t from 'tap';
 import { parse } from 'yaml';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
@@ -91,4 +92,24 @@ t.test('vm show in every form', async (t) => {
   const staleMissing = await runCli(['vm', 'show', 'nope', '--stale', ...socket]);
   t.equal(staleMissing.code, 3);
   t.match(staleMissing.stderr, /vm nope .*index 12/);
+});
+
+t.test('vm show has what the guest says, and no key counts as confirmed without it', async (t) => {
+  const api = await ApiDouble.start(t);
+  const sshKeys = [`ssh-ed25519 ${'A'.repeat(68)} new`];
+  const boot = { firmware: 'bios', cdroms: ['iso'] } satisfies Partial<Boot>;
+  api.on('getVm', () => makeVm({ spec: { source: { kind: 'inline', boot, sshKeys } } }));
+  const show = async (...flags: string[]) =>
+    (await runCli(['vm', 'show', 'web', ...flags, '--socket', api.socket])).stdout;
+  t.match(await show(), /^SSH login: +new \(not confirmed by the guest\)$/m);
+  const guest = {
+    memory: { totalBytes: 2 ** 30, freeBytes: 2 ** 29 },
+    rootKeys: [{ fingerprint: 'SHA256:x', comment: 'mine', isInSpec: false }],
+    login: { isConfirmed: true, message: 'confirmed by the guest' },
+  };
+  api.on('getVmGuest', () => ({ guest }));
+  const text = await show();
+  t.match(text, /^SSH login: +new \(confirmed by the guest\)$/m);
+  t.match(text, /^Guest memory: +512M free of 1.0G\nKeys of root: +mine \(not in the spec\)$/m);
+  t.strictSame(JSON.parse(await show('-o', 'json')).guest, guest);
 });

@@ -66,6 +66,7 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
     ...(flags.snapshot === undefined ? {} : { snapshot: flags.snapshot }),
   };
   const answer = await context.call('restoreVm', { deadline: deadlines.request, params: { name }, body });
+  context.warn(answer.notes ?? []);
   for (const { uid } of answer.vm.volumes ?? []) await waitForImage(context, 'restoring', uid, deadlines.whole);
   const vm = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
   const text = () => vmLine(vm, `restored ${fromText(answer.snapshot)}`);

@@ -1,12 +1,14 @@
 import { createServer, type Socket } from 'node:net';
 import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
 import t from 'tap';
+import { bootMs } from '../../../base/boot-clock.ts';
 import { exec } from '../../../base/exec.ts';
 import { type RunnerForward, readForwards } from '../../microvm/runner.ts';
 import { hostPlaces } from '../../system/places.ts';
 import { listensOn } from '../ports/host-sockets.ts';
 import { inlineVm } from '../test-host.ts';
 import { type Answer, ask, commandEnvironment, endpoint, matches, type ProbeContext } from './probe.ts';
+import { ProbeLoop, UNASKED } from './probe-loop.ts';
 
 /** Long enough for what answers, on any machine; and short, for what does not. */
 const [PATIENT_MS, SHORT_MS] = [60_000, 1_000];
@@ -201,4 +203,40 @@ t.test('the ports that a runner forwards are in its start script', async (t) => 
     { protocol: 'udp', hostAddress: '127.0.0.1', hostPort: 53, guestPort: 5353 },
   ]);
   t.same(await readForwards('/nowhere'), []);
+});
+
+t.test('without a login, the agent makes a whole system ready after half of its time', async (t) => {
+  const micro = await inlineVm('vm');
+  const whole = vmSpecSchema.parse({ source: { kind: 'inline', boot: { firmware: 'bios', cdroms: ['iso'] } } });
+  /** Whether the loop is ready before its second look at the console. */
+  const getsReady = async (spec: typeof whole, ageMs: number): Promise<boolean> => {
+    const { promise, resolve, reject } = Promise.withResolvers<boolean>();
+    let looks = 0;
+    const unused = () => Promise.reject(new Error('not asked'));
+    const consoleText = async () => {
+      if (++looks === 2) resolve(false);
+      return '';
+    };
+    const loop = new ProbeLoop({
+      vm: { ...micro, spec },
+      context: {
+        consoleText,
+        agentAnswers: async () => true,
+        notified: unused,
+        forwards: unused,
+        listens: unused,
+        accepted: unused,
+        run: unused,
+      },
+      from: UNASKED,
+      startedAtMs: bootMs() - ageMs,
+      onChange: (condition) => resolve(condition.ready),
+      onError: reject,
+    });
+    return await promise.finally(() => loop.stop());
+  };
+  t.ok(await getsReady(whole, 61_000));
+  t.notOk(await getsReady(whole, 0));
+  t.notOk(await getsReady(micro.spec, 61_000));
+  t.notOk(await getsReady({ ...whole, readiness: { type: 'console', pattern: 'mine' } }, 61_000));
 });
