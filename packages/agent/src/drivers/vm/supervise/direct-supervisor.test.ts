@@ -135,7 +135,7 @@ t.test('the time to shut down can be shortened meanwhile', async (t) => {
   let limitMs = 3_600_000;
   const stopped = supervisor.stop('vm', limitMs, () => limitMs);
   await eventually(async () => (await read('order')) === 'up\nasked\n');
-  limitMs = 0;
+  limitMs = 1;
   await stopped;
   t.same(log, ['microvm.stoppedHard']);
 });
