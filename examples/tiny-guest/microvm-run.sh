@@ -81,16 +81,16 @@ if [ -n "$hook" ]; then
   add_program "$agent" qemu-ga
   install -m 755 "$hook" $root/etc/freeze-hook
 fi
-# Devices, folders and the balloon from n3x are on PCI. A scan of that bus slows an emulated boot.
+# Devices, folders and the watchdog from n3x are on PCI. A scan of that bus slows an emulated boot.
 case " $* "@kernelParams@" " in
-  *" -readconfig "*) drivers='virtiofs xhci-pci virtio_balloon' no_pci= ;;
-  *" tiny.pci "*) drivers=virtio_balloon no_pci= ;;
+  *" -readconfig "*) drivers='virtiofs xhci-pci' no_pci= ;;
+  *" tiny.pci "*) drivers= no_pci= ;;
   *) drivers= no_pci=pci=off ;;
 esac
 [ @arch@ = x86_64 ] || drivers="$drivers gpio_keys crc32c_generic ext4"
 order=
 if [ -r "$modules/modules.dep" ]; then
-  for wanted in virtio_mmio virtio_pci virtio_net virtio_blk button evdev $drivers ${hook:+virtio_console}; do
+  for wanted in virtio_mmio virtio_pci virtio_net virtio_blk virtio_balloon button evdev $drivers ${hook:+virtio_console}; do
     line=$(grep -m 1 "/$wanted\.ko[.a-z]*:" "$modules/modules.dep" || true)
     needed=
     for dependency in ${line#*:}; do needed="$dependency $needed"; done

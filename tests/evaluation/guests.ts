@@ -113,7 +113,10 @@ async function checkRunner(runner: string, input: FlakeInput, guest: Guest): Pro
   const command = commandOf(readFileSync(join(runner, 'bin/microvm-run'), 'utf8'));
   ok(command.includes(system === 'x86_64-linux' ? 'i8042' : 'virtio-keyboard-pci'), 'no keyboard takes Ctrl-Alt-Del');
   ok(command.includes(`unix:${input.name}.sock,server,nowait`), 'QEMU has no control socket');
-  ok(command.includes(BALLOON), 'the guest has no balloon');
+  ok(
+    command.includes(`virtio-balloon-${system === 'x86_64-linux' ? 'device' : 'pci'},${BALLOON}`),
+    'the guest has no balloon',
+  );
   const { words } = ioArguments(input, source, readFileSync(join(runner, 'bin/microvm-run'), 'utf8'), {
     kvm: true,
     volumes: source.volumes.map(({ name }) => ({ name, pool: 'default' })),

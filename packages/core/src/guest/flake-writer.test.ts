@@ -20,7 +20,17 @@ t.test('a flake has its inputs, its modules in their order, and the options of i
   };
   const { files, unsupported } = writeFlake(testGuest('web', source, { vcpu: 2, memoryMib: 1024 }));
   t.same(unsupported, []);
-  const modules = ['defaults', 'identity', 'runner', 'settings', 'live', '0-my-module', 'agent', 'user-ids'];
+  const modules = [
+    'defaults',
+    'identity',
+    'runner',
+    'settings',
+    'live',
+    'hardware',
+    '0-my-module',
+    'agent',
+    'user-ids',
+  ];
   t.same(Object.keys(files), ['n3x-settings', ...modules.map((name) => `modules/${name}.nix`), 'flake.nix']);
   const flat = (files['flake.nix'] ?? '').replace(/\s+/g, ' ');
   for (const part of [

@@ -22,7 +22,7 @@ import { localName } from '../model/vm-name.ts';
 import { type AttachedVolume, fileSystemLabel } from '../model/volume.ts';
 import { devicesModule } from './devices.ts';
 import { bootableMemoryMib, FIRECRACKER_MODULE, HARDWARE_MODULE } from './hardware.ts';
-import { HYPERVISOR_SUPPORT, hasRoomForSettings } from './hypervisor-support.ts';
+import { HYPERVISOR_SUPPORT, hasRoomForBalloon, hasRoomForSettings } from './hypervisor-support.ts';
 import { LOGIN_MODULE } from './login.ts';
 import { routeCommands } from './network.ts';
 import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from './nix-text.ts';
@@ -103,7 +103,7 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     file('live', LIVE_MODULE),
     ...(isEmulated ? [file('emulation', EMULATION_MODULE, `inputs.nixpkgs.legacyPackages.${input.system}`)] : []),
     ...(source.hypervisor === 'qemu' && hardwareOf(input) !== FIRST_HARDWARE
-      ? [file('hardware', HARDWARE_MODULE)]
+      ? [file('hardware', HARDWARE_MODULE, String(hasRoomForBalloon(input.spec)))]
       : []),
     ...(source.hypervisor === 'firecracker' ? [file('firecracker', FIRECRACKER_MODULE)] : []),
     lastingOptions(input),

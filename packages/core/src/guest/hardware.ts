@@ -1,8 +1,21 @@
 /** What n3x adds to the machines of microvm.nix's runners, and what it corrects in them. */
 import type { VmSpec } from '../model/vm.ts';
+import { nixValue } from './nix-text.ts';
 
-/** The balloon, without its address. It only takes pages that the guest reports as free, and never inflates. */
-export const BALLOON = 'virtio-balloon-pci,id=balloon,free-page-reporting=on,guest-stats-polling-interval=10';
+/** The options of the balloon. It only takes pages that the guest reports as free, and never inflates. */
+export const BALLOON = 'id=balloon,free-page-reporting=on,guest-stats-polling-interval=10';
+
+/**
+ * Features of virtio cards that the taps or the vhost-net of older kernels lack, each with the version of QEMU that added it.
+ * They are off, because a guest that uses one could not move to such a host.
+ */
+export const RARE_CARD_FEATURES = {
+  queue_reset: '7.2',
+  host_uso: '8.1',
+  guest_uso4: '8.1',
+  guest_uso6: '8.1',
+  host_tunnel: '10.2',
+} as const;
 
 /**
  * The memory in MiB that the hypervisor of an inline guest is asked for. With exactly 2048, QEMU's boot ROM puts the end
@@ -12,19 +25,28 @@ export function bootableMemoryMib({ source, memoryMib }: VmSpec): number {
   return memoryMib === 2048 && source.kind === 'inline' && source.hypervisor === 'qemu' ? 2047 : memoryMib;
 }
 
-/** Hardware revision 2 on QEMU. Its devices are on PCI, so they leave the slots of a microVM to volumes and interfaces. */
+/**
+ * Hardware revision 2 on QEMU. On the PCI bus of a microVM, the balloon would lie at the top of the host's physical addresses,
+ * which the target of a live move may lack. The watchdog lies below 4 GiB.
+ */
 export const HARDWARE_MODULE = `# Gives this guest a balloon that returns free memory to its host, and a watchdog.
+hasRoomForBalloon:
 { config, lib, ... }:
 let
   inherit (config) microvm;
+  isMicro = lib.hasPrefix "microvm" microvm.qemu.machine;
+  bus = if isMicro then "device" else "pci";
+  # Older kernels of hosts lack these features of cards, so the guest could not move there.
+  rare = ${nixValue(RARE_CARD_FEATURES, '  ')};
+  isKnown = feature: builtins.compareVersions (microvm.qemu.package.version or "7.2") rare.\${feature} >= 0;
+  turnOff = feature: lib.optionals (isKnown feature) [ "-global" "virtio-net-device.\${feature}=off" ];
 in
 {
   microvm.qemu.extraArgs =
-    lib.optionals (lib.hasPrefix "microvm" microvm.qemu.machine) [ "-machine" "pcie=on" ]
-    ++ lib.optionals (!microvm.balloon) [ "-device" "${BALLOON}" ]
+    lib.optionals isMicro [ "-machine" "pcie=on" ]
+    ++ lib.optionals (hasRoomForBalloon && !microvm.balloon) [ "-device" "virtio-balloon-\${bus},${BALLOON}" ]
     ++ [ "-device" "i6300esb" "-action" "watchdog=pause" ]
-    # The vhost-net of older kernels lacks this feature, and a guest that uses it could not move there.
-    ++ [ "-global" "virtio-net-device.queue_reset=off" ];
+    ++ builtins.concatMap turnOff (builtins.attrNames rare);
 }
 `;
 

@@ -71,10 +71,15 @@ export const HYPERVISOR_SUPPORT: Readonly<Record<Hypervisor, Support>> = {
 };
 
 /** Whether the hypervisor of an inline VM takes one more disk, for the settings of its guest. */
-export function hasRoomForSettings({ source, secrets }: VmSpec): boolean {
+export function hasRoomForSettings({ source, secrets }: VmSpec, spareSlots = 0): boolean {
   if (source.kind !== 'inline') return false;
   const { volumes: volumesMax = Number.POSITIVE_INFINITY, slots } = HYPERVISOR_SUPPORT[source.hypervisor];
   const disks = source.volumes.length + (secrets === undefined ? 0 : 1) + 1;
   // The guest agent's serial port takes a slot too.
-  return disks <= volumesMax && (slots === undefined || disks + source.interfaces.length + 1 <= slots.max);
+  return disks <= volumesMax && (slots === undefined || disks + source.interfaces.length + 1 + spareSlots <= slots.max);
+}
+
+/** Whether a microVM has a slot left after that disk. */
+export function hasRoomForBalloon(spec: VmSpec): boolean {
+  return hasRoomForSettings(spec, 1);
 }

@@ -5,7 +5,7 @@
  */
 import type { InlineSource } from '../model/vm.ts';
 import { type FlakeInput, inlineOf, isKernelWord, ownOptions, type WrittenFlake, writeFlake } from './flake-writer.ts';
-import { hasRoomForSettings } from './hypervisor-support.ts';
+import { hasRoomForBalloon } from './hypervisor-support.ts';
 import { expression } from './nix-text.ts';
 
 /** The output of a template's flake. If the modules allow no template, it is a file that says why. */
@@ -65,7 +65,7 @@ export function readsOwnValues(text: string): boolean {
 export function writeTemplate(input: FlakeInput): WrittenFlake | undefined {
   const { hypervisor, modules } = inlineOf(input);
   // Without a machine id in the allocation, microvm.nix computes one from the name.
-  const isPlain = input.allocation.machineId !== undefined && isKernelWord(input.uid) && hasRoomForSettings(input.spec);
+  const isPlain = input.allocation.machineId !== undefined && isKernelWord(input.uid) && hasRoomForBalloon(input.spec);
   if (hypervisor !== 'qemu' || !isPlain) return undefined;
   if (modules.some((module) => module.kind === 'text' && readsOwnValues(module.text))) return undefined;
   const made = madeUp(input, PLACEHOLDERS);

@@ -66,6 +66,8 @@ export interface DriverVm {
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
   readonly stateVersion?: string;
+  /** The uids of its volumes that a snapshot or a replica has put in the place of others. Absent when there are none. */
+  readonly restoredVolumes?: readonly string[];
   /** The hardware revision that it was created with; see `hardwareOf`. */
   readonly hardware?: number;
   /** For the runner and the seed that n3x writes. */

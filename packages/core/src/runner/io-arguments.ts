@@ -10,7 +10,7 @@ import { type DiskSettings, FALLBACKS_MAX, type VmIo } from '../model/vm-io.ts';
 import { GENERATION_DEVICE, IO_THREAD } from './qemu-arguments.ts';
 
 type StartedVm = Pick<Vm, 'uid' | 'spec' | 'allocation' | 'hardware'> & {
-  readonly volumes?: readonly { readonly uid: string }[];
+  readonly restoredVolumes?: readonly string[];
 };
 
 /** What the image of a volume allows. Each reason is a text to follow "because". */
@@ -116,8 +116,8 @@ function ofCards(vm: StartedVm, source: InlineSource, script: string, support: I
 /** What the guest does see. It follows from the VM and its runner alone, so the receiver of a live move has the same. */
 function visibleWords(vm: StartedVm, source: InlineSource, script: string): string[] {
   if (script.includes(`vmgenid,id=${GENERATION_DEVICE}`)) {
-    // A restore, a clone and a failover from a replica all give the VM volumes with new uids.
-    const history = [vm.uid, ...(vm.volumes ?? []).map(({ uid }) => uid).sort()];
+    // A clone and a restored backup have a new uid. A new disk must not count: a domain controller would discard data.
+    const history = [vm.uid, ...(vm.restoredVolumes ?? []).toSorted()];
     return set('device', GENERATION_DEVICE, `guid=${machineIdOf(history.join(' '))}`);
   }
   // microvm.nix opens a queue for each vCPU, but only lets cards on PCI use them.

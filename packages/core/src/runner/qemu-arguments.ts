@@ -4,7 +4,7 @@
  */
 
 import { DEVICES_FILE, sharedMemory } from '../guest/devices.ts';
-import { BALLOON } from '../guest/hardware.ts';
+import { BALLOON, RARE_CARD_FEATURES } from '../guest/hardware.ts';
 import { backend, type Port } from '../guest/interfaces.ts';
 import { SECRETS_DISK } from '../guest/secrets.ts';
 import type { Boot } from '../model/boot.ts';
@@ -190,9 +190,7 @@ function virtioCardOptions(machine: Machine, position: number, queues: number): 
     ',rx_queue_size=1024',
     // Windows ignores the MTU that DHCP names.
     mtu === undefined ? '' : `,host_mtu=${mtu}`,
-    // Older kernels of hosts lack these two features, and a guest that uses one could not move there.
-    isSince('7.2') ? ',queue_reset=off' : '',
-    isSince('10.2') ? ',host_tunnel=off' : '',
+    ...Object.entries(RARE_CARD_FEATURES).map(([feature, version]) => (isSince(version) ? `,${feature}=off` : '')),
   ];
   return `${queues > 1 ? `,mq=on,vectors=${2 * queues + 2}` : ''}${later(machine, options.join(''))}`;
 }
@@ -222,15 +220,17 @@ export function vsockDevice({ allocation }: Machine): string {
 }
 
 /** What hardware revision 2 adds beside the options of disks and cards. */
-function* laterDevices({ hardware, boot }: Machine): Generator<QemuOption> {
+function* laterDevices({ hardware, boot, machineType }: Machine): Generator<QemuOption> {
   if (hardware === FIRST_HARDWARE) return;
   yield ['-object', `iothread,id=${IO_THREAD}`];
-  yield ['-device', `${BALLOON},${address(SLOTS.balloon)}`];
+  yield ['-device', `virtio-balloon-pci,${BALLOON},${address(SLOTS.balloon)}`];
   yield ['-device', `vmgenid,id=${GENERATION_DEVICE}`];
   // QEMU emulates this timer outside of the kernel, which is costly. Other systems may need it.
   if (boot.os !== 'other') yield ['-machine', 'hpet=off'];
   // Windows has no driver for it.
   if (boot.os !== 'windows') yield ['-device', `i6300esb,${address(SLOTS.watchdog)}`];
+  // A guest may choose the chipset's own watchdog, which machine types before 8.0 never let expire.
+  if (chipsetOf(machineType) === 'q35') yield ['-global', 'ICH9-LPC.noreboot=off'];
   // After a reset within QEMU, nobody would learn that the guest had hung.
   yield ['-action', 'watchdog=pause'];
 }

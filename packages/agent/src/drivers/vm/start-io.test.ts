@@ -31,11 +31,11 @@ interface Trial {
   readonly hardware?: number;
   readonly settings?: object;
   readonly boot?: object;
-  readonly rootUid?: string;
+  readonly changes?: Partial<DriverVm>;
   readonly fileSystem?: 'ramfs';
 }
 
-async function start(t: Test, { hardware = 2, settings = {}, rootUid = 'v1-0', fileSystem, ...trial }: Trial) {
+async function start(t: Test, { hardware = 2, settings = {}, changes, fileSystem, ...trial }: Trial) {
   const directory = mkdtempSync(join(tmpdir(), 'n3x-io-'));
   const pool = join(directory, 'pool');
   const layout = new Layout({ stateDir: directory, gcrootsDir: directory, owner: undefined });
@@ -48,7 +48,10 @@ async function start(t: Test, { hardware = 2, settings = {}, rootUid = 'v1-0', f
   }
   const boot = bootSchema.parse({ firmware: 'bios', cloudInit: false, ...trial.boot });
   const volumes = [{ name: 'root', sizeMib: 8, fsType: 'none' }];
-  const spec = vmSpecSchema.parse({ memoryMib: 64, source: { kind: 'inline', boot, volumes, ...settings } });
+  const spec = vmSpecSchema.parse({
+    memoryMib: 64,
+    source: { kind: 'inline', boot, volumes, interfaces: [{ type: 'user' }], ...settings },
+  });
   const vm: DriverVm = {
     name: 'a',
     uid: 'u',
@@ -58,8 +61,9 @@ async function start(t: Test, { hardware = 2, settings = {}, rootUid = 'v1-0', f
     fenced: false,
     hardware,
     spec,
-    allocation: { cid: 70_007, macs: [], interfaceNames: [], hostPorts: [] },
-    volumes: [volume('root', rootUid)],
+    allocation: { cid: 70_007, macs: ['02:6e:00:00:01:00'], interfaceNames: ['n3x1x0'], hostPorts: [] },
+    volumes: [volume('root', 'v1-0')],
+    ...changes,
   };
   const source = inlineOf(vm);
   const machineType = `pc-q35-${qemu?.facts.newest}`;
@@ -147,12 +151,13 @@ t.test('a guest in a pool without direct I/O runs, and one line says so', async 
   t.same(chosen.io?.fallbacks, [], 'but not to a user who wants the cache');
 });
 
-t.test('the generation id outlasts a restart, and changes with a restored volume', async (t) => {
-  const idWith = async (rootUid: string) =>
-    await (await start(t, { rootUid, boot: { os: 'windows' } })).ask('query-vm-generation-id');
-  const first = await idWith('v1-0');
-  t.same(await idWith('v1-0'), first);
-  t.notSame(await idWith('v9-0'), first);
+t.test('the generation id outlasts a restart with a new disk, and changes with restored or copied data', async (t) => {
+  const idWith = async (changes: Partial<DriverVm>) =>
+    await (await start(t, { changes, boot: { os: 'windows' } })).ask('query-vm-generation-id');
+  const first = await idWith({});
+  t.same(await idWith({ volumes: [volume('root', 'v1-0'), volume('late', 'v2-0')] }), first);
+  t.notSame(await idWith({ restoredVolumes: ['v9-0'] }), first);
+  t.notSame(await idWith({ uid: 'clone' }), first);
 });
 
 t.test("vhost-net counts only if the VMs' user may open it", async (t) => {

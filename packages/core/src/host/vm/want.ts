@@ -61,6 +61,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
   const restore = revision?.restores === undefined || restoresOutdated(vm) ? undefined : runner;
   const evaluated = revision?.evaluated;
   const known = knownBuild(vm);
+  const restoredVolumes = vmVolumes(vm).flatMap(({ uid, line }) => (line === undefined ? [] : uid));
   const volumes = vmVolumes(vm).map((volume) => ({
     ...{ uid: volume.uid, name: volume.name, pool: volume.pool },
     ...{ sizeMib: volume.sizeMib, fsType: volume.fsType, writer: volume.writer },
@@ -83,6 +84,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(vm.seenAddresses === undefined ? {} : { seenAddresses: vm.seenAddresses }),
     ...(vm.stateVersion === undefined ? {} : { stateVersion: vm.stateVersion }),
     ...(vm.identity === undefined ? {} : { identity: vm.identity }),
+    ...(restoredVolumes.length === 0 ? {} : { restoredVolumes }),
     ...(vm.hardware === undefined ? {} : { hardware: vm.hardware }),
     ...(vm.keyChange === undefined ? {} : { keyChange: vm.keyChange }),
     ...known,

@@ -21,9 +21,9 @@ import { bootOf, type Vm } from '../../model/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isMovable, vendorOf } from './obstacles.ts';
 
-/** Features that need more of the host than a model gives: its counters, topology, enclaves or virtualization. */
+/** Features that need more of the host than a model gives: its counters, topology, tiles, enclaves or virtualization. */
 const ONLY_WITH_HOST =
-  /^(?:vmx|svm|sgx.*|ds|dtes64|pdcm|arch-lbr|intel-pt.*|perf.*|full-width-write|lmce|ht|cmp-legacy|topoext|avx10.*|cet-.*)$/;
+  /^(?:vmx|svm|sgx.*|ds|dtes64|pdcm|arch-lbr|intel-pt.*|perf.*|full-width-write|lmce|ht|cmp-legacy|topoext|avx10.*|amx-.*|xfd|cet-.*)$/;
 /** A chosen model gets these where hosts have them. Without the first one, a microVM may have no timer. */
 const WITH_ANY_MODEL = ['tsc-deadline', 'kvm-pv-unhalt'];
 
