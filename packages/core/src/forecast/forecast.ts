@@ -1,6 +1,7 @@
 /** What would happen if a host died or were drained now. */
 import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts';
 import type { Steps } from '../base/steps.ts';
+import { coldNote } from '../machine/move/obstacles.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isDraining } from '../model/drain.ts';
 import { type Host, hostCapacity } from '../model/host.ts';
@@ -73,6 +74,10 @@ function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps
   return fates;
 }
 
+function withColdNote(state: ClusterState, before: Vm, fate: VmFate): VmFate {
+  return { ...fate, message: fate.message || coldNote(before, state.hostByName(fate.to ?? '')) };
+}
+
 function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Forecast> {
   const { state } = sandbox;
   const dead = event === 'dies' ? host : undefined;
@@ -85,9 +90,13 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
   if (play.preempted.size > 0) for (const vm of sandbox.changedVms()) if (play.preempted.has(vm.name)) affected.add(vm);
   yield;
   const vms: VmFate[] = [];
-  for (const { name, assignment } of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const before of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    const { name, assignment } = before;
     const [vm, from] = [state.vm(name), state.host(assignment?.hostId ?? 0)];
-    if (vm && from && matters(state, vm)) vms.push(fateOf(state, vm, from.name, play.preempted.get(name)));
+    if (vm && from && matters(state, vm)) {
+      const fate = fateOf(state, vm, from.name, play.preempted.get(name));
+      vms.push(event === 'drains' ? withColdNote(state, before, fate) : fate);
+    }
     // The reason for a VM that has not moved may need a look at each host.
     if (vms.at(-1)?.outcome !== 'moves' || sandbox.isStep()) yield;
   }

@@ -6,10 +6,12 @@ import { complete } from '@n3x/core/base/steps';
 import { forecastDeaths, forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { clusterWith } from '@n3x/core/forecast/test-cluster';
+import { LiveCluster } from '@n3x/core/machine/move/test-live';
 import { SAMPLE_START_MS, sampleSpec } from '@n3x/core/machine/sample';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { builtInFigures } from '@n3x/core/model/link-profile';
 import t from 'tap';
+import { processorOf } from '../world/processors.ts';
 import { answer } from './answer.ts';
 import { Original } from './twin.ts';
 import { grownCluster, stateOf } from './varied-cluster.ts';
@@ -139,4 +141,16 @@ t.test('a link profile slows a drain, and a dead link costs a host its VMs', asy
   const downMs = (profile: string) =>
     answer(own, { type: 'drains', host: 'n3' }, 1, undefined, [{ host: 'n3', profile }]).vms[0]?.downMs?.[0] ?? 0;
   t.ok(downMs('satellite') > downMs('default'));
+});
+
+t.test('a drain names the CPU flag that costs a restart', async (t) => {
+  const lab = new LiveCluster();
+  for (const hostId of [2, 3]) lab.processor(hostId, processorOf(2));
+  lab.status({ bootState: { processor: processorOf(1).id, features: processorOf(1).features } });
+  const note = /^moves cold, because it has booted with the CPU flag pcid/;
+  const got = answer(new Original(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 1);
+  t.match(got.vms[0]?.message, note);
+  t.notMatch(got.summary, 'no VM is interrupted');
+  const host = lab.state.host(1);
+  t.match(host && complete(forecastHost(snapshotOf(lab.state, lab.wallMs), host, 'drains')).vms[0]?.message, note);
 });

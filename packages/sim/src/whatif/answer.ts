@@ -5,7 +5,7 @@ import { rangeText } from '@n3x/core/base/time-range';
 import { afterwards } from '@n3x/core/forecast/forecast';
 import { runnerAfterLoss } from '@n3x/core/forecast/standby';
 import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
-import { liveObstacle } from '@n3x/core/machine/move/obstacles';
+import { coldNote, liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
 import { figuresOf, profileText } from '@n3x/core/model/link-profile';
 import { Violation } from '../world/observer.ts';
@@ -70,13 +70,25 @@ function runnerOf({ state }: Original, fates: readonly RunFate[]): VmAnswer['run
   return (['builds', 'copies', 'ready'] as const).find((way) => ways.includes(way));
 }
 
+function isPlanned(question: Question): boolean {
+  return question.type === 'drains' || (question.type === 'rollout' && question.lost === undefined);
+}
+
+function noteOf({ state }: Original, question: Question, fates: readonly RunFate[]): string {
+  const moves = isPlanned(question) ? fates.filter(({ outcome }) => outcome === 'moves') : [];
+  return moves.map(({ name, to }) => coldNote(state.vm(name), state.hostByName(to ?? ''))).find(Boolean) ?? '';
+}
+
 /** Whether a VM would move live. The real state says it, because the guests of a twin always restart. */
 function movesLive({ state }: Original, question: Question, fates: readonly RunFate[]): boolean {
-  const isPlanned = question.type === 'drains' || (question.type === 'rollout' && question.lost === undefined);
   return fates.every(({ name, to, outcome }) => {
     const [vm, host] = [state.vm(name), state.hostByName(to ?? '')];
     return (
-      isPlanned && outcome === 'moves' && vm !== undefined && host !== undefined && liveObstacle(vm, host) === undefined
+      isPlanned(question) &&
+      outcome === 'moves' &&
+      vm !== undefined &&
+      host !== undefined &&
+      liveObstacle(vm, host) === undefined
     );
   });
 }
@@ -94,6 +106,7 @@ function vmAnswers(original: Original, question: Question, results: readonly Res
     const runner = runnerOf(original, back);
     answers.push({
       ...fate,
+      message: fate.message || noteOf(original, question, fates),
       ...(runner === undefined ? {} : { runner }),
       runs: fates.filter(({ outcome }) => outcome === worst.outcome).length,
       hosts: tally(back.flatMap(({ to }) => to ?? [])).map(({ text }) => text),

@@ -7,6 +7,7 @@ import t, { type Test } from 'tap';
 import { exec } from '../../base/exec.ts';
 import { scratch } from '../../base/test-scratch.ts';
 import { until } from '../../transport/test-loopback.ts';
+import { eventually } from '../vm/test-host.ts';
 import { MARK_FILE, PoolMarks } from './pools/pool-marks.ts';
 import { PoolReads } from './pools/pool-reads.ts';
 import { SnapshotDriver } from './snapshots/snapshot-driver.ts';
@@ -64,7 +65,7 @@ async function hostOf(t: Test, limitMs?: number) {
       [GOOD.uid, 'v51-0'],
     );
   };
-  return { hdd: join(root, 'hdd'), cluster, store, snapshots, take, look, goesOn };
+  return { hdd: join(root, 'hdd'), cluster, driver, store, snapshots, take, look, goesOn };
 }
 
 t.test('a pool that gives errors fails alone, and is measured again when it is back', async (t) => {
@@ -137,4 +138,12 @@ t.test('a snapshot that is a full copy leaves the room that volumes were promise
   const { store, take } = await hostOf(t);
   store.driver('default').abilities = async () => ({ backend: 'ext4', snapshots: 'copy', changes: false });
   t.match(await take('s63', GOOD, 2 ** 40), { reason: 'DiskFull', message: /MiB for its volumes/ });
+});
+
+t.test('a pool that failed only while it was measured is measured again', async (t) => {
+  const { driver, look } = await hostOf(t);
+  const [first] = await driver.measure([{ name: 'hdd', path: '/nonexistent' }]);
+  t.equal(first?.sizeMib, 0);
+  await eventually(async () => (await look()).measured !== undefined);
+  t.ok((await look()).measured?.some(({ name, sizeMib }) => name === 'hdd' && sizeMib > 0));
 });

@@ -106,6 +106,12 @@ function targetObstacle({ spec }: Vm, booted: BootState, { name, facts }: Host):
   return undefined;
 }
 
+/** For plans: why a VM that can move live restarts on the way to `target`. Empty if that host is not the reason. */
+export function coldNote(vm: Vm | undefined, target: Host | undefined): string {
+  const why = vm === undefined || liveObstacle(vm) !== undefined ? undefined : liveObstacle(vm, target);
+  return why === undefined ? '' : `moves cold, because ${why}`;
+}
+
 /** Why the VM cannot move live now: to `target`, or else to any host. Undefined when it can. */
 export function liveObstacle(vm: Vm, target?: Host): string | undefined {
   const { bootState } = vm.status;

@@ -115,6 +115,7 @@ async function setUp(t: { teardown(work: () => Promise<void>): void }) {
     layout,
     fence,
     exec: found,
+    environment: () => ({ N3X_KVM: 'yes' }),
     log: (event) => log.push(event),
     runtimeUnits: join(directory, 'units'),
   });
@@ -220,6 +221,7 @@ t.test('a guest may shut down when systemd stops its unit, whether its runner wa
     t.equal(await supervisor.inspect('web', await marker()), undefined);
   }
   const dropIn = await readFile(join(directory, 'units/microvm@web.service.d/50-n3x.conf'), 'utf8');
+  t.match(dropIn, /^Environment=N3X_KVM=yes$/m);
   t.match(dropIn, /^ExecStop=\nExecStop="\/bin\/sh" .*vms\/web\/booted\/bin\/microvm-shutdown"$/m);
 });
 
