@@ -69,22 +69,39 @@ ln -sf /usr/lib/postgresql/17/bin/psql system/usr/local/bin/psql
 # The first of these modules looks up mirrors. The others would only be loaded.
 unused='apt.configure|ntp|grub.dpkg|snap|byobu|landscape|lxd|fan|puppet|chef|ansible|mcollective|salt.minion|reset.rmc'
 sed -i -E "/^ *- ($unused|keys.to.console|ssh.authkey.fingerprints)\$/d" system/etc/cloud/cloud.cfg
-rm -f system/etc/update-motd.d/*
+# At each start, cloud-init would load all certificates, and check its settings against a schema.
+rm -rf system/etc/update-motd.d/* system/usr/lib/python3/dist-packages/jsonschema
+sed -i '/END CERTIFICATE/q' system/etc/ssl/certs/ca-certificates.crt
+# Hundreds of other devices need no driver and no link.
+put etc/systemd/system/systemd-udev-trigger.service.d/lean.conf '[Service]' ExecStart= \
+  'ExecStart=udevadm trigger --action=add -s pci -s virtio -s virtio-ports -s block -s net -s input -s tpm -s tpmrm' \
+  'ExecStart=udevadm trigger --action=add /dev/ttyS0'
 for unit in timers.target apt-daily.timer apt-daily-upgrade.timer sshd-keygen.service e2scrub_reap.service ldconfig.service \
-  systemd-hwdb-update.service systemd-journal-catalog-update.service systemd-firstboot.service; do
+  systemd-hwdb-update.service systemd-journal-catalog-update.service systemd-firstboot.service systemd-sysusers.service \
+  systemd-binfmt.service systemd-network-generator.service systemd-udev-load-credentials.service systemd-update-done.service \
+  modprobe@.service getty-static.service dev-hugepages.mount sys-kernel-debug.mount sys-kernel-tracing.mount; do
   ln -sf /dev/null "system/etc/systemd/system/$unit"
+done
+mkdir -p system/etc/systemd/system-generators
+for generator in debug gpt-auto hibernate-resume rc-local run system-update sysv tpm2; do
+  ln -sf /dev/null "system/etc/systemd/system-generators/systemd-$generator-generator"
 done
 systemctl -q --root=system enable systemd-networkd.service
 
 rm -rf initrd esp system/esp.img disk.raw
-mkdir -p initrd/dev initrd/disk esp/loader/entries
+mkdir -p initrd/dev initrd/disk initrd/debug esp/loader/entries
 install -D "$(command -v busybox)" initrd/bin/busybox
-sh "$tiny/modules.sh" system/usr/lib/modules/* initrd/modules virtio_pci virtio_blk crc32c_generic ext4 efivarfs
+sh "$tiny/modules.sh" system/usr/lib/modules/* initrd/modules \
+  virtio_pci virtio_blk crc32c_generic ext4 efivarfs button evdev
 cat >initrd/init <<'END'
 #!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t devtmpfs dev /dev
 for module in /modules/*.ko; do insmod "$module" 2>/dev/null; done
+# Each switch between processes empties the emulator's caches.
+mount -t debugfs debug /debug
+echo 50000000 >/debug/sched/base_slice_ns
+umount /debug
 mount -t ext4 "$(findfs LABEL=debian-root)" /disk
 mount --move /dev /disk/dev
 exec switch_root /disk /sbin/init
@@ -93,7 +110,9 @@ chmod +x initrd/init
 (cd initrd && find . | busybox cpio -o -H newc) >esp/initrd
 cp system/boot/vmlinuz-* esp/linux
 install -D /usr/lib/systemd/boot/efi/systemd-bootx64.efi esp/EFI/BOOT/BOOTX64.EFI
-sh "$tiny/boot-entry.sh" root=LABEL=debian-root rw systemd.show_status=yes systemd.gpt_auto=no >esp/loader/entries/debian.conf
+# Less work for an emulator. With ERMS, for example, it copies pages byte by byte.
+cheap='norandmaps clearcpuid=erms,fsrm no5lvl init_on_alloc=0 audit=0 preempt=none udev.children_max=2'
+sh "$tiny/boot-entry.sh" root=LABEL=debian-root rw systemd.show_status=yes "$cheap" >esp/loader/entries/debian.conf
 printf 'default debian\nlabel debian\n' >esp/syslinux.cfg
 sed 's/^options/append/' esp/loader/entries/debian.conf >>esp/syslinux.cfg
 mkfs.vfat -h 2048 -C system/esp.img $((31 * 1024))
