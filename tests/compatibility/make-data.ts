@@ -1,31 +1,34 @@
 /**
- * Writes `b6bebde5/used.tgz`: what the programs of that commit leave after a guest has run, with snapshots, secrets, backups
+ * Writes `COMMIT/used.tgz`: what the programs of that commit leave after a guest has run, with snapshots, secrets, backups
  * and an export. restic records the machine's name, so give it another:
  *
- *     unshare --uts sh -c 'hostname n1 && node tests/compatibility/make-data.ts'
+ *     unshare --uts sh -c 'hostname n1 && node tests/compatibility/make-data.ts e5356626'
  *
- * This needs the commit in the history, for its guest.
+ * This needs the commit in the history, for its guest, and tofu.
  */
 import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Cluster, GUEST, until } from '../e2e/cluster.ts';
-import { ReleasedBuild } from '../e2e/released.ts';
+import { type Release, ReleasedBuild } from '../e2e/released.ts';
+import { addImageVm, addTofuResources } from './make-format-6.ts';
+import { commitArgument } from './sources.ts';
 import { type Digests, digestsOf, SECRETS, type Written } from './used-host.ts';
 
 const SLOW_MS = 400_000;
+const release = commitArgument() as Release;
 const cluster = await Cluster.create(1);
 const host = cluster.host(0);
 const file = (name: string): string => join(host.directory, name);
 
 try {
-  const released = await ReleasedBuild.unpack('b6bebde5', cluster.directory);
+  const released = await ReleasedBuild.unpack(release, cluster.directory);
   const ctl = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await released.ctl(host, line.split(' '), { timeoutMs: SLOW_MS });
     if (code !== 0) throw new Error(`${line}: ${stderr}`);
     return stdout;
   };
-  const guest = execFileSync('git', ['archive', '--prefix=guest/', 'b6bebde5:examples/tiny-guest']);
+  const guest = execFileSync('git', ['archive', '--prefix=guest/', `${release}:examples/tiny-guest`]);
   execFileSync('tar', ['-xC', cluster.directory], { input: guest });
   const configuration = await readFile(host.config, 'utf8');
   await writeFile(host.config, configuration.replaceAll(GUEST, join(cluster.directory, 'guest')));
@@ -43,6 +46,11 @@ try {
   await ctl('secret get pw');
   await writeFile(file('repository.key'), 'protects nothing', { mode: 0o600 });
   await ctl(`backup target add vault ${file('repository')} --key-file ${file('repository.key')}`);
+
+  const later =
+    release === 'b6bebde5'
+      ? []
+      : [...(await addImageVm(host, ctl)), ...(await addTofuResources(host, released.n3xctl))];
 
   const volumes = '--volume name=data,size=8M,mount=/data --volume name=logs,size=4M,mount=/logs';
   await ctl(`vm create db --memory 128M --no-ssh --failover stay --secret pw ${volumes} --no-start`);
@@ -63,9 +71,19 @@ try {
   await host.kill('SIGTERM');
   await writeFile(file('written.json'), JSON.stringify({ clusterId, boots } satisfies Written));
 
-  const kept = ['data', 'microvms/.volumes', 'repository', 'repository.key', 'db.tar', 'cluster.n3x'];
-  const archive = join(import.meta.dirname, 'b6bebde5/used.tgz');
-  execFileSync('tar', ['-czSf', archive, '-C', host.directory, ...kept, 'recovery-key.txt', 'written.json']);
+  const kept = ['data', 'microvms/.volumes', 'repository', 'repository.key', 'db.tar', 'cluster.n3x', ...later];
+  const archive = join(import.meta.dirname, release, 'used.tgz');
+  // A reserve is megabytes of random bytes, and n3xd makes it again.
+  execFileSync('tar', [
+    '-czSf',
+    archive,
+    '--exclude=n3x-reserve',
+    '-C',
+    host.directory,
+    ...kept,
+    'recovery-key.txt',
+    'written.json',
+  ]);
 } finally {
   await cluster.destroy();
 }

@@ -1,9 +1,10 @@
-/** What `b6bebde5/used.tgz` holds, for the script that makes it and the tests that open it. */
+/** What `COMMIT/used.tgz` holds, for the script that makes it and the tests that open it. */
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Host } from '../e2e/cluster.ts';
+import type { Release } from '../e2e/released.ts';
 
 /** The values of the secrets, by the words that name them to n3xctl. */
 export const SECRETS: Readonly<Record<string, Buffer>> = {
@@ -22,8 +23,8 @@ export interface Written {
 }
 
 /** Unpacks the archive into a directory. */
-export async function unpackUsedHost(directory: string): Promise<Written> {
-  execFileSync('tar', ['-xzf', join(import.meta.dirname, 'b6bebde5/used.tgz'), '-C', directory]);
+export async function unpackUsedHost(release: Release, directory: string): Promise<Written> {
+  execFileSync('tar', ['-xzf', join(import.meta.dirname, release, 'used.tgz'), '-C', directory]);
   return JSON.parse(await readFile(join(directory, 'written.json'), 'utf8')) as Written;
 }
 
@@ -35,4 +36,16 @@ export async function digestsOf(host: Host, vm: string): Promise<Digests> {
     digests[name] = hash('sha256', await readFile(join(host.stateDirectory, '.volumes', uid, 'volume.img')));
   }
   return digests;
+}
+
+/** The files in the folder `tofu`, from e5356626 on. */
+export const TOFU_FILES = ['main.tf', 'terraform.tfvars', 'terraform.tfstate'];
+
+/** The options of a running VM's QEMU that make up what its guest sees. */
+export async function hardwareOf(host: Host, vm: string): Promise<string[]> {
+  const { pid } = (await host.vm(vm)).status;
+  const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0');
+  return words.flatMap((word, at) =>
+    /^-(M|machine|device|global|m|smp|smbios|uuid|rtc)$/.test(word) ? `${word} ${words[at + 1]}` : [],
+  );
 }

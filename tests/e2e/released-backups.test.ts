@@ -1,33 +1,38 @@
-/** A new cluster lists, checks, restores and extends the restic repository that b6bebde5 wrote. */
+/** A new cluster lists, checks, restores and extends the restic repository that a release wrote. */
 import { join } from 'node:path';
 import t from 'tap';
 import { digestsOf, unpackUsedHost } from '../compatibility/used-host.ts';
 import { consoleOf, items, ok } from './backup-tools.ts';
 import { Cluster } from './cluster.ts';
 
-const cluster = await Cluster.formed(1);
-t.teardown(() => cluster.destroy());
-const host = cluster.host(0);
-const { boots } = await unpackUsedHost(cluster.directory);
-const file = (name: string): string => join(cluster.directory, name);
-const listed = async () => (await items<{ id: string }>(host, 'backup list -A')).map(({ id }) => id.slice(0, 8)).sort();
+for (const release of ['b6bebde5', 'e5356626'] as const) {
+  await t.test(release, async (t) => {
+    const cluster = await Cluster.formed(1);
+    t.teardown(() => cluster.destroy());
+    const host = cluster.host(0);
+    const { boots } = await unpackUsedHost(release, cluster.directory);
+    const file = (name: string): string => join(cluster.directory, name);
+    const listed = async () =>
+      (await items<{ id: string }>(host, 'backup list -A')).map(({ id }) => id.slice(0, 8)).sort();
 
-t.test('every backup restores its bytes', async (t) => {
-  await ok(host, `backup target add vault ${file('repository')} --key-file ${file('repository.key')}`);
-  t.same(await listed(), boots.map(({ backup }) => backup).sort());
-  await ok(host, 'backup verify --target vault');
-  await ok(host, 'secret set pw --random');
-  for (const [at, { backup, images }] of boots.entries()) {
-    await ok(host, `backup restore ${backup} --as db${at + 1} --no-start`);
-    t.same(await digestsOf(host, `db${at + 1}`), images, backup);
-  }
-});
+    await t.test('every backup restores its bytes', async (t) => {
+      await ok(host, `backup target add vault ${file('repository')} --key-file ${file('repository.key')}`);
+      t.same(await listed(), boots.map(({ backup }) => backup).sort());
+      await ok(host, 'backup verify --target vault');
+      await ok(host, 'secret set pw --random');
+      for (const [at, { backup, images }] of boots.entries()) {
+        await ok(host, `backup restore ${backup} --as db${at + 1} --no-start`);
+        t.same(await digestsOf(host, `db${at + 1}`), images, backup);
+      }
+    });
 
-t.test('the guest finds its data, and the repository takes its next backup', async (t) => {
-  await ok(host, 'vm start db2');
-  t.match(await consoleOf(host, 'db2'), /mounted \/data .* boot 3 of this volume/);
-  await ok(host, 'vm stop db2 --wait');
-  await ok(host, 'backup now db2');
-  t.equal((await listed()).length, boots.length + 1);
-  await ok(host, 'backup verify --target vault');
-});
+    await t.test('the guest finds its data, and the repository takes its next backup', async (t) => {
+      await ok(host, 'vm start db2');
+      t.match(await consoleOf(host, 'db2'), /mounted \/data .* boot 3 of this volume/);
+      await ok(host, 'vm stop db2 --wait');
+      await ok(host, 'backup now db2');
+      t.equal((await listed()).length, boots.length + 1);
+      await ok(host, 'backup verify --target vault');
+    });
+  });
+}

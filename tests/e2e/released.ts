@@ -16,11 +16,11 @@ export type Release = '66b8f75' | 'b6bebde5' | 'e5356626';
 export class ReleasedBuild {
   /** Path of its n3xd, for {@link Host.program}. */
   readonly n3xd: string;
-  readonly #n3xctl: string;
+  readonly n3xctl: string;
 
   private constructor(directory: string) {
     this.n3xd = join(directory, 'n3xd.mjs');
-    this.#n3xctl = join(directory, 'n3xctl.mjs');
+    this.n3xctl = join(directory, 'n3xctl.mjs');
   }
 
   /** Unpacks it into a new folder of `parent`. */
@@ -37,11 +37,11 @@ export class ReleasedBuild {
 
   /** Runs its n3xctl against a host. */
   ctl(host: Host, args: readonly string[], options: { timeoutMs?: number } = {}): Promise<Run> {
-    return run(process.execPath, [this.#n3xctl, '--socket', host.socket, ...args], options);
+    return run(process.execPath, [this.n3xctl, '--socket', host.socket, ...args], options);
   }
 
   /** Starts a command of its n3xctl that runs until it is told to end. */
   session(host: Host, args: readonly string[]): Session {
-    return new Session(process.execPath, [this.#n3xctl, '--socket', host.socket, ...args]);
+    return new Session(process.execPath, [this.n3xctl, '--socket', host.socket, ...args]);
   }
 }

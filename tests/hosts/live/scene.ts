@@ -3,17 +3,19 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { Test } from 'tap';
+import type { Release } from '../../e2e/released.ts';
 import { until } from '../../e2e/until.ts';
 import { Lab } from '../lab.ts';
 import { startRouter, withBridge } from '../networks/home-lab.ts';
+import { installRelease } from '../released.ts';
 import { run } from '../run-command.ts';
 import { Login } from './login.ts';
 
 /** Longest wait for anything, in ms. */
 export const PATIENCE_MS = 400_000;
 
-/** Makes the lab, and the guest `db` with a volume. All of it ends with the test. */
-export async function startScene(t: Test, nixos = false) {
+/** Makes the lab, and the guest `db` with a volume. The hosts run `release` or this build. All of it ends with the test. */
+export async function startScene(t: Test, nixos = false, release?: Release) {
   const lab = await Lab.start({
     nixos,
     files: { n1: await withBridge(1), n2: await withBridge(2), n3: await withBridge(3) },
@@ -24,6 +26,7 @@ export async function startScene(t: Test, nixos = false) {
     await lab.destroy();
   });
   startRouter(lab);
+  if (release !== undefined) await Promise.all(lab.hosts.map((host) => installRelease(host, release)));
   await lab.form();
   const [first, key] = [lab.host('n1'), join(lab.place.directory, 'key')];
   await run(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', key]);
