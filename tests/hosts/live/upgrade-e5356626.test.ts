@@ -6,11 +6,12 @@ import type { Login } from './login.ts';
 import { PATIENCE_MS, startScene } from './scene.ts';
 
 const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id';
-/** PCI and ACPI devices, virtio devices with their features, and MACs. A microVM has no PCI. */
+/** PCI and ACPI devices, virtio devices with their features, and MACs. The guest from flags does not scan PCI. */
 const HARDWARE = `cd /sys; echo $(grep -s . bus/pci/devices/*/modalias bus/acpi/devices/*/hid bus/virtio/devices/*/device \
   bus/virtio/devices/*/features class/net/eth*/address)`;
 const VIRTIO_DISK = /\/device:0x0002\b/;
 const VIRTIO_BALLOON = /\/device:0x0005\b/;
+const WATCHDOG = /pci:v00008086d000025AB/;
 
 const scene = await startScene(t, false, 'e5356626');
 const { lab, ctl } = scene;
@@ -99,7 +100,9 @@ for (const guest of guests) {
     t.notMatch(hardware.join(' '), VIRTIO_BALLOON);
     t.strictSame(await hardwareAfter(t, guest, `vm restart ${name}`), hardware);
     t.strictSame(await hardwareAfter(t, guest, `vm update ${name} --memory 272M`), hardware, 'also with a new runner');
-    t.match((await hardwareAfter(t, guest, `vm update ${name} --hardware 2`)).join(' '), VIRTIO_BALLOON);
+    const upgraded = (await hardwareAfter(t, guest, `vm update ${name} --hardware 2`)).join(' ');
+    t.match(upgraded, VIRTIO_BALLOON);
+    if (name === 'whole') t.match(upgraded, WATCHDOG);
   });
 }
 
