@@ -50,12 +50,14 @@ sync "$file.n3x"
 mv -f "$file.n3x" "$file"
 sync "$(dirname "$file")"`;
 
-const SET_KEYS = String.raw`given=$(cat ${DIRECTORY}/ssh-keys 2>/dev/null)
-export wanted removed given filter account file
-[ -n "$wanted$removed$given" ] || exit 0
+const PRELUDE = String.raw`export PATH="$PATH:/usr/sbin:/usr/bin:/sbin:/bin"
 fail() { echo "n3x: $1" >&2; exit 1; }
 record() { mkdir -p ${DIRECTORY} && printf '%s\n' "$2" >"$1.new" && sync "$1.new" && mv -f "$1.new" "$1"; }
-failed=
+failed=`;
+
+const SET_KEYS = `given=$(cat ${DIRECTORY}/ssh-keys 2>/dev/null)
+export wanted removed given filter account file
+[ -n "$wanted$removed$given" ] || exit 0
 while IFS=: read -r account _ _ _ _ home _; do
   file=$home/.ssh/authorized_keys
   if [ -f "$file" ]; then
@@ -87,9 +89,7 @@ function quoted(text: string): string {
 function script({ keys, removed }: WantedKeys, steps: readonly string[]): string {
   const values = { wanted: keys.join('\n'), removed: removed.join('\n'), filter: FILTER, rewrite: REWRITE };
   const assignments = Object.entries(values).map(([name, value]) => `${name}=${quoted(value)}`);
-  return ['(', 'export PATH="$PATH:/usr/sbin:/usr/bin:/sbin:/bin"', ...assignments, ...steps, ') </dev/null'].join(
-    '\n',
-  );
+  return ['(', PRELUDE, ...assignments, ...steps, ') </dev/null'].join('\n');
 }
 
 /** The seed's boot hook, if any. A guest that reboots inside QEMU has its old seed, which must not undo the agent's work. */
@@ -103,6 +103,7 @@ export function keysHook(vm: Keyed & { readonly uid?: string }): string[] {
 
 /** The input for a shell that the agent starts. Exit code 0 confirms the keys. Otherwise its last error says why. */
 export function keysScript(uid: string, wanted: WantedKeys): string {
-  const stamp = `record ${DIRECTORY}/ssh-keys-generation ${quoted(`${uid} ${wanted.generation}`)} || fail 'cannot write to ${DIRECTORY}'`;
-  return `${script(wanted, [SET_KEYS, stamp, CONFIRM])}\n`;
+  // It comes first, so that the old seed does not undo a change that has reached only some accounts.
+  const stamp = `record ${DIRECTORY}/ssh-keys-generation ${quoted(`${uid} ${wanted.generation}`)} || failed=${DIRECTORY}`;
+  return `${script(wanted, [stamp, SET_KEYS, CONFIRM])}\n`;
 }

@@ -140,7 +140,7 @@ t.test('a key is replaced in each account that has it, and other keys stay', asy
     git: [`command="serve" ${key('old')}`, key('friend')],
   };
   for (const [id, [name, lines]] of Object.entries(accounts).entries()) {
-    await run(`chmod 755 /; umask 022; echo ${name}:x:${id}:${id}::/${name}:/bin/sh >>/etc/passwd; mkdir -p /${name}/.ssh
+    await run(`chmod 755 / /etc /bin /bin/busybox; umask 022; echo ${name}:x:${id}:${id}::/${name}:/bin/sh >>/etc/passwd; mkdir -p /${name}/.ssh
       echo '${lines.join('\n')}' >/${name}/.ssh/authorized_keys; chown -R ${id} /${name}`);
   }
   const odd = `${key('new')} it's $(reboot) \\n`;
