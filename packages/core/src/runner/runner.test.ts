@@ -197,7 +197,12 @@ t.test('new VMs get the newest hardware, and a limit on their disks restarts the
   cluster.create('a', { source: { kind: 'inline' } });
   t.equal(cluster.state.vm('a')?.hardware, 2);
   const update = (more: object) =>
-    cluster.apply({ type: 'vmUpdate', name: 'a', spec: vmSpecSchema.parse({ source: { kind: 'inline', ...more } }) });
+    cluster.apply({
+      type: 'vmUpdate',
+      name: 'a',
+      rebuild: false,
+      spec: vmSpecSchema.parse({ source: { kind: 'inline', ...more } }),
+    });
   t.ok(update({ diskCache: 'none' }).ok);
   t.equal(cluster.state.vm('a')?.restarts, 0);
   update({ diskIops: 100 });
