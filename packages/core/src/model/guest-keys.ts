@@ -1,13 +1,11 @@
 /** The ssh keys of a guest that boots its own system. They are on its disk, so a change of the spec alone removes none. */
-import { SSH_KEYS_MAX, sshKeyIdentity } from './ssh-key.ts';
+import { sshKeyIdentity } from './ssh-key.ts';
 import type { VmSpec } from './vm.ts';
 
 /** Reason of a running VM while its agent changes its keys. */
 export const CHANGING_KEYS = 'ChangingKeys';
 /** Reason of a running VM whose guest still has its earlier keys. */
 export const KEYS_PENDING = 'KeysPending';
-/** Most removed keys that a VM remembers. The guest's own record covers older ones. */
-export const REMOVED_KEYS_MAX = 2 * SSH_KEYS_MAX;
 
 /** The keys that a guest should have, and those that it must not have. */
 export interface WantedKeys {

@@ -6,6 +6,8 @@ export const SSH_KEY = new RegExp(`^(${TYPES}) ([A-Za-z0-9+/]{32,}={0,2})(?: ([^
 
 /** Most keys that may log in to one guest. */
 export const SSH_KEYS_MAX = 32;
+/** Most removed keys that a VM remembers. The guest's own record covers older ones. */
+export const REMOVED_KEYS_MAX = 2 * SSH_KEYS_MAX;
 
 /** A key without its comment, for comparing keys. Undefined for invalid input. */
 export function sshKeyIdentity(key: string): string | undefined {

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { ofChange } from '../../collection/consequences.ts';
-import { keysOf, REMOVED_KEYS_MAX } from '../../model/guest-keys.ts';
+import { keysOf } from '../../model/guest-keys.ts';
+import { REMOVED_KEYS_MAX } from '../../model/ssh-key.ts';
 import type { Vm } from '../../model/vm.ts';
 import { sampleSpec } from '../sample.ts';
 import { JudgedCluster } from '../test-judged.ts';

@@ -1,5 +1,6 @@
 /** Remembers the keys that a VM with its own system has lost, because any copy of its disk may bring them back. */
-import { haveSameKeys, keysOf, keysWithout, REMOVED_KEYS_MAX } from '../../model/guest-keys.ts';
+import { haveSameKeys, keysOf, keysWithout } from '../../model/guest-keys.ts';
+import { REMOVED_KEYS_MAX } from '../../model/ssh-key.ts';
 import { bootOf, type Vm, type VmSpec } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';

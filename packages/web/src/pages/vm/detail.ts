@@ -5,7 +5,6 @@ import { standbyText } from '@n3x/cli/output/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import { mayAnswer } from '@n3x/core/model/guest-agent';
 import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { hasScreen } from '@n3x/core/model/screen';
@@ -35,7 +34,7 @@ import { Placement } from './placement.ts';
 
 const Console = onDemand<{ name: string }>('terminal', async () => (await import('./terminal.ts')).Console);
 const Screen = onDemand<{ vm: VmView; runs: boolean }>('screen', async () => (await import('./screen/view.ts')).Screen);
-const Guest = onDemand<{ name: string }>(null, async () => (await import('./guest.ts')).Guest);
+const Guest = onDemand<{ name: string }>(null, async () => (await import('../later/guest.ts')).Guest);
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
 const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
@@ -130,7 +129,7 @@ function overview(vm: VmView): View {
         ),
       ),
     ),
-    mayAnswer(vm) && h(Guest, { name: vm.name }),
+    hasProcess(vm) && h(Guest, { name: vm.name }),
     vm.volumes &&
       card(
         'Volumes',
