@@ -11,7 +11,8 @@ const DIRECTORY = '/var/lib/n3x';
 
 /**
  * Filters one authorized_keys (sshd(8)). Root gets every wanted key. Another account gets the new ones if it had a key
- * from n3x, as the image's default user does. They inherit the options of that key, such as those of `disable_root`.
+ * from n3x, as the image's default user does. They inherit options, such as those of `disable_root`: the shortest among the
+ * keys that they replace, or else among those that stay.
  * A key with a forced command in another account is the user's, for example for git.
  */
 const FILTER = String.raw`
@@ -25,8 +26,11 @@ BEGIN { blobs(ENVIRON["wanted"], wanted); blobs(ENVIRON["given"], given); blobs(
     blob = $at
     sub(/\r$/, "", blob)
     if (!(blob in wanted || blob in given || blob in removed)) continue
-    if (!holds++) { options = substr($0, 1, index($0, blob) - 1); sub(/[^ \t]+[ \t]+$/, "", options) }
-    if (!(blob in wanted)) next
+    own = substr($0, 1, index($0, blob) - 1)
+    sub(/[^ \t]+[ \t]+$/, "", own)
+    goes = !(blob in wanted)
+    if (!holds++ || goes > replaces || (goes == replaces && length(own) < length(options))) { options = own; replaces = goes }
+    if (goes) next
     has[blob] = 1
   }
   print
@@ -76,9 +80,14 @@ done </etc/passwd
 [ -z "$failed" ] || fail "cannot write $failed"
 [ "$given" = "$wanted" ] || record ${DIRECTORY}/ssh-keys "$wanted" || fail 'cannot write to ${DIRECTORY}'`;
 
-/** The agent confirms the keys only if sshd reads these files, and cloud-init is past the stage that writes them. */
+/** The agent confirms the keys only if sshd finds keys in just these files, and cloud-init is past the stage that writes them. */
 const CONFIRM = String.raw`! grep -ihs '^[[:space:]]*AuthorizedKeysFile' /etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf |
-  grep -qviE 'File[[:space:]=]+(%h/)?\.ssh/authorized_keys([[:space:]]|$)' || fail 'sshd has another AuthorizedKeysFile'
+  grep -qviE 'File[[:space:]=]+(%h/)?\.ssh/authorized_keys([[:space:]]+(%h/)?\.ssh/authorized_keys2)?[[:space:]]*$' ||
+  fail 'sshd has another AuthorizedKeysFile'
+while [ -n "$removed" ] && IFS=: read -r _ _ _ _ _ home _; do
+  file=$home/.ssh/authorized_keys2
+  [ ! -f "$file" ] || ! grep -v '^#' "$file" | grep -qF "$(printf '%s\n' "$removed" | cut -d ' ' -f 2)" || fail "$file has a removed key"
+done </etc/passwd
 ! sed -n '/"init":/,/"finished":/p' /run/cloud-init/status.json 2>/dev/null | grep -q '"finished": null' || exit ${KEYS_TOO_EARLY}`;
 
 /** Only ASCII, so that the comment of a key cannot make cloud-init refuse the seed. */

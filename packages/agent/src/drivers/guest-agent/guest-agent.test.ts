@@ -4,7 +4,7 @@ import { deepStrictEqual } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ROUTES } from '@n3x/core/api/routes';
 import { vmSpecSchema } from '@n3x/core/model/vm';
-import { keysHook } from '@n3x/core/runner/seed-keys';
+import { keysHook, keysScript } from '@n3x/core/runner/seed-keys';
 import t from 'tap';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../guests/guest-freeze.ts';
 import { whilePaused } from '../guests/guest-pause.ts';
@@ -117,6 +117,17 @@ t.test('its clock is right after twenty pauses, and after a pause in a freeze', 
   await t.resolves(eventually(isRight));
 });
 
+t.test('a long pause for a snapshot does not make it unhealthy', async (t) => {
+  await host.until('db', ({ unhealthy }) => unhealthy === undefined);
+  await holding((running) =>
+    whilePaused(running, async () => {
+      // As long as three probes that get no answer.
+      for (let count = 0; count < 3; count += 1) t.notOk(await agentAnswers(guest, 3000));
+      t.equal(host.observed[0]?.unhealthy, undefined);
+    }),
+  );
+});
+
 t.test('a freeze takes the port from other work, which goes on afterwards', async (t) => {
   const order: string[] = [];
   const poll = withAgent(guest, WAIT_MS, async (agent) => {
@@ -164,6 +175,19 @@ t.test('a key is replaced in each account that has it, and other keys stay', asy
   t.strictSame(await keysOf('debian'), [key('copy')], 'another VM with this disk needs no list of removed keys');
 });
 
+t.test('a new key has the limits of the one that it replaces, and a second file with that one is named', async (t) => {
+  const backup = `command="rrsync /b" ${key('backup')}`;
+  const wanted = { generation: 2, keys: [key('backup'), key('next')], removed: [key('last')] };
+  await run(`tar -cf /before.tar ~root/.ssh /debian/.ssh /var/lib/n3x; cd ~root/.ssh
+    echo '${backup}\nno-pty ${key('last')}' >authorized_keys; echo '${key('last')}' >authorized_keys2`);
+  t.same(await run(keysScript(vm.uid, wanted)), {
+    code: 1,
+    said: `n3x: ${await inGuest('echo ~root')}/.ssh/authorized_keys2 has a removed key`,
+  });
+  t.strictSame(await keysOf('root'), [backup, `no-pty ${key('next')}`]);
+  await run('rm ~root/.ssh/authorized_keys2; tar -xf /before.tar -C /');
+});
+
 t.test('keys that cannot be set are not confirmed', async (t) => {
   const login = async () => (await report(undefined, keyed(3, [key('third')]))).login?.message;
   await inGuest('chmod 500 ~debian/.ssh');
@@ -200,7 +224,8 @@ t.test('an agent that hangs, is gone or sends 1 GiB gives one line, and the gues
   );
 });
 
-t.test('the agent shuts down a guest that ignores its power button', async (t) => {
+t.test('the agent shuts down a guest that ignores its power button, even one that somebody has frozen', async (t) => {
+  await withAgent(guest, WAIT_MS, (agent) => agent.execute('guest-fsfreeze-freeze'));
   t.same(await host.act({ type: 'stop', name: 'db', uid: vm.uid, timeoutSeconds: 120 }), { ok: true });
   t.equal(host.observed[0]?.killed, undefined);
   t.match(await host.log('db', 'console'), /the agent shuts it down/);

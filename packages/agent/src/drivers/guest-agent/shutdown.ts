@@ -1,5 +1,5 @@
 /** Asks a guest to shut down through its agent. That also works where a desktop or a setting catches the power button. */
-import { AgentFailure } from './client.ts';
+import { AgentFailure, unlessRefused } from './client.ts';
 import { type GuestProcess, withAgentNow } from './port.ts';
 
 /**
@@ -7,10 +7,13 @@ import { type GuestProcess, withAgentNow } from './port.ts';
  * rejects: the power button follows in any case.
  */
 export function shutDownByAgent(guest: GuestProcess, waitMs: number): Promise<boolean> {
-  return withAgentNow(guest, waitMs, (agent) =>
-    agent.execute('guest-shutdown', undefined, waitMs).then(
+  return withAgentNow(guest, waitMs, async (agent) => {
+    // A frozen guest refuses the request, and could not write its data anyway.
+    const status = await unlessRefused(agent.execute('guest-fsfreeze-status', undefined, waitMs));
+    if (status === 'frozen') await unlessRefused(agent.execute('guest-fsfreeze-thaw', undefined, waitMs));
+    return await agent.execute('guest-shutdown', undefined, waitMs).then(
       () => true,
       (error: unknown) => error instanceof AgentFailure && error.code === 'NoAnswer',
-    ),
-  ).catch(() => false);
+    );
+  }).catch(() => false);
 }

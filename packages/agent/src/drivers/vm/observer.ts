@@ -11,6 +11,7 @@ import { readProcess, ticksMs } from '../../base/process-identity.ts';
 import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { agentAnswers } from '../guest-agent/port.ts';
+import { noteFile } from '../guests/running-guests.ts';
 import { readBuilt } from '../microvm/built-file.ts';
 import { readCdroms } from '../microvm/cdroms-file.ts';
 import type { Layout, Left } from '../microvm/layout.ts';
@@ -296,6 +297,7 @@ export class Observer {
       vm,
       context: this.#context(name, pid),
       from: known,
+      isPaused: () => exists(this.#options.layout.path(name, noteFile('paused'))).catch(() => false),
       startedAtMs: this.#continuedAtMs(name, pid) ?? startOf(run, this.#options.layout),
       onChange: (condition) => void this.#changed(name, run.id, condition),
       onError: this.#options.onError,

@@ -34,6 +34,8 @@ export interface ProbeLoopOptions {
   readonly from: Condition;
   /** Start of the process on the boot clock, in ms. */
   readonly startedAtMs: number;
+  /** Whether n3x has paused the guest, as for a snapshot. Never rejects. */
+  readonly isPaused: () => Promise<boolean>;
   /** Called at each change. */
   readonly onChange: (condition: Condition) => void;
   readonly onError: (error: unknown) => void;
@@ -109,13 +111,14 @@ export class ProbeLoop {
     if (answered) await pause(health.intervalSeconds * 1000, signal);
     while (!signal.aborted) {
       const answer = await this.#ask(probe);
+      const isExcused = !answer.ok && (await this.#options.isPaused());
       if (signal.aborted) return;
       if (answer.ok) {
         wasWell = true;
         failures = 0;
         successes += 1;
         if (this.#condition.unhealthy && successes >= health.successes) this.#become({ ready: true, unhealthy: false });
-      } else {
+      } else if (!isExcused) {
         successes = 0;
         if (wasWell || bootMs() - startedAtMs >= vm.spec.readyTimeoutSeconds * 1000) failures += 1;
         if (this.#condition.unhealthy) this.#said(answer.said);

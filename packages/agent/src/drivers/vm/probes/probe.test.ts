@@ -218,6 +218,7 @@ t.test('without a login, the agent makes a whole system ready after half of its 
       return '';
     };
     const loop = new ProbeLoop({
+      isPaused: async () => false,
       vm: { ...micro, spec },
       context: {
         consoleText,
