@@ -13,7 +13,7 @@ export function withSystemTimeouts(spec: unknown): unknown {
   return { ...fields, ...Object.fromEntries(missing) };
 }
 
-/** The same for an unchecked declaration, which may be that of a VM or a set. */
+/** The same for an unchecked declaration, which may declare a VM or a set. */
 export function declaredWithTimeouts(declared: unknown): unknown {
   const fields: Record<string, unknown> = Object(declared);
   const name = ['spec', 'template'].find((one) => fields[one] !== undefined);

@@ -66,7 +66,7 @@ export function markedValues(format: number, root: Schema, whole: unknown): Mark
   return found;
 }
 
-/** `value` without the fields and the items of lists at `paths`. What has no such part is not copied. */
+/** `value` without the fields and the items of lists at `paths`. Unchanged parts are not copied. */
 export function withoutParts(value: unknown, paths: readonly (readonly Key[])[]): unknown {
   if (paths.length === 0 || !hasParts(value)) return value;
   const kept = Object.entries(value).flatMap(([key, part]) => {

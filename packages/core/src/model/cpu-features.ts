@@ -19,7 +19,7 @@ export function isNameable(feature: string, { source }: VmSpec): boolean {
   return bootOf(source) !== undefined || CPU_FEATURES.names.includes(feature);
 }
 
-/** The features that the processor `here` would add to a guest without a model, beside those that it has turned off. */
+/** The features that the processor `here` would add to a guest without a model, unless the guest has turned them off. */
 export function surplusOf({ cpu, features, without }: BootState, here: Processor): string[] {
   if (cpu !== undefined || features === undefined) return [];
   const own = CPU_FEATURES.unpack(features);

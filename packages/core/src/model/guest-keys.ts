@@ -7,7 +7,7 @@ export const CHANGING_KEYS = 'ChangingKeys';
 /** Reason of a running VM whose guest still has its earlier keys. */
 export const KEYS_PENDING = 'KeysPending';
 
-/** The keys that a guest should have, and those that it must not have. */
+/** The keys that a guest should have, and the keys that it must not have. */
 export interface WantedKeys {
   /** Generation of the VM at the last change of its keys; 0 without one. */
   readonly generation: number;
@@ -20,7 +20,7 @@ export function keysOf({ source }: VmSpec): readonly string[] {
   return (source.kind === 'inline' && source.sshKeys) || [];
 }
 
-/** Those of `keys` that are not among `others`. Comments make no difference. */
+/** The `keys` that are not among `others`. Comments make no difference. */
 export function keysWithout(keys: readonly string[], others: readonly string[]): string[] {
   const known = new Set(others.map(sshKeyIdentity));
   return keys.filter((key) => !known.has(sshKeyIdentity(key)));

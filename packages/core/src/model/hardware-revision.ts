@@ -17,7 +17,7 @@ interface WithHardware {
   readonly hardware?: number | undefined;
 }
 
-/** The revision that a VM's spec names, or else the one that it was created with. */
+/** The revision that a VM's spec names, or else its revision at creation. */
 export function hardwareOf({ spec, hardware }: WithHardware): number {
   return spec.source.hardware ?? hardware ?? FIRST_HARDWARE;
 }

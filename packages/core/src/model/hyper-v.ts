@@ -8,7 +8,7 @@ export const BASIC_HYPER_V = namesIn('hv-relaxed hv-vapic hv-spinlocks hv-time h
 
 const FURTHER = namesIn('hv-ipi hv-runtime hv-tlbflush hv-tlbflush-ext hv-frequencies hv-stimer-direct hv-xmm-input');
 
-/** QEMU does not start with one of these without those that it needs. */
+/** QEMU does not start if an enlightenment lacks its prerequisites. */
 const NEEDS: ReadonlyMap<string, readonly string[]> = new Map([
   ['hv-synic', ['hv-vpindex']],
   ['hv-stimer', ['hv-synic', 'hv-time']],
@@ -36,7 +36,7 @@ export function furtherHyperV(features: ReadonlySet<string>): readonly string[] 
   return features.has('vmx') ? [...FURTHER, 'hv-evmcs'] : FURTHER;
 }
 
-/** Those of them that the KVM or the QEMU of a host lacks. Empty if the host has not asked them. */
+/** The enlightenments that the KVM or the QEMU of a host lacks. Empty if the host has not asked them. */
 export function missingHyperV(processor: Processor | undefined): string[] {
   if (processor?.hyperV === undefined) return [];
   const offered = ENLIGHTENMENTS.unpack(processor.hyperV);

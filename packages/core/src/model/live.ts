@@ -50,7 +50,7 @@ export const bootStateSchema = z.strictObject({
   features: namesSchema,
   /** In place of `features` on a host without QEMU. */
   kernelFlags: namesSchema,
-  /** Its enlightenments. Absent: those of its runner. */
+  /** Its enlightenments. Absent: its runner chooses them. */
   hyperV: namesSchema,
   /** Features that are turned off by name. */
   without: namesSchema,

@@ -14,7 +14,7 @@ export interface Marker {
   readonly only: Only<unknown> | undefined;
 }
 
-/** The markers of `schema` itself, without those of the schemas inside it. */
+/** The markers of `schema` itself, and not of the schemas inside it. */
 export function markersOf(schema: z.core.$ZodType): readonly Marker[] {
   const def: z.core.$ZodTypeDef & { readonly markers?: readonly Marker[] } = schema._zod.def;
   return def.markers ?? [];

@@ -1,4 +1,4 @@
-/** How a host serves the disks and network cards of a QEMU guest. The guest cannot see this, so each start decides anew. */
+/** How a host serves the disks and network cards of a QEMU guest. The guest cannot see this, so each start decides again. */
 import { z } from 'zod';
 import { DISK_CACHES, FIRST_HARDWARE, NEWEST_HARDWARE } from './hardware-revision.ts';
 import { since } from './since.ts';

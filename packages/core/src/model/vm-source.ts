@@ -184,7 +184,7 @@ export const inlineSourceSchema = z
     /** Flake references that override those in the host's configuration. */
     nixpkgs: flakeRefSchema.optional(),
     microvm: flakeRefSchema.optional(),
-    /** The revision of its virtual hardware. Default: the one that the VM was created with. */
+    /** The revision of its virtual hardware. Default: the revision that the VM was created with. */
     hardware: hardwareRevisionSchema.optional(),
     ...diskSettingFields,
     /** Set if the guest boots its own system. The volumes of its firmware and TPM are added if they are missing. */

@@ -13,7 +13,7 @@ export function newMachineId(id: string): string {
 
 /**
  * Takes earlier host names out of /etc/hosts, where they would hide the VMs that have them now. cloud-init only adds lines:
- * a loopback address and the name twice. It adds that of the present name after the hook.
+ * a loopback address and the name twice. It adds the line for the present name after the hook.
  */
 export const FORGET_NAMES = [
   `former='NF == 3 && $1 ~ /^127[.]0[.][01][.]1$/ && $2 == $3 && $2 != "localhost" && $2 != name { print NR "d" }'`,

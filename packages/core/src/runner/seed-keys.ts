@@ -11,8 +11,8 @@ const DIRECTORY = '/var/lib/n3x';
 
 /**
  * Filters one authorized_keys (sshd(8)). Root gets every wanted key. Another account gets the new ones if it had a key
- * from n3x, as the image's default user does. They inherit options, such as those of `disable_root`: the shortest among the
- * keys that they replace, or else among those that stay.
+ * from n3x, as the image's default user does. They inherit options, as from `disable_root`: the shortest among the
+ * keys that they replace, or else among the remaining keys.
  * A key with a forced command in another account is the user's, for example for git.
  */
 const FILTER = String.raw`

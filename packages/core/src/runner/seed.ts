@@ -63,7 +63,7 @@ function bootHook({ source, spec, allocation, instanceId, isClone }: Seeded): st
 
 /** In version 2 of cloud-init's format. An interface without an address from n3x uses DHCP. */
 function networkConfig({ source, allocation, isClone, isRestored }: Seeded): object {
-  // By default netplan asks with the machine id. A restored VM has that of its original, and so has a clone at its first boot.
+  // By default netplan asks with the machine id. A restored VM has its original's id, and so has a clone at its first boot.
   // Other guests would lose their lease by a change.
   const dhcp = { dhcp4: true, ...((isClone || isRestored) && { 'dhcp-identifier': 'mac' }) };
   const networks = guestNetworks(source, allocation);

@@ -1,4 +1,4 @@
-/** One connection to qemu-ga. Whoever is root in the guest can send anything on it. */
+/** One connection to qemu-ga. Root in the guest can send anything on it. */
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GuestReport } from '@n3x/core/api/guest-routes';

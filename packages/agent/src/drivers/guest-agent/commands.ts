@@ -6,7 +6,7 @@ import { takes } from '../qmp/commands.ts';
 /** Most items of a list that are read at all. A guest with containers has hundreds of links and mounts. */
 export const ITEMS_MAX = 2048;
 
-/** One short line without control characters, nor those that change the direction of text. */
+/** One short line without control characters, or marks that change the direction of text. */
 export function guestText(said: string): string {
   return said
     .slice(0, GUEST_TEXT_MAX)

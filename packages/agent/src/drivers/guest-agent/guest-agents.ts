@@ -18,7 +18,7 @@ const CLOCK_ATTEMPTS = 8;
 /** Time in ms between two looks for an agent, while keys wait for one. */
 const PORT_LOOK_MS = 15_000;
 
-/** What is known about one process. Times are those of `performance.now()`. */
+/** What is known about one process. Times are from `performance.now()`. */
 interface Guest extends GuestProcess {
   uid?: string;
   /** Set from a pause until its clock is right. */

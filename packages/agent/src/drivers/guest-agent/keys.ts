@@ -42,7 +42,7 @@ export async function readRootKeys(agent: GuestAgent, isNixos: boolean): Promise
   return (own ?? declared) && [...(own ?? []), ...(declared ?? [])].flatMap(keyIn);
 }
 
-/** Keys as a report has them. The fingerprint is that of `ssh-keygen -l`. */
+/** Keys as a report has them. The fingerprint is as from `ssh-keygen -l`. */
 export function shownKeys(found: readonly string[], { keys }: WantedKeys): GuestReport['rootKeys'] {
   return found.slice(0, GUEST_LIST_MAX).map((key) => {
     const [, , blob = '', comment = ''] = SSH_KEY.exec(key) ?? [];

@@ -48,7 +48,7 @@ async function askQemu(pid: number, chardev: string): Promise<'NoAgent' | 'Pause
   return (await qmp.execute('query-status')).running ? undefined : 'Paused';
 }
 
-/** The socket of the port. Rejects at once with an `AgentFailure` if QEMU knows that no answer can come. */
+/** The socket of the port. Rejects immediately with an `AgentFailure` if QEMU knows that no answer can come. */
 export async function findOpenPort(pid: number): Promise<string> {
   const devices = await valuesOf(pid, '-device');
   const [device] = PORTS.flatMap((name) => devices.filter((one) => optionOf(one, 'name') === name));
@@ -62,7 +62,7 @@ export async function findOpenPort(pid: number): Promise<string> {
   return pathOf(pid, path);
 }
 
-/** Runs `work` in its turn. An abort ends the turn at once, whatever it waits for. */
+/** Runs `work` in its turn. An abort ends the turn immediately, even during a wait. */
 async function take<T>({ name, pid }: GuestProcess, turn: Turn, greetMs: number, work: Work<T>): Promise<T> {
   const { signal } = turn.abort;
   const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));

@@ -88,7 +88,7 @@ export class HostProbes {
     return probes;
   }
 
-  /** The other facts of the host, with those that the probes have found so far. */
+  /** The other facts of the host, with the results of the probes so far. */
   addTo(facts: HostFacts): HostFacts {
     return { ...facts, ...this.#found, features: [...new Set([...this.#found.features, ...facts.features])] };
   }

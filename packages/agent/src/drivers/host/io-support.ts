@@ -37,7 +37,7 @@ export async function imageSupport(path: string): Promise<Pick<VolumeSupport, 'w
   };
 }
 
-/** The programs that have passed the trial. A failure is not kept, because it may be that of a busy host. */
+/** The programs that have passed the trial. A failure is not kept, because the host may only have been busy. */
 const withIoUring = new Set<string>();
 
 /** Why guests cannot use io_uring. Without `qemu`, only the kernel's setting counts. */

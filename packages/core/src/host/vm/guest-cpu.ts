@@ -47,7 +47,7 @@ function received(booted: BootState, { spec }: Vm, here: Processor): BootState {
   return { ...booted, features: CPU_FEATURES.pack([...CPU_FEATURES.unpack(booted.features), ...gained]) };
 }
 
-/** The action, with the guest's CPU if it is a start. That of a receiver already says what the guest has booted on. */
+/** The action, with the guest's CPU if it is a start. A receiver's start already says what the guest has booted on. */
 export function withCpu(host: CpuHost, vm: Vm, action: DriverAction): DriverAction {
   const here = processorOf(host);
   if (action.type !== 'start' || here === undefined) return action;
@@ -55,7 +55,7 @@ export function withCpu(host: CpuHost, vm: Vm, action: DriverAction): DriverActi
   return { ...action, cpu: { booted, here }, ...(isMovable(vm) && { bootState: booted }) };
 }
 
-/** What to report of a running guest. One with no record of its features has those of this host. */
+/** What to report of a running guest. Without a record, it has this host's features. */
 export function reportedBootState(host: CpuHost, booted: BootState): BootState {
   if (booted.processor === EMULATED || (booted.cpu ?? booted.features) !== undefined) return booted;
   const { features, kernelFlags } = processorOf(host) ?? {};

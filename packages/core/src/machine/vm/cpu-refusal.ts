@@ -45,7 +45,7 @@ function unknown(what: string, names: readonly string[], known: readonly string[
   const name = names.find((one) => !known.includes(one));
   if (name === undefined) return undefined;
   const near = nearest(name, known);
-  const wayOut = near === undefined ? '`n3xctl host show HOST` lists those of a host' : `did you mean ${near}?`;
+  const wayOut = near === undefined ? '`n3xctl host show HOST` lists what a host offers' : `did you mean ${near}?`;
   return `no host has a CPU ${what} ${name}: ${wayOut}`;
 }
 
