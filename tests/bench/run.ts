@@ -20,6 +20,7 @@ import { benchFaults } from './faults.ts';
 import type { Figure } from './figure.ts';
 import { benchFleet, benchFleetBurst, benchFleetRollout } from './fleet.ts';
 import { benchForecasts } from './forecasts.ts';
+import { benchGuests } from './guests.ts';
 import { benchIdle } from './idle.ts';
 import { benchImages } from './images.ts';
 import { benchList } from './list.ts';
@@ -68,6 +69,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   rollout: benchFleetRollout,
   burst: benchFleetBurst,
   forecasts: benchForecasts,
+  guests: benchGuests,
   images: benchImages,
   live: benchLiveMoves,
   idle: benchIdle,

@@ -26,6 +26,6 @@ export function bootFirmware(variables: string): string[] {
 export function bootKernel(directory: string): string[] {
   // On a busy computer Linux would give up the TSC, and each look at the clock would go through an emulated device.
   const parameters =
-    'console=ttyS0 loglevel=4 mitigations=off tsc=reliable net.ifnames=0 systemd.show_status=error panic=10';
+    'console=ttyS0 loglevel=4 mitigations=off tsc=reliable cryptomgr.notests norandmaps net.ifnames=0 systemd.show_status=error panic=10';
   return ['-kernel', join(directory, 'kernel'), '-initrd', join(directory, 'initrd'), '-append', parameters];
 }

@@ -26,8 +26,14 @@ export async function prepareMachines(directory: string): Promise<void> {
   await must(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(directory, 'key')]);
 }
 
-/** The paths of a file that all machines can read once they have booted. That is much faster than to send it. */
-export function commonFile({ directory }: Place, name: string): { readonly outside: string; readonly inside: string } {
+/** The paths of a file on this computer and in the machines. */
+export interface CommonFile {
+  readonly outside: string;
+  readonly inside: string;
+}
+
+/** A file that all machines can read once they have booted. That is much faster than to send it. */
+export function commonFile({ directory }: Place, name: string): CommonFile {
   return { outside: join(directory, 'common', name), inside: join(PACKAGE, 'lib/n3x/common', name) };
 }
 

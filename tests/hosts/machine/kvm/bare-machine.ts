@@ -10,7 +10,7 @@ import { PROGRAMS_FILE, programsText, writeRunner } from '@n3x/core/runner/runne
 import type { Host } from '../../host.ts';
 import { type Files, put, unitFiles } from '../../host-root.ts';
 import { Lab } from '../../lab.ts';
-import { commonFile } from '../machine.ts';
+import { type CommonFile, commonFile } from '../machine.ts';
 import { guestImage } from './image.ts';
 import { KVM_CPU, NESTED_QEMU } from './nesting.ts';
 import { Shell, SLOW_MS } from './shell.ts';
@@ -78,7 +78,7 @@ export function runnerOf(machine: Machine): Files {
 export class BareMachine {
   readonly lab: Lab;
   readonly host: Host;
-  #image: Promise<string> | undefined;
+  #image: Promise<CommonFile> | undefined;
 
   constructor(lab: Lab) {
     this.lab = lab;
@@ -105,7 +105,7 @@ export class BareMachine {
     const home = join('/srv', name);
     const { outside, inside } = commonFile(this.lab.place, randomUUID());
     await put(outside, runner);
-    await this.sh(`mkdir -p ${home}; cd ${home}; cp -r ${inside}/. .; cp ${await this.#image} root.img; truncate -s 4M n3x-efi.img n3x-tpm.img
+    await this.sh(`mkdir -p ${home}; cd ${home}; cp -r ${inside}/. .; cp ${(await this.#image).inside} root.img; truncate -s 4M n3x-efi.img n3x-tpm.img
       [ ! -e bin/tap-up ] || sh bin/tap-up
       ${prepare}
       chown -RL microvm:kvm .; sync`);

@@ -5,7 +5,7 @@ PATH=$PATH:/usr/sbin:/sbin
 here=$(cd "$(dirname "$0")" && pwd)
 tiny=$here/../../../../examples/tiny-image
 kernel=$(find /boot -name 'vmlinuz-*cloud*' | sort -V | tail -n 1)
-parameters='console=ttyS0,115200 quiet cryptomgr.notests mitigations=off no_timer_check norandmaps'
+parameters='console=ttyS0,115200 quiet cryptomgr.notests mitigations=off no_timer_check norandmaps init_on_alloc=0'
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
 cd "$work"

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import type { Lab } from '../../lab.ts';
 import { missingForKvmGuest } from '../../requirements.ts';
 import { must } from '../../run-command.ts';
-import { commonFile } from '../machine.ts';
+import { type CommonFile, commonFile } from '../machine.ts';
 
-/** Makes the disk of `image.sh`, and returns its path in the machines. */
-export async function guestImage(lab: Lab): Promise<string> {
+/** Makes the disk of `image.sh`. */
+export async function guestImage(lab: Lab): Promise<CommonFile> {
   const missing = missingForKvmGuest();
   if (missing.length > 0) throw new Error(missing.join('\n'));
-  const { outside, inside } = commonFile(lab.place, `${randomUUID()}.raw`);
-  await must(['sh', join(import.meta.dirname, 'image.sh'), outside]);
-  return inside;
+  const disk = commonFile(lab.place, `${randomUUID()}.raw`);
+  await must(['sh', join(import.meta.dirname, 'image.sh'), disk.outside]);
+  return disk;
 }
