@@ -1,7 +1,6 @@
 /** Two guests with KVM go through snapshots, a backup, live moves and a freeze, on two hosts with unequal processors. */
 import assert from 'node:assert/strict';
 import t from 'tap';
-import { keyFile } from '../../../e2e/backup-tools.ts';
 import { until } from '../../../e2e/until.ts';
 import { COMMAND_MS, KvmCluster } from './cluster.ts';
 import { guestImage } from './image.ts';
@@ -87,8 +86,8 @@ await t.test('snapshots leave it its disk and its clock', { timeout }, async (t)
 });
 
 await t.test('it writes again after a backup with --quiesce', { timeout }, async (t) => {
-  const key = await keyFile(lab.place.directory, 'vault-key');
-  await cluster.ctl(`backup target create vault /var/lib/vault --key-file ${key}`, 'n2');
+  for (const host of lab.hosts) await host.must(['sh', '-c', 'umask 077; echo password >/root/vault']);
+  await cluster.ctl('backup target create vault /var/lib/vault --key-file /root/vault', 'n2');
   await cluster.ctl('backup create image --quiesce');
   await note('backup');
   t.equal(await notes(), 'boot move snapshots backup');
