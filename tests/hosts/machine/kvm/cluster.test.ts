@@ -78,21 +78,6 @@ await t.test('the guest from the image moves live to the smaller processor', { t
   t.pass(await hasClockOf('n2', image));
 });
 
-await t.test('snapshots leave it its disk and its clock', { timeout }, async (t) => {
-  for (let count = 1; count <= SNAPSHOTS; count += 1) await cluster.ctl(`vm snapshot image take${count}`);
-  await note('snapshots');
-  t.equal(await notes(), 'boot move snapshots');
-  t.pass(await hasClockOf('n2', image));
-});
-
-await t.test('it writes again after a backup with --quiesce', { timeout }, async (t) => {
-  for (const host of lab.hosts) await host.must(['sh', '-c', 'umask 077; echo password >/root/vault']);
-  await cluster.ctl('backup target create vault /var/lib/vault --key-file /root/vault', 'n2');
-  await cluster.ctl('backup create image --quiesce');
-  await note('backup');
-  t.equal(await notes(), 'boot move snapshots backup');
-});
-
 await t.test("without a quorum, the dead-man's switch freezes the guest that may fail over", { timeout }, async (t) => {
   const { pid } = (await cluster.vm('flags')).status;
   const before = await readClock(flags);
@@ -113,4 +98,20 @@ await t.test('the guest from flags moves live too', { timeout }, async (t) => {
   t.equal((await cluster.vm('flags')).hostName, 'n1');
   t.equal(await flags.ask('sleep 1; hostname'), 'flags');
   for (const guest of [image, flags]) t.notMatch(await guest.ask('dmesg'), /BUG:|invalid opcode|I\/O error/);
+});
+
+await t.test('snapshots leave the guest from the image its disk and its clock', { timeout }, async (t) => {
+  for (let count = 1; count <= SNAPSHOTS; count += 1) await cluster.ctl(`vm snapshot image take${count}`);
+  await note('snapshots');
+  t.equal(await notes(), 'boot move snapshots');
+  t.pass(await hasClockOf('n2', image));
+});
+
+await t.test('it writes again after a backup with --quiesce', { timeout }, async (t) => {
+  for (const host of lab.hosts) await host.must(['sh', '-c', 'umask 077; echo password >/etc/vault-key']);
+  await cluster.ctl('backup target create vault /var/lib/vault --key-file /etc/vault-key', 'n2');
+  await cluster.ctl('backup create image --quiesce');
+  await note('backup');
+  t.equal(await notes(), 'boot move snapshots backup');
+  t.notMatch(await image.ask('dmesg'), /BUG:|I\/O error/);
 });
