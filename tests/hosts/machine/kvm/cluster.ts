@@ -41,6 +41,8 @@ export class KvmCluster {
   async form(): Promise<void> {
     const { hosts } = this.lab;
     startRouter(this.lab);
+    // Two processes of Nix cannot create the database of a new store at the same time.
+    await Promise.all(hosts.map((host) => host.must(['nix-store', '--store', 'local', '--init'])));
     await Promise.all(hosts.map((host) => this.#relay(host)));
     await this.ctl('cluster init');
     await this.ctl('cluster set lease-ttl=45s');
