@@ -6,7 +6,7 @@ import { complete } from '@n3x/core/base/steps';
 import { forecastDeaths, forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { clusterWith } from '@n3x/core/forecast/test-cluster';
-import { LiveCluster } from '@n3x/core/machine/move/test-live';
+import { LiveCluster, RUNNER } from '@n3x/core/machine/move/test-live';
 import { SAMPLE_START_MS, sampleSpec } from '@n3x/core/machine/sample';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { builtInFigures } from '@n3x/core/model/link-profile';
@@ -153,4 +153,21 @@ t.test('a drain names the CPU flag that costs a restart', async (t) => {
   t.notMatch(got.summary, 'no VM is interrupted');
   const host = lab.state.host(1);
   t.match(host && complete(forecastHost(snapshotOf(lab.state, lab.wallMs), host, 'drains')).vms[0]?.message, note);
+});
+
+t.test('a drain prefers the host that takes a guest live', async (t) => {
+  for (const fitId of [2, 3]) {
+    const lab = new LiveCluster();
+    for (const hostId of [1, 2, 3]) lab.processor(hostId, processorOf(hostId === 1 || hostId === fitId ? 1 : 2));
+    lab.status({
+      bootState: { processor: processorOf(1).id, features: processorOf(1).features },
+      built: { runner: RUNNER, pins: [], generation: 1, rebuilds: 0 },
+    });
+    const got = answer(new Original(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 2);
+    t.same(
+      got.vms.map(({ hosts, isLive }) => ({ hosts, isLive })),
+      [{ hosts: [`n${fitId}`], isLive: true }],
+    );
+    t.match(got.summary, /no VM is interrupted$/);
+  }
 });

@@ -5,7 +5,7 @@ import { rangeText } from '@n3x/core/base/time-range';
 import { afterwards } from '@n3x/core/forecast/forecast';
 import { runnerAfterLoss } from '@n3x/core/forecast/standby';
 import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
-import { coldNote, liveObstacle } from '@n3x/core/machine/move/obstacles';
+import { coldNote } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
 import { figuresOf, profileText } from '@n3x/core/model/link-profile';
 import { Violation } from '../world/observer.ts';
@@ -79,20 +79,6 @@ function noteOf({ state }: Original, question: Question, fates: readonly RunFate
   return moves.map(({ name, to }) => coldNote(state.vm(name), state.hostByName(to ?? ''))).find(Boolean) ?? '';
 }
 
-/** Whether a VM would move live. The real state says it, because the guests of a twin always restart. */
-function movesLive({ state }: Original, question: Question, fates: readonly RunFate[]): boolean {
-  return fates.every(({ name, to, outcome }) => {
-    const [vm, host] = [state.vm(name), state.hostByName(to ?? '')];
-    return (
-      isPlanned(question) &&
-      outcome === 'moves' &&
-      vm !== undefined &&
-      host !== undefined &&
-      liveObstacle(vm, host) === undefined
-    );
-  });
-}
-
 function vmAnswers(original: Original, question: Question, results: readonly Result[]): VmAnswer[] {
   const answers: VmAnswer[] = [];
   for (const fates of Map.groupBy(
@@ -101,7 +87,7 @@ function vmAnswers(original: Original, question: Question, results: readonly Res
   ).values()) {
     const [worst] = fates.sort(byOutcome);
     if (worst === undefined) continue;
-    const { to: _to, runner: _runner, ...fate } = worst;
+    const { to: _to, runner: _runner, isLive: _isLive, ...fate } = worst;
     const back = fates.filter(({ to }) => to !== null);
     const runner = runnerOf(original, back);
     answers.push({
@@ -112,7 +98,7 @@ function vmAnswers(original: Original, question: Question, results: readonly Res
       hosts: tally(back.flatMap(({ to }) => to ?? [])).map(({ text }) => text),
       downMs: rangeOf(back.map(({ downMs }) => downMs)),
       unknown: back[0] === undefined ? [] : unknownSteps(original, question, back[0], runner),
-      ...(movesLive(original, question, fates) && { isLive: true, downMs: null, unknown: [] }),
+      ...(fates.every(({ isLive }) => isLive) && { isLive: true, downMs: null, unknown: [] }),
     });
   }
   return answers.sort((a, b) => byOutcome(a, b) || (a.name < b.name ? -1 : 1));
@@ -143,6 +129,7 @@ function summaryOf(results: readonly Result[], vms: readonly VmAnswer[]): string
 function assumptions({ state }: Original, question: Question, shapes: readonly Shaped[]): string[] {
   const assumed = [...ASSUMED, 'A build or boot takes from half to twice as long as in the events of that VM'];
   if (question.type !== 'dies') assumed.push('A guest shuts down within 2 s');
+  if (isPlanned(question)) assumed.push('A live move takes a few seconds');
   if (question.type === 'updates') assumed.push('A new build differs from the running one');
   if (question.type === 'rollout') {
     if ([...state.hosts()].some(({ netboot }) => netboot !== undefined))

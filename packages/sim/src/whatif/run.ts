@@ -25,12 +25,18 @@ export class Unable extends Error {}
 export interface RunFate extends Omit<VmFate, 'outcome'>, Pick<VmAnswer, 'outcome'> {
   /** Total time for which it was not ready. */
   readonly downMs: number;
+  /** Whether it has moved, and only the pauses of live moves have interrupted it. */
+  readonly isLive: boolean;
 }
 
 /** A VM that the event concerns. */
 interface Followed {
   downSinceMs: number | undefined;
   downMs: number;
+  /** Whether a live move has paused its guest. */
+  wasPaused?: true;
+  /** Whether its guest was ended or frozen. */
+  wasInterrupted?: true;
   preemptedFor?: string | undefined;
 }
 
@@ -67,11 +73,11 @@ export class Run {
     const observers = new Observers([
       new VmOnce(true),
       {
-        vm: (_host, uid, runs) => {
-          if (!runs) this.#ended(names.get(uid) ?? '');
+        vm: (host, uid, runs) => {
+          if (!runs) this.#stoppedOn(host, names.get(uid) ?? '');
         },
-        frozen: (_host, uid, isFrozen) => {
-          if (isFrozen) this.#ended(names.get(uid) ?? '');
+        frozen: (host, uid, isFrozen) => {
+          if (isFrozen) this.#stoppedOn(host, names.get(uid) ?? '');
         },
         settled: (host, status) => elections.settled(host, status),
         stopped: (host) => this.onPowerOff(host),
@@ -157,11 +163,14 @@ export class Run {
       const vm = this.#state.vm(name);
       const from = before.host(before.vm(name)?.assignment?.hostId ?? 0)?.name;
       if (vm === undefined || from === undefined || !matters(this.#state, vm)) return [];
-      return { ...this.#fateOf(vm, from, followed), downMs: followed.downMs };
+      const fate = this.#fateOf(vm, from, followed);
+      const isLive = fate.outcome === 'moves' && followed.wasPaused === true && followed.wasInterrupted !== true;
+      return { ...fate, downMs: followed.downMs, isLive };
     });
   }
 
-  #fateOf(vm: Vm, from: string, { downMs, downSinceMs, preemptedFor }: Followed): Omit<RunFate, 'downMs'> {
+  #fateOf(vm: Vm, from: string, followed: Followed): Omit<RunFate, 'downMs' | 'isLive'> {
+    const { downMs, downSinceMs, wasInterrupted, preemptedFor } = followed;
     const host = this.#state.host(vm.assignment?.hostId ?? 0);
     const isDown = downSinceMs !== undefined;
     if (isDown && this.hasLostQuorum) return fateWithoutQuorum(vm, from);
@@ -170,7 +179,10 @@ export class Run {
       const why = { message: `does not start: ${vm.status.message}`, remedy: `see n3xctl vm show ${vm.name}` };
       return { ...plain, ...why, outcome: 'down', to: null };
     }
-    if (!isDown && downMs > 0 && host?.name === from) return { ...plain, outcome: 'restarts', to: from };
+    if (!isDown && downMs > 0 && host?.name === from) {
+      // A rollout moves guests away and back.
+      return { ...plain, outcome: wasInterrupted ? 'restarts' : 'moves', to: from };
+    }
     return fateOf(this.#state, vm, from, preemptedFor);
   }
 
@@ -193,8 +205,20 @@ export class Run {
     return followed;
   }
 
+  /** A process on this host executes its guest no longer. */
+  #stoppedOn({ id }: ObservedHost, name: string): void {
+    if (this.world.hostById(id)?.driver.vms.get(name)?.paused !== true) {
+      this.#ended(name);
+      return;
+    }
+    const followed = this.#entry(name);
+    followed.wasPaused = true;
+    followed.downSinceMs ??= this.nowMs;
+  }
+
   #ended(name: string): void {
     const followed = this.#entry(name);
+    followed.wasInterrupted = true;
     followed.downSinceMs ??= this.nowMs;
     followed.preemptedFor ??= displacedBy(this.#state.vm(name) ?? {});
   }

@@ -2,6 +2,7 @@
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import { BOOTSTRAP_CONF_STATE } from '@n3x/core/machine/bootstrap';
+import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { isReadyOn } from '@n3x/core/machine/standby/readiness';
 import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -19,6 +20,7 @@ import { SharedCodec } from '../world/shared-codec.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { SimulatedImages } from '../world/simulated-images.ts';
 import { wrapsOf } from '../world/simulated-secrets.ts';
+import { SimulatedTransfers } from '../world/simulated-transfers.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { calmWorld } from './calm-world.ts';
@@ -58,6 +60,7 @@ function microVmOf(vm: Vm, host: SimulatedHost): MicroVm {
     ...{ epoch: vm.assignment?.epoch ?? 0, builtGeneration: generation, startedGeneration: generation },
     ...{ runner, bootedRunner: runner, restarts: vm.restarts, fenced: isFenced(vm.spec), ready: runs },
     process: runs ? { pid: status.pid ?? 1, startedAtMs: host.clock.nowMs } : undefined,
+    bootState: liveObstacle(vm) === undefined ? status.bootState : undefined,
   };
 }
 
@@ -134,11 +137,14 @@ export class Original {
       snapshots: (name) =>
         state.hostByName(name)?.facts?.pools?.some(({ can }) => can) === true ? 'instant' : undefined,
     });
+    const transfers = new SimulatedTransfers(() => world, random.fork('transfers'));
+    transfers.isFlaky = false;
     for (const member of state.hosts()) {
       if (!member.reachable || member.membership === 'lost' || member.membership === 'joining') continue;
       const host = world.resume(member, this.#snapshot);
       host.clock.jumpWall(this.atMs - host.clock.wallMs);
       host.volumes.isFlaky = false;
+      transfers.attach(host);
       if (secrets !== undefined) secrets.of(host).keys = member.sealKeys ?? [];
       giveSnapshots(state, host);
       if (images !== undefined) giveImages(state, host, images);

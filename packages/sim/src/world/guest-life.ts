@@ -17,13 +17,15 @@ export const BAD_SOURCE: DriverOutcome = {
 };
 
 /** What a build changes. Undefined when its source is bad. */
-export function builtFor({ uid, epoch, generation, spec, rebuilds, restore }: DriverVm): Partial<MicroVm> | undefined {
+export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
+  const { uid, epoch, generation, spec, rebuilds, restore } = vm;
   const bad = badnessOf(spec);
   if (restore === undefined && bad === 'build') return undefined;
   const content = `${JSON.stringify(spec.source)}/${spec.vcpu}/${rebuilds}/${bad}`;
   const grows = Number(spec.labels[GROWS_LABEL] ?? 0);
   const evaluated = grows === 0 ? undefined : { vcpu: spec.vcpu + grows, memoryMib: spec.memoryMib };
-  return { epoch, runner: restore?.runner ?? `/nix/store/${uid}-${content}`, builtGeneration: generation, evaluated };
+  const known = restore ?? (vm.isExact === true ? (vm.made ?? vm.claimed) : undefined);
+  return { epoch, runner: known?.runner ?? `/nix/store/${uid}-${content}`, builtGeneration: generation, evaluated };
 }
 
 interface Fate extends Readonly<Record<'random' | 'care' | 'kills', Random>> {

@@ -8,7 +8,7 @@ export function hasAgent(name: string): boolean {
   return !/[13]$/.test(name);
 }
 
-/** Runs the script for the keys. The disk has no record of them, like one that an older n3x has booted. */
+/** Runs the script for the keys. The disk has no record of them, as if an older n3x had booted it. */
 function writeKeys(vm: MicroVm, { keys, removed }: WantedKeys): void {
   vm.authorizedKeys = [...keysWithout(vm.authorizedKeys ?? [], [...removed, ...keys]), ...keys];
 }

@@ -57,10 +57,10 @@ export class SimulatedTransfers {
   isFlaky = true;
   readonly #world: () => World;
   readonly #random: Random;
-  readonly #events: TransferEvents;
+  readonly #events: TransferEvents | undefined;
   readonly #receivers = new WeakMap<MicroVm, Receiver>();
 
-  constructor(world: () => World, random: Random, events: TransferEvents) {
+  constructor(world: () => World, random: Random, events?: TransferEvents) {
     this.#world = world;
     this.#random = random;
     this.#events = events;
@@ -81,7 +81,7 @@ export class SimulatedTransfers {
   /** QEMU's command `cont`. */
   cont(host: SimulatedHost, vm: MicroVm): void {
     if (vm.process === undefined || vm.paused !== true || vm.frozen) return;
-    this.#events.continues(host, vm);
+    this.#events?.continues(host, vm);
     const receiver = this.#receivers.get(vm);
     if (receiver?.process !== vm.process || receiver.hasWoken) host.driver.processes.pause(vm, false);
     else {
@@ -154,7 +154,7 @@ export class SimulatedTransfers {
       for (const side of [source, target]) side.heardAtMs = world.timeline.nowMs;
       const stage = STAGES[at++] ?? 'whole';
       this.#enter(stage, source, target);
-      this.#events.staged(stage, source, target);
+      this.#events?.staged(stage, source, target);
     });
     return { ok: true };
   }
@@ -171,7 +171,7 @@ export class SimulatedTransfers {
       const copy = target.host.volumes.disk.copies.get(uid);
       if (copy?.move === target.move) copy.content = host.volumes.disk.images.get(uid)?.content ?? TORN;
     }
-    this.#events.copied(source, target);
+    this.#events?.copied(source, target);
     this.#tell(target, { progress: { part: 'memory', doneMib: 2, totalMib: 2 } });
     if (!startArguments({ processor: '' }, true).includes('-S')) this.cont(target.host, target.vm);
     if (this.isFlaky && this.#random.below(8) === 0) this.#takeBack(source);
