@@ -1,6 +1,6 @@
 /**
  * Guests that QEMU does not execute. A crashed one is killed without a wait. A paused one is never ended for its health,
- * and one that waits for room only by force or to leave its host. `convergence.ts` checks that no crashed guest remains.
+ * and a guest that waits for room only by force or to leave its host. `convergence.ts` checks that no crashed guest remains.
  */
 import type { DriverAction } from '@n3x/core/ports/driver';
 import type { NodeId } from '@n3x/core/raft/types';

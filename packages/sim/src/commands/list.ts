@@ -50,6 +50,7 @@ import {
   ROLLOUT_TRUTH,
   SHARED_SLOTS,
 } from '../checkers/rollouts.ts';
+import { SAME_HARDWARE } from '../checkers/same-hardware.ts';
 import { SECRET_KEPT, SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_NAME } from '../checkers/set-names.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
@@ -171,6 +172,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [SHAPING_SHOWN]: 'while a host is shaped, the state says so',
   [GUEST_MEMORY]: 'after one side of a live move has executed the guest, the other side never does',
   [LIVE_PROMISE]: 'a live move begins only if its receiver has exactly the CPU of the guest',
+  [SAME_HARDWARE]: 'a guest keeps its hardware revision through restarts, updates and moves',
   [DEVICE_ONCE]: 'no VM gets a device that the process of another has, even a frozen one',
   [NAMED_DISKS]: 'an installer wipes only the disks that an accept names for this boot, and only once',
   [ACCEPTED_KEYS]: 'only an accepted key gets a token, and no other key can use it',

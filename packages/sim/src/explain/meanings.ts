@@ -240,6 +240,11 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A receiver got another CPU than its guest. Look at what the guest booted on, and at the facts of both hosts.',
     shows: ['entries', 'applies'],
   },
+  'L2 same-hardware': {
+    promise: 'A guest has the hardware revision that it was created with, unless its spec names another.',
+    broken: 'A host started it with another revision. Look at its creation and its updates.',
+    shows: ['entries', 'applies'],
+  },
   'S3 restart-undisturbed': {
     promise:
       "A daemon that stops in an orderly way gets a longer lease, and sets its dead-man's switch to the end of that lease before it exits. VMs under the switch keep running until then.",

@@ -83,4 +83,16 @@ export const LIVE_MUTATIONS: readonly Mutation[] = [
     '...surplusOf(booted, here).filter((flag) => isNameable(flag, spec)),',
     '',
   ),
+  bug(
+    'hardware-not-passed',
+    "a host does not tell its driver a VM's revision",
+    '...(vm.hardware === undefined ? {} : { hardware: vm.hardware }),',
+    '',
+  ),
+  bug(
+    'hardware-upgraded-unasked',
+    'a VM gets the newest revision when its spec stops naming one',
+    'hardware: spec.source.hardware ?? NEWEST_HARDWARE',
+    'hardware: NEWEST_HARDWARE',
+  ),
 ];

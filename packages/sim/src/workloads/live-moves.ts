@@ -3,6 +3,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { FIRST_HARDWARE } from '@n3x/core/model/hardware-revision';
 import { isArriving } from '@n3x/core/model/live';
 import { streamOf } from '@n3x/core/model/move';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -10,6 +11,7 @@ import { vmSpecSchema } from '@n3x/core/model/vm';
 import { isUnderWay } from '@n3x/core/ports/live';
 import { GuestMemory } from '../checkers/guest-memory.ts';
 import { checkLivePromise } from '../checkers/live-promise.ts';
+import { SameHardware } from '../checkers/same-hardware.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import { processorOf } from '../world/processors.ts';
@@ -20,6 +22,8 @@ import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 const VMS = 8;
+/** The guest that is created with the first hardware revision. Its owner then takes that out of its spec. */
+const OLD_GUEST = 6;
 const FAULTS = ['qemu', 'daemon', 'power', 'stall', 'cut', 'leader'] as const;
 /** One in so many stages meets a fault. */
 const FAULT_ODDS = 14;
@@ -31,6 +35,7 @@ type Asked = Extract<
   {
     type:
       | 'vmCreate'
+      | 'vmUpdate'
       | 'vmMove'
       | 'vmMigrateCancel'
       | 'vmSnapshot'
@@ -49,11 +54,16 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked | undefi
   if (vm === undefined) {
     const volumes = number < 2 ? [] : [{ name: 'data', sizeMib: 64 }];
     const spec = vmSpecSchema.parse({
-      ...{ source: { kind: 'inline', interfaces: [], volumes }, memoryMib: 64 },
+      source: { kind: 'inline', interfaces: [], volumes, ...(number === OLD_GUEST && { hardware: FIRST_HARDWARE }) },
+      memoryMib: 64,
       ...(number === 2 && { failover: 'restart' }),
       ...(number === 7 && { cpu: 'host' }),
     });
     return { type: 'vmCreate', name, uid: `g${random.below(2 ** 30)}`, spec, power: 'running' };
+  }
+  if (vm.spec.source.kind === 'inline' && vm.spec.source.hardware !== undefined) {
+    const { hardware: _, ...source } = vm.spec.source;
+    return { type: 'vmUpdate', name, spec: { ...vm.spec, source }, rebuild: false };
   }
   const kind = random.below(100);
   if (vm.power === 'stopped' || kind === 0)
@@ -73,6 +83,7 @@ export class LiveParts implements Parts {
   readonly #world: () => World;
   readonly #random: Random;
   readonly #transfers: SimulatedTransfers;
+  readonly #hardware = new SameHardware();
   readonly #counts: Record<string, number> = {};
   /** Ends the fault that goes on. */
   #mend: (() => void) | undefined;
@@ -83,14 +94,18 @@ export class LiveParts implements Parts {
     counts: this.#counts,
     applied: (changes: readonly ObjectChange[]): void => {
       for (const { before, object } of changes) {
+        if (before === null && object?.kind === 'vm') this.#hardware.created(object);
         if (before?.kind !== 'vm' || object?.kind !== 'vm' || !streamOf(before) || streamOf(object)) continue;
         this.#count(isArriving(object) ? 'liveHandOvers' : 'liveGivenUp');
       }
     },
   };
 
-  /** Whoever has taken a snapshot lets the guest go on, and does not ask who has paused it. */
   readonly observer: WorldObserver = {
+    course: ({ name }, course) => {
+      if (course.type === 'started') this.#hardware.started(name, course.vm);
+    },
+    // Whoever has taken a snapshot lets the guest go on, and does not ask who has paused it.
     snapshot: ({ id, loop }, event) => {
       const host = this.#world().hostById(id);
       const vm = host?.driver.vms.get(loop?.state.table('snapshot').get(event.id)?.vm ?? '');

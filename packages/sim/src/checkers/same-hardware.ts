@@ -1,0 +1,29 @@
+/** L2 for hardware revisions: a guest meets other devices only because its spec names them. */
+
+import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { Violation } from '../world/observer.ts';
+
+/** Name of the rule. */
+export const SAME_HARDWARE = 'L2 same-hardware';
+
+/** Compares each start and each arrival of a guest with what its owner has asked for. */
+export class SameHardware {
+  readonly #created = new Map<string, number>();
+
+  /** A VM is new, in a cluster with the newest command format. */
+  created({ uid, spec: { source } }: Pick<DriverVm, 'uid' | 'spec'>): void {
+    if (source.kind === 'inline') this.#created.set(uid, source.hardware ?? NEWEST_HARDWARE);
+  }
+
+  /** A guest begins to execute on a host. Throws `Violation`. */
+  started(host: string, vm: DriverVm): void {
+    const { source } = vm.spec;
+    const wanted = (source.kind === 'inline' ? source.hardware : undefined) ?? this.#created.get(vm.uid);
+    if (wanted === undefined || hardwareOf(vm) === wanted) return;
+    throw new Violation(
+      SAME_HARDWARE,
+      `${host} gives VM ${vm.name} hardware revision ${hardwareOf(vm)}, not ${wanted}`,
+    );
+  }
+}
