@@ -33,7 +33,7 @@ export interface Standstill {
   readonly message: string;
 }
 
-/** Explains any state but `running`. One that n3x does not know is a crash. */
+/** Explains any state but `running`. An unknown state is a crash. */
 export function standstillOf(runState: string): Standstill {
   if (runState === 'io-error') {
     const message =

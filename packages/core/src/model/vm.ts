@@ -198,6 +198,8 @@ export const vmStatusSchema = z.strictObject({
   bootState: since(6, 'omit', bootStateSchema.optional()),
   /** Set while its process runs without KVM. */
   emulated: since(7, 'omit', z.literal(true).optional()),
+  /** Set from a pause after which its agent could not set its clock, until that works again. */
+  clockNotSet: since(7, 'omit', z.literal(true).optional()),
 });
 /** The state that the VM's host last reported. */
 export type VmStatus = z.infer<typeof vmStatusSchema>;

@@ -26,6 +26,8 @@ export const WARNING_CODES = {
   VmUnhealthy: 'error',
   VmLost: 'error',
   VmEmulated: 'warning',
+  KeysPending: 'warning',
+  ClockNotSet: 'warning',
   DeviceMissing: 'warning',
   BackupFailed: 'warning',
   BackupOverdue: 'error',

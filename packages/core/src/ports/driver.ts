@@ -239,6 +239,8 @@ export interface ObservedVm {
   readonly bootState?: BootState;
   /** Set if its process runs without KVM. */
   readonly emulated?: true;
+  /** Set if its agent could not set its clock after the last pause, as far as this run of the daemon knows. */
+  readonly clockNotSet?: true;
   readonly transfer?: Transfer;
   /** How this host serves the disks and network cards of its process. */
   readonly io?: VmIo;

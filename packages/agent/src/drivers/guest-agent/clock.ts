@@ -33,7 +33,8 @@ export async function setClock(agent: GuestAgent): Promise<void> {
     if (count === CORRECTIONS) throw new Error(`its clock still differs by ${Math.round(offsetMs)} ms`);
     // Without hwclock, new agents set the clock and report an error. Older ones do nothing, so GNU's date must.
     if (wasRefused) {
-      await agent.ended(await agent.start(`date -s '${(-offsetMs / 1000).toFixed(3)} seconds'`));
+      const pid = await unlessRefused(agent.start(`date -s '${(-offsetMs / 1000).toFixed(3)} seconds'`));
+      if (pid !== undefined) await agent.ended(pid);
       wasRefused = false;
     } else {
       const time = Math.round(Date.now() + errorMs) * 1e6;

@@ -224,6 +224,20 @@ t.test('an agent that hangs, is gone or sends 1 GiB gives one line, and the gues
   );
 });
 
+t.test('a clock that cannot be set is reported, until the agent allows it', async (t) => {
+  await restartAgent('-b guest-set-time,guest-exec');
+  await eventually(async () => {
+    await holding((running) => whilePaused(running, () => sleep(500)));
+    await report();
+    return host.observed[0]?.clockNotSet === true;
+  });
+  t.equal(host.lines.filter((line) => line.includes('microvm.clockNotSet')).length, 1);
+  await restartAgent();
+  await holding((running) => whilePaused(running, async () => undefined));
+  await host.until('db', ({ clockNotSet }) => clockNotSet === undefined);
+  await t.resolves(eventually(async () => Math.abs((await report()).clockOffsetMs ?? Number.NaN) < 200));
+});
+
 t.test('the agent shuts down a guest that ignores its power button, even one that somebody has frozen', async (t) => {
   await withAgent(guest, WAIT_MS, (agent) => agent.execute('guest-fsfreeze-freeze'));
   t.same(await host.act({ type: 'stop', name: 'db', uid: vm.uid, timeoutSeconds: 120 }), { ok: true });

@@ -6,14 +6,16 @@ import type { Keyed } from '@n3x/core/model/guest-keys';
 import type { DriverAction, ObservedKeys, ObservedVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { isUnderWay } from '@n3x/core/ports/live';
+import { CommandRefused } from '../qmp/request.ts';
 import { AgentFailure } from './client.ts';
 import { setClock } from './clock.ts';
 import { setKeys } from './keys.ts';
 import { findOpenPort, type GuestProcess, leaveAgent, withAgent } from './port.ts';
 import { askGuest } from './report.ts';
 
-/** Time in ms for one attempt at a clock. The attempts together outlast the longest freeze of file systems. */
+/** Time in ms for one attempt at a clock. */
 const CLOCK_MS = 15_000;
+/** Attempts before a warning. Together they outlast the longest freeze of file systems. */
 const CLOCK_ATTEMPTS = 8;
 /** Time in ms between two looks for an agent, while keys wait for one. */
 const PORT_LOOK_MS = 15_000;
@@ -24,7 +26,8 @@ interface Guest extends GuestProcess {
   /** Set from a pause until its clock is right. */
   clock?: { attempts: number; dueMs: number } | undefined;
   isSettingClock?: boolean;
-  hasClockWarning?: boolean;
+  /** Failed attempts in a row, over all pauses. */
+  clockFailures?: number;
   keys?: ObservedKeys;
   keysProblem?: string | undefined;
   isSettingKeys?: boolean;
@@ -35,6 +38,18 @@ interface Guest extends GuestProcess {
 
 function codeOf(error: unknown): AgentFailure['code'] | undefined {
   return error instanceof AgentFailure ? error.code : undefined;
+}
+
+/** Whether a guest has no agent, or has blocked `guest-get-time` in it. */
+function keepsOwnClock(error: unknown, attempts: number): boolean {
+  // An agent also refuses while its file systems are frozen.
+  if (error instanceof CommandRefused) return attempts >= CLOCK_ATTEMPTS;
+  // Just after a live move, QEMU may not have opened the port yet.
+  return codeOf(error) === 'NoPort' || (codeOf(error) === 'NoAgent' && attempts > 1);
+}
+
+function isClockFailing({ clockFailures = 0 }: Guest): boolean {
+  return clockFailures >= CLOCK_ATTEMPTS;
 }
 
 /** The agents of a host's guests. */
@@ -49,7 +64,7 @@ export class GuestAgents {
     this.#onChange = onChange;
   }
 
-  /** Takes each look at the host, begins the work that is due, and adds what is known about keys. */
+  /** Takes each look at the host, begins the work that is due, and adds what is known about keys and clocks. */
   tend(vms: readonly ObservedVm[]): ObservedVm[] {
     const running = new Set(vms.map(({ process }) => process?.pid));
     for (const guest of this.#guests.values()) if (!running.has(guest.pid)) this.#forget(guest);
@@ -58,9 +73,12 @@ export class GuestAgents {
       const guest = this.#of({ name: vm.name, pid: vm.process.pid });
       guest.uid = vm.managed.uid;
       if (vm.frozen === true || vm.runState !== undefined || isUnderWay(vm.transfer)) this.notePause(guest, true);
-      else if (guest.clock !== undefined) void this.#setClock(guest);
-      else if (guest.keys?.state === 'noAgent') void this.#lookForAgent(guest);
-      return guest.keys === undefined ? vm : { ...vm, keys: guest.keys };
+      else {
+        if (guest.clock !== undefined) void this.#setClock(guest);
+        if (guest.keys?.state === 'noAgent') void this.#lookForAgent(guest);
+      }
+      const withKeys = guest.keys === undefined ? vm : { ...vm, keys: guest.keys };
+      return isClockFailing(guest) ? { ...withKeys, clockNotSet: true } : withKeys;
     });
   }
 
@@ -140,25 +158,26 @@ export class GuestAgents {
     const { clock } = guest;
     if (clock === undefined || guest.isSettingClock || performance.now() < clock.dueMs) return;
     guest.isSettingClock = true;
-    const isOver = await withAgent(guest, CLOCK_MS, setClock).then(
-      () => true,
-      (error: unknown) => this.#givesUp(guest, ++clock.attempts, error),
-    );
+    const failure = await withAgent(guest, CLOCK_MS, setClock).catch((error: unknown) => ({ error }));
     guest.isSettingClock = false;
-    clock.dueMs = performance.now() + backoffDelay(clock.attempts);
     // Another pause has come meanwhile.
-    if (guest.clock !== clock) void this.#setClock(guest);
-    else if (isOver) guest.clock = undefined;
+    if (guest.clock !== clock) return await this.#setClock(guest);
+    clock.attempts += 1;
+    clock.dueMs = performance.now() + backoffDelay(clock.attempts);
+    if (failure === undefined || keepsOwnClock(failure.error, clock.attempts)) {
+      const wasFailing = isClockFailing(guest);
+      guest.clock = undefined;
+      guest.clockFailures = 0;
+      if (wasFailing) this.#onChange();
+    } else if (codeOf(failure.error) !== 'Paused' && !(failure.error instanceof CommandRefused)) {
+      this.#countClockFailure(guest, failure.error);
+    }
   }
 
-  #givesUp(guest: Guest, attempts: number, error: unknown): boolean {
-    const code = codeOf(error);
-    // Just after a live move, QEMU may not have opened the port yet.
-    if (code === 'NoPort' || (code === 'NoAgent' && attempts > 1)) return true;
-    if (code === 'Paused' || attempts < CLOCK_ATTEMPTS) return false;
-    if (!guest.hasClockWarning)
-      this.#journal.log('warn', 'microvm.clockNotSet', { vm: guest.name, message: describeError(error) });
-    guest.hasClockWarning = true;
-    return true;
+  #countClockFailure(guest: Guest, error: unknown): void {
+    guest.clockFailures = (guest.clockFailures ?? 0) + 1;
+    if (guest.clockFailures !== CLOCK_ATTEMPTS) return;
+    this.#journal.log('warn', 'microvm.clockNotSet', { vm: guest.name, message: describeError(error) });
+    this.#onChange();
   }
 }

@@ -126,6 +126,7 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, input: R
   if (own?.io !== undefined) status.io = own.io;
   if (own?.bootState !== undefined) status.bootState = reportedBootState(input, own.bootState);
   if (own?.emulated === true) status.emulated = true;
+  if (own?.clockNotSet === true) status.clockNotSet = true;
   return status;
 }
 

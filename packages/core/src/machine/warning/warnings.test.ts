@@ -1,7 +1,8 @@
 import t from 'tap';
 import { MirrorLab } from '../mirror/test-cluster.ts';
+import { LiveCluster } from '../move/test-live.ts';
 import { SampleCluster } from '../sample.ts';
-import { warningsOf } from './warnings.ts';
+import { vmWarnings, warningsOf } from './warnings.ts';
 
 t.test('a mirror is degraded while its peer is behind', async (t) => {
   const lab = new MirrorLab();
@@ -34,4 +35,12 @@ t.test('the cluster and each VM say that they wait for an agent, for just as lon
   cluster.apply({ type: 'hostDrain', name: 'n2', mode: 'evacuate', parallel: 1, deadlineMs: 2e12, isOff: true });
   cluster.apply(lost);
   t.ok(cluster.state.host(2)?.drain?.isOff, 'the end of the wait is no sign of life');
+});
+
+t.test('a guest with its earlier keys, or with a late clock, has a warning', async (t) => {
+  const lab = new LiveCluster();
+  const codes = () => vmWarnings(lab.state, lab.db, 0).map(({ code }) => code);
+  t.same(codes(), []);
+  lab.status({ reason: 'KeysPending', message: 'its earlier ssh keys still open it', clockNotSet: true });
+  t.same(codes(), ['KeysPending', 'ClockNotSet']);
 });

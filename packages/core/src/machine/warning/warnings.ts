@@ -5,6 +5,7 @@ import type { BackupTarget } from '../../model/backup-target.ts';
 import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import { DEVICE_MISSING } from '../../model/device-uses.ts';
+import { KEYS_PENDING } from '../../model/guest-keys.ts';
 import { type Host, hasKvm } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import type { Image } from '../../model/image.ts';
@@ -170,6 +171,11 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   const found: Warning[] = [];
   if (code !== undefined) found.push({ ...warning(vm, 'state', code, message || `it is ${phase}`), sinceMs });
   if (reason === DEVICE_MISSING) found.push(warning(vm, 'device', DEVICE_MISSING, message));
+  if (reason === KEYS_PENDING) found.push(warning(vm, 'keys', KEYS_PENDING, message));
+  if (vm.status.clockNotSet === true) {
+    const late = `its clock may be behind, because its agent did not set it after a pause: see \`n3xctl vm show ${vm.name}\``;
+    found.push(warning(vm, 'clock', 'ClockNotSet', late));
+  }
   if (isNeedlesslyEmulated(state, vm)) {
     const slow = `it is emulated and slow, because it started before its host had KVM: run \`n3xctl vm restart ${vm.name}\``;
     found.push(warning(vm, 'cpu', 'VmEmulated', slow));
