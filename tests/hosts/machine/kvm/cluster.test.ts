@@ -54,10 +54,10 @@ async function hasClockOf(host: string, guest: Shell): Promise<string> {
 const { outside: disk } = await guestImage(lab);
 const [image, flags] = await Promise.all([
   create('image', 'n1', `--image ${disk} --firmware bios --disk 256M --memory 192M`),
-  create('flags', 'n2', '--memory 128M'),
+  create('flags', 'n2', '--memory 192M --volume data:16M:/data --failover restart'),
 ]);
-const note = (word: string) => image.ask(`echo ${word} >>/data/notes && sync`);
-const notes = () => image.ask('echo 1 >/proc/sys/vm/drop_caches && echo $(cat /data/notes)');
+const note = (word: string, guest = image) => guest.ask(`echo ${word} >>/data/notes && sync`);
+const notes = (guest = image) => guest.ask('echo 1 >/proc/sys/vm/drop_caches && echo $(cat /data/notes)');
 
 await t.test('both run with KVM, on a CPU model that the hosts share', { timeout }, async (t) => {
   t.match(await lab.host('n1').read('proc/cpuinfo'), / adx /);
@@ -66,7 +66,24 @@ await t.test('both run with KVM, on a CPU model that the hosts share', { timeout
     t.match(await guest.ask("grep 'model name' /proc/cpuinfo"), /QEMU Virtual CPU/);
     t.equal(await guest.ask("grep -owE 'bmi2|adx' /proc/cpuinfo"), 'bmi2');
   }
-  for (const name of ['image', 'flags']) t.match(await cluster.ctl(`vm show ${name}`), /Runs with: .*vhost-net/);
+  for (const name of ['image', 'flags'])
+    t.match(await cluster.ctl(`vm show ${name}`), /Runs with: +direct I\/O, io_uring, I\/O thread, vhost-net\n/);
+});
+
+await t.test('the guest from flags writes through its I/O thread, and returns free memory', { timeout }, async (t) => {
+  const { pid } = (await cluster.vm('flags')).status;
+  const onHost = (script: string) => lab.host('n2').must(['sh', '-ec', script], { timeoutMs: SLOW_MS });
+  await note('boot', flags);
+  t.equal(await notes(flags), 'boot');
+  const files = await onHost(`ls -l /proc/${pid}/fd`);
+  for (const file of ['kvm-vcpu:0', '/dev/vhost-net', 'io_uring']) t.match(files, file, `QEMU has ${file} open`);
+  t.notMatch(await cluster.ctl('vm logs flags', 'n2'), /qemu-system/, 'QEMU has fallen back from nothing');
+
+  const residentMib = async () => Number(await onHost(`awk '/^RssAnon/ { print $2 / 1024 }' /proc/${pid}/status`));
+  await flags.ask('mkdir /ram && mount -t tmpfs -o size=70M ram /ram && dd if=/dev/zero of=/ram/full bs=1M count=64');
+  const fullMib = await residentMib();
+  await flags.ask('umount /ram');
+  await t.resolves(until('the memory is back', 60_000, async () => fullMib - (await residentMib()) >= 32));
 });
 
 await t.test('the guest from the image moves live to the smaller processor', { timeout }, async (t) => {
@@ -97,6 +114,8 @@ await t.test('the guest from flags moves live too', { timeout }, async (t) => {
   await cluster.ctl('vm migrate flags --live --to n1 --wait');
   t.equal((await cluster.vm('flags')).hostName, 'n1');
   t.equal(await flags.ask('sleep 1; hostname'), 'flags');
+  await note('move', flags);
+  t.equal(await notes(flags), 'boot move');
   for (const guest of [image, flags]) t.notMatch(await guest.ask('dmesg'), /BUG:|invalid opcode|I\/O error/);
 });
 
