@@ -110,7 +110,7 @@ export const SECTIONS = {
   guests: {
     title: "Guests with KVM, compared with Proxmox's options",
     about:
-      "**All of this is nested**: three guests share [an emulated machine with KVM](lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The old runner is that of commit e5356626, with the page cache and without vhost-net. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
+      "**All of this is nested**: three guests share [an emulated machine with KVM](lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The old runner is from commit e5356626, with the page cache and without vhost-net. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
   },
   live: {
     title: 'Live moves',

@@ -17,7 +17,7 @@ async function revealsSecrets(t: Test, host: Host): Promise<void> {
 }
 
 /**
- * Adds the tests of a release's `used.tgz`. The host, and one that is restored from its backup, must show `lists`.
+ * Adds the tests of a release's `used.tgz`. The host, and a host restored from its backup, must show `lists`.
  * `addMore` adds tests for the time in which the first one runs.
  */
 export async function testUsedHost(

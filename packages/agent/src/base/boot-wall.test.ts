@@ -37,7 +37,10 @@ t.test('the start of a process is told by the kernel, whatever wall time its mar
   await layout.create('vm', { format: 1, uid: 'u', epoch: 1, builtGeneration: 1, restarts: 0, volumes: [], run: null });
   const fence = await FenceDirectory.open(join(directory, 'run'), stateDir);
   const supervisor = new DirectSupervisor({
-    ...{ layout, fence, environment: () => ({}), log: () => undefined },
+    layout,
+    fence,
+    environment: () => ({}),
+    log: () => undefined,
     onExit: () => undefined,
   });
   t.teardown(() => supervisor.stop('vm', 0));

@@ -69,7 +69,7 @@ export async function whyNoVhostNet(owner: Owner | undefined, device = '/dev/vho
   return owner === undefined || (mode & needed) === needed ? undefined : isClosed;
 }
 
-/** The helper that connects QEMU to bridges, if the host has one that runs as root. */
+/** The helper that connects QEMU to bridges, if the host has it and it runs as root. */
 export async function findBridgeHelper(): Promise<string | undefined> {
   if (await exists(BRIDGE_HELPER)) return BRIDGE_HELPER;
   for (const path of OTHER_HELPERS) {

@@ -184,7 +184,10 @@ export class MicrovmDriver implements DriverPort {
     const nix = new Nix(settings.nix);
     const allQemus = () => [...(options.member?.()?.state.hosts() ?? [])].flatMap(({ facts }) => facts?.qemu ?? []);
     return new VmActions({
-      ...{ nix, allQemus, probes: options.probes, transfers: this.transfers },
+      nix,
+      allQemus,
+      probes: options.probes,
+      transfers: this.transfers,
       get fence() {
         return options.fence;
       },

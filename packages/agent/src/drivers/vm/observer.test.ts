@@ -26,7 +26,9 @@ async function started(t: Test, scripts: Readonly<Record<string, (directory: str
   await layout.create('vm', { format: 1, uid: 'u', epoch: 1, builtGeneration: 1, restarts: 0, volumes: [], run: null });
   const fence = await FenceDirectory.open(join(directory, 'run'), stateDir);
   const supervisor = new DirectSupervisor({
-    ...{ layout, fence, environment: () => ({}) },
+    layout,
+    fence,
+    environment: () => ({}),
     ...{ onExit: () => undefined, log: () => undefined },
   });
   let seen: ObservedVm | undefined;

@@ -24,7 +24,9 @@ t.test(
     });
     const fence = await FenceDirectory.open(join(directory, 'run'), join(directory, 'vms'));
     const supervisor = new DirectSupervisor({
-      ...{ layout, fence, environment: () => ({}) },
+      layout,
+      fence,
+      environment: () => ({}),
       ...{ onExit: () => undefined, log: () => undefined },
     });
     const nothing = () => undefined;
