@@ -1,6 +1,7 @@
 /** Requests of users about VM sets. The leader then works on the set step by step; see `step.ts`. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
 import { neededImages, newUses, specImages } from '../../model/image-uses.ts';
 import { REVISIONS_MAX } from '../../model/revision.ts';
 import type { Vm, VmSpec } from '../../model/vm.ts';
@@ -25,6 +26,7 @@ import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { agentRefusal } from '../vm/agent-refusal.ts';
 import { cpuRefusal } from '../vm/cpu-refusal.ts';
 import { setMacRefusal } from '../vm/macs.ts';
 import { inPlaceRefusal } from '../vm/update.ts';
@@ -47,6 +49,7 @@ export function templateRefusal(state: ClusterState, name: string, template: VmS
     deviceRefusal(state, name, template) ??
     bootRefusal(name, template) ??
     cpuRefusal(state, name, template, set && templateRevision(set, set.current)?.template) ??
+    agentRefusal({ name, spec: template, hardware: NEWEST_HARDWARE }) ??
     setMacRefusal(name, template) ??
     clusterPortRefusal(state, { kind: 'set', name }, template) ??
     bridgedRefusal(state, name, template)

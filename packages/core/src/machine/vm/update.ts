@@ -33,6 +33,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
+import { agentRefusal } from './agent-refusal.ts';
 import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
@@ -209,6 +210,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
   const refusal =
     specRefusal(tx.state, vm.name, next.spec, vm.memberOf?.set) ??
     cpuRefusal(tx.state, vm.name, next.spec, vm.spec) ??
+    agentRefusal({ ...vm, spec: next.spec }) ??
     // n3x itself changes specs too, in a rollback or for a set. It must learn of the refusal, and not try again.
     protectedSpecRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??

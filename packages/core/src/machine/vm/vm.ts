@@ -29,6 +29,7 @@ import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import { draftVolumes, releaseVolumes } from '../volume/volumes.ts';
+import { agentRefusal } from './agent-refusal.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
@@ -174,6 +175,7 @@ export function draftVm(
   const refusal =
     specRefusal(state, name, spec, command.set) ??
     cpuRefusal(state, name, spec, accepted) ??
+    (accepted === undefined ? agentRefusal({ name, spec, hardware: NEWEST_HARDWARE }) : undefined) ??
     imageRefusal(state, name, images);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
   const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes);

@@ -1,0 +1,15 @@
+/** Refuses a probe by the guest agent where it could never pass. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { FIRST_HARDWARE, hardwareOf } from '../../model/hardware-revision.ts';
+import type { Vm } from '../../model/vm.ts';
+import { no, type Verdict } from '../verdict.ts';
+
+/** In the first hardware revision, a guest from flags has an agent only for its mounted volumes. A module may add one. */
+export function agentRefusal(vm: Pick<Vm, 'name' | 'spec' | 'hardware'>): Verdict | undefined {
+  const { source, readiness, health } = vm.spec;
+  if (readiness.type !== 'agent' && health?.probe?.type !== 'agent') return undefined;
+  if (source.kind !== 'inline' || source.boot !== undefined || hardwareOf(vm) !== FIRST_HARDWARE) return undefined;
+  if (source.modules.length > 0 || source.volumes.some(({ mountPoint }) => mountPoint !== undefined)) return undefined;
+  const message = `${vm.name} has no guest agent in hardware revision 1: add --hardware 2, or use another probe than agent`;
+  return no(ERROR_CODES.refused, message, { name: vm.name });
+}
