@@ -80,6 +80,9 @@ done </etc/passwd
 [ -z "$failed" ] || fail "cannot write $failed"
 [ "$given" = "$wanted" ] || record ${DIRECTORY}/ssh-keys "$wanted" || fail 'cannot write to ${DIRECTORY}'`;
 
+/** This comes before the files change, because cloud-init may write a removed key and finish meanwhile. */
+const NOTE_STAGE = `early=$(sed -n '/"init":/,/"finished":/p' /run/cloud-init/status.json 2>/dev/null | grep '"finished": null')`;
+
 /** The agent confirms the keys only if sshd finds keys in just these files, and cloud-init is past the stage that writes them. */
 const CONFIRM = String.raw`! grep -ihs '^[[:space:]]*AuthorizedKeysFile' /etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf |
   grep -qviE 'File[[:space:]=]+(%h/)?\.ssh/authorized_keys([[:space:]]+(%h/)?\.ssh/authorized_keys2)?[[:space:]]*$' ||
@@ -88,7 +91,7 @@ while [ -n "$removed" ] && IFS=: read -r _ _ _ _ _ home _; do
   file=$home/.ssh/authorized_keys2
   [ ! -f "$file" ] || ! grep -v '^#' "$file" | grep -qF "$(printf '%s\n' "$removed" | cut -d ' ' -f 2)" || fail "$file has a removed key"
 done </etc/passwd
-! sed -n '/"init":/,/"finished":/p' /run/cloud-init/status.json 2>/dev/null | grep -q '"finished": null' || exit ${KEYS_TOO_EARLY}`;
+[ -z "$early" ] || exit ${KEYS_TOO_EARLY}`;
 
 /** Only ASCII, so that the comment of a key cannot make cloud-init refuse the seed. */
 function quoted(text: string): string {
@@ -114,5 +117,5 @@ export function keysHook(vm: Keyed & { readonly uid?: string }): string[] {
 export function keysScript(uid: string, wanted: WantedKeys): string {
   // It comes first, so that the old seed does not undo a change that has reached only some accounts.
   const stamp = `record ${DIRECTORY}/ssh-keys-generation ${quoted(`${uid} ${wanted.generation}`)} || failed=${DIRECTORY}`;
-  return `${script(wanted, [stamp, SET_KEYS, CONFIRM])}\n`;
+  return `${script(wanted, [stamp, NOTE_STAGE, SET_KEYS, CONFIRM])}\n`;
 }
