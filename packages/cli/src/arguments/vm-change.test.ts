@@ -10,3 +10,14 @@ t.test('--network changes a VM with a flake, and is refused for another', async 
   t.notMatch(JSON.stringify(change(flake, 'none')), 'networks');
   t.throws(() => change({ kind: 'inline' }, 'lan'), /use --net network=NAME/);
 });
+
+t.test('limits on disks are set as `vm show` writes them, and removed by the usual words', async (t) => {
+  const limited = vmSpecSchema.parse({ source: { kind: 'inline', diskMibPerSecond: 5, diskIops: 5 } });
+  const change = (flags: object) => changedSpec(limited, 'web', flags, { cwd: '/', home: '/' });
+  for (const diskRate of ['100M', '100MB/s', '100 MiB/s'])
+    t.match(change({ diskRate }), { source: { diskMibPerSecond: 100 } });
+  for (const word of ['none', 'default', '0']) {
+    t.same(change({ diskRate: word, diskIops: word }), vmSpecSchema.parse({ source: { kind: 'inline' } }));
+  }
+  t.throws(() => change({ diskRate: '64T' }), /not a rate from 1M to 1T/);
+});

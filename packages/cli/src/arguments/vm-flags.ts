@@ -19,7 +19,7 @@ import {
 } from './placement.ts';
 import { parseProbe } from './probe.ts';
 import { parseShare } from './share.ts';
-import { parseSize } from './volume.ts';
+import { parseDiskRate, parseSize } from './volume.ts';
 
 const flag = (usage: string, help: string) => new VmFlag(usage, help);
 const SECONDS = one(parseSeconds);
@@ -153,7 +153,10 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     ),
     flag('--disk-bus <bus>', 'bus of its disks (default: virtio)').sets('boot', 'diskBus', oneOf(DISK_BUSES)),
     flag('--nic <model>', 'model of its network cards (default: virtio)').sets('boot', 'nic', oneOf(NIC_MODELS)),
-    flag('--net-queues <n>', 'queues of each network card (default: one for each vCPU, up to 8)')
+    flag(
+      '--net-queues <n>',
+      'queues of each virtio card on a tap or a network of n3x (default: one for each vCPU, up to 8)',
+    )
       .sets('boot', 'netQueues', whole(1, NET_QUEUES_MAX))
       .removedBy('default'),
   ].map((row) => row.ofGuest()),
@@ -165,11 +168,11 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('source', 'diskCache', oneOf(DISK_CACHES))
       .removedBy('default'),
     flag('--disk-rate <size>', 'most data that all its volumes read and write in a second, for example 100M')
-      .sets('source', 'diskMibPerSecond', one(parseSize))
-      .removedBy('none'),
+      .sets('source', 'diskMibPerSecond', one(parseDiskRate))
+      .removedBy('none', 'default', '0'),
     flag('--disk-iops <n>', 'most reads and writes of all its volumes in a second')
       .sets('source', 'diskIops', whole(1, 10_000_000))
-      .removedBy('none'),
+      .removedBy('none', 'default', '0'),
   ].map((row) => row.ofGuest()),
   'Network:': [
     flag(

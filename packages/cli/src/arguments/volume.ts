@@ -1,5 +1,6 @@
 import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
-import { parseSizeMib } from '@n3x/core/model/quantity';
+import { DISK_RATE_MAX } from '@n3x/core/model/hardware-revision';
+import { formatSizeMib, parseSizeMib } from '@n3x/core/model/quantity';
 import type { VmSpecInput } from '@n3x/core/model/vm';
 import { FILE_SYSTEMS, parseChoice } from './choices.ts';
 import { UsageError } from './usage-error.ts';
@@ -18,6 +19,15 @@ export function parseSize(flag: string, text: string): number {
   const size = parseSizeMib(text);
   if (!size.ok) throw new UsageError(`${flag}: ${size.reason}`);
   return size.mib;
+}
+
+/** Reads a rate like `100M` or `100MB/s` into MiB per second. Throws `UsageError`; `flag` is named in it. */
+export function parseDiskRate(flag: string, text: string): number {
+  const size = parseSizeMib(text.replace(/\/s$/, ''));
+  if (size.ok && size.mib <= DISK_RATE_MAX) return size.mib;
+  throw new UsageError(
+    `${flag}: "${text}" is not a rate from 1M to ${formatSizeMib(DISK_RATE_MAX)}: write it like 100M`,
+  );
 }
 
 /** The mount point of the volume that `--disk` makes. */

@@ -41,8 +41,13 @@ function* ofDevices({ volumes, interfaces }: InlineSource, boot: Boot): Generato
   }
   if (interfaces.filter(({ type }) => type === 'macvtap').length > MACVTAPS_MAX)
     yield `it can have ${MACVTAPS_MAX} interfaces of type macvtap: use a bridge for the others`;
-  if ((boot.netQueues ?? 1) > 1 && (boot.nic !== 'virtio' || interfaces.some(({ type }) => type !== 'tap')))
-    yield 'only virtio cards on taps have several queues: use --nic virtio and networks of n3x, or leave out --net-queues';
+  if ((boot.netQueues ?? 1) > 1) {
+    const single = interfaces.find(({ type }) => type !== 'tap');
+    if (single !== undefined)
+      yield `a card with --net ${single.type} has only one queue: leave out --net-queues, which is for taps and networks of n3x`;
+    if (boot.nic !== 'virtio')
+      yield `a card with --nic ${boot.nic} has only one queue: use --nic virtio, or leave out --net-queues`;
+  }
   if (new Set(boot.order).size < boot.order.length) yield 'its boot order has a device twice: name each once';
   if (boot.order.includes('net') && interfaces.length === 0)
     yield 'it cannot boot from the network without an interface: add --net';

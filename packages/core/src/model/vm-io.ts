@@ -1,6 +1,6 @@
 /** How a host serves the disks and network cards of a QEMU guest. The guest cannot see this, so each start decides again. */
 import { z } from 'zod';
-import { DISK_CACHES, FIRST_HARDWARE, NEWEST_HARDWARE } from './hardware-revision.ts';
+import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE } from './hardware-revision.ts';
 import { since } from './since.ts';
 
 /** A revision of the virtual hardware. */
@@ -11,7 +11,7 @@ export const diskSettingFields = {
   /** Default: `none`. */
   diskCache: since(7, 'refuse', z.enum(DISK_CACHES)).optional(),
   /** Limits the reads and writes of all its volumes together. */
-  diskMibPerSecond: since(7, 'refuse', z.int().min(1).max(1_048_576)).optional(),
+  diskMibPerSecond: since(7, 'refuse', z.int().min(1).max(DISK_RATE_MAX)).optional(),
   diskIops: since(7, 'refuse', z.int().min(1).max(10_000_000)).optional(),
 };
 /** The settings for all volumes of a VM. */

@@ -19,8 +19,8 @@ type Code = Exclude<NonNullable<GuestReport['problem']>['code'], 'NotAsked'>;
 
 const MESSAGES: Readonly<Record<Code, string>> = {
   NoPort: 'its runner has no port for qemu-ga',
-  NoAgent: 'qemu-ga does not run in the guest: install and start qemu-guest-agent there',
-  Busy: 'qemu-ga is busy, for example with a snapshot: try again',
+  NoAgent: 'qemu-ga does not run in the guest: wait for its boot, or install and start qemu-guest-agent there',
+  Busy: 'qemu-ga is busy with a snapshot, the keys or the clock: try again',
   Paused: 'the guest is paused',
   NoAnswer: 'qemu-ga in the guest does not answer: if the guest works, restart qemu-guest-agent there',
   BadAnswer: 'qemu-ga in the guest sends too much, or no valid answer: restart qemu-guest-agent there',

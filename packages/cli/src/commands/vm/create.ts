@@ -83,6 +83,10 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
           deadline: deadlines.whole,
         })
       : answer.vm;
+  if (options.wait && options.start && options.image && !options.ready && vm.spec.readiness.type === 'process') {
+    const wayOut = `with qemu-guest-agent in it, \`n3xctl vm update ${name} --ready agent\` lets n3x tell`;
+    tellNotes(context, [`QEMU runs, but the guest may still be booting: ${wayOut}`]);
+  }
   const { changed, index, notes } = answer;
   await context.show(
     { vm, changed, index, ...(notes === undefined ? {} : { notes }) },

@@ -182,7 +182,7 @@ An option replaces the whole setting: --label app=web leaves that label only. To
   --label KEY-, --require KEY-        remove one label and keep the others
   --host any, --zone any, --system any
   --forward none                      also for every other option that is repeatable
-  --max-loss none
+  --max-loss none, --disk-rate none, --disk-iops none
   --strategy default                  also for every other option with a default`,
       load: async () => (await import('./update.ts')).update,
     })

@@ -81,8 +81,10 @@ export async function showVm(
   const { changed, index, notes } = answer;
   const waits = until !== undefined && answer.vm.power === 'running';
   const vm = waits ? await waitForVm(context, { goal: 'updated', vm: answer.vm, deadline: until }) : answer.vm;
-  if (waits && vm.status.reason === KEYS_PENDING) context.warn([vm.status.message]);
-  const text = () => vmLine(vm, doneText(change, answer, waits));
+  const lacksKeys = waits && vm.status.reason === KEYS_PENDING;
+  if (lacksKeys) context.warn([vm.status.message]);
+  const text = () =>
+    vmLine(vm, `${doneText(change, answer, waits)}${lacksKeys ? ', but its ssh keys are pending' : ''}`);
   await context.show({ vm, changed, index, ...(notes && { notes }) }, { names: [vm.name], text });
 }
 

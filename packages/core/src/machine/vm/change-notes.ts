@@ -11,7 +11,7 @@ function keysNote(state: ClusterState, name: string, before: VmSpec, after: VmSp
   const inside = `a guest that has booted ${stay}: change its authorized_keys from within`;
   if (!setsKeysAtBoot(after)) return `only Linux with cloud-init gets new keys at a start, so ${inside}`;
   if (!inForce(state, 7)) return `not all hosts are upgraded, so ${inside}`;
-  return `a guest whose qemu-guest-agent may run commands gets the keys immediately, and any other ${stay} until cloud-init runs at its next start: \`n3xctl vm show ${name}\` says what the guest has confirmed`;
+  return `a guest whose qemu-guest-agent may run commands gets the keys immediately. Any other guest ${stay} until cloud-init runs at its next start: \`n3xctl vm show ${name}\` says what the guest has confirmed`;
 }
 
 /** The changes that a guest with its own system gets late, in part, or never. */

@@ -68,7 +68,7 @@ t.test('neither a rollback nor a clone brings a removed key back', async (t) => 
 t.test('a plan says what an update says', async (t) => {
   const { state, db } = new Keyed();
   for (const [spec, expected] of [
-    [specWith(['new']), /any other keeps its login for old until/],
+    [specWith(['new']), /Any other guest keeps its login for old until/],
     [specWith(['old'], { userData: '#cloud-config' }), /runs the new bootcmd .* but runcmd/],
     [specWith(['old'], { passwordHash: `$6$salt$${'a'.repeat(86)}` }), /password only at the first boot/],
   ] as const) {
