@@ -22,7 +22,7 @@ import type { Original } from './twin.ts';
 export class Unable extends Error {}
 
 /** What became of one VM in one run. */
-export interface RunFate extends Omit<VmFate, 'outcome'>, Pick<VmAnswer, 'outcome'> {
+export interface RunFate extends Omit<VmFate, 'outcome' | 'isLive'>, Pick<VmAnswer, 'outcome'> {
   /** Total time for which it was not ready. */
   readonly downMs: number;
   /** Whether it has moved, and only the pauses of live moves have interrupted it. */

@@ -26,6 +26,7 @@ export interface VmCreateOptions extends VmCreateFlags, SetFlags {
   readonly dryRun?: true;
   readonly replicas?: string;
   readonly like?: string;
+  readonly ready?: string;
 }
 
 /** `vm create NAME`. */
