@@ -49,7 +49,10 @@ async function executes(pid: number): Promise<boolean> {
 /** Moves the guest under a fault, and checks the outcome. Returns its login, which is new if a QEMU was killed. */
 export async function strike(t: Test, scene: Scene, login: Login, [phase, fault, side]: Strike): Promise<Login> {
   const { lab } = scene;
-  await login.ask('[ -e /data/bulk ] || yes | head -c 40000000 >/data/bulk; sync; echo');
+  // BusyBox's `head` copies single bytes, so an emulated guest needs minutes to write all of the 40 MB with it.
+  const fill = 'yes | head -c 100000 >/data/part; cat $(yes /data/part | head -n 400) >/data/bulk';
+  const size = await login.ask(`[ -e /data/bulk ] || { ${fill}; }; sync; stat -c %s /data/bulk`);
+  t.equal(size, '40000000', 'the guest answers before the move, and has data to copy');
   const hosts = {
     source: lab.host((await scene.settled('db')).hostName ?? ''),
     target: lab.host(await scene.next('db')),
