@@ -5,7 +5,7 @@ import { SECRETS_MODULE } from '@n3x/core/guest/secrets';
 import t from 'tap';
 import { guarded, newKey, PLAIN } from '../access/test-access.ts';
 import { seal, unseal } from '../secrets/cipher.ts';
-import { objectView } from '../views/views.ts';
+import { objectView } from '../views/object-view.ts';
 
 const MARK = 'marked-value';
 const PW = '/v1/secrets/shop.pw';

@@ -7,7 +7,8 @@ import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Caller } from '../access/caller.ts';
-import { objectView, vmBrief } from '../views/views.ts';
+import { objectView } from '../views/object-view.ts';
+import { vmBrief } from '../views/views.ts';
 import type { ApiBackend } from './calls/backend.ts';
 import { ProjectBirths } from './calls/project-births.ts';
 

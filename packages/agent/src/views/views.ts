@@ -20,19 +20,11 @@ import { liveText } from '@n3x/core/model/live-text';
 import type { Lock } from '@n3x/core/model/lock';
 import { type Moving, moveOf, moveTargetId } from '@n3x/core/model/move';
 import { heldCount, type Network } from '@n3x/core/model/network';
-import type { ClusterObject } from '@n3x/core/model/object';
 import { poolAbilities, poolCapacity, poolFailure, poolNames } from '@n3x/core/model/pool';
 import type { Project } from '@n3x/core/model/project';
 import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
-import { deviceView } from './device-view.ts';
-import { imageView } from './image-view.ts';
-import { rolloutView } from './rollout-view.ts';
-import { secretView } from './secret-view.ts';
-import { setView } from './set-view.ts';
-import { snapshotView } from './snapshot-view.ts';
-import { channelView } from './warning-view.ts';
 
 /** A VM with its host's name, its ports, and the status to show. */
 export function vmView(state: ClusterState, vm: Vm): VmView {
@@ -220,40 +212,4 @@ export function clusterStatus(
     index: state.index,
     stale,
   };
-}
-
-/** Any object in the form for watches, which is the same as in lists. */
-export function objectView(state: ClusterState, object: ClusterObject, leaderId: number, nowMs: number): unknown {
-  switch (object.kind) {
-    case 'vm':
-      return vmView(state, object);
-    case 'host':
-      return hostView(state, object, leaderId);
-    case 'token':
-      return tokenView(state, object, nowMs);
-    case 'key':
-      return keyView(state, object, nowMs);
-    case 'secret':
-      return secretView(state, object);
-    case 'image':
-      return imageView(state, object);
-    case 'channel':
-      return channelView(object);
-    case 'device':
-      return deviceView(state, object);
-    case 'lock':
-      return lockView(object);
-    case 'network':
-      return networkView(state, object);
-    case 'vmset':
-      return setView(state, object);
-    case 'project':
-      return projectView(state, object);
-    case 'snapshot':
-      return snapshotView(state, object);
-    case 'rollout':
-      return rolloutView(state, object, nowMs);
-    default:
-      return object;
-  }
 }

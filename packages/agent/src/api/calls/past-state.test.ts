@@ -11,7 +11,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import { guarded } from '../../access/test-access.ts';
 import { ChangeHistory } from '../../daemon/change-history.ts';
-import { objectView } from '../../views/views.ts';
+import { objectView } from '../../views/object-view.ts';
 import { open } from '../test-cluster.ts';
 import { undone } from './past-state.ts';
 

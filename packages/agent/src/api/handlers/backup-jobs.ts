@@ -4,10 +4,10 @@ import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningKey } from '@n3x/core/machine/warning/warnings';
-import type { BackupJob } from '@n3x/core/model/backup-job';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Warning } from '@n3x/core/model/warning';
+import { jobView } from '../../views/backup-view.ts';
 import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
@@ -17,10 +17,6 @@ import { findBackup, oneTarget, visibleBackups } from './backup-lookup.ts';
 export function findJob(state: ClusterState, name: string): JobView {
   const job = knownObject(state, 'backup', name);
   return jobView(job);
-}
-
-function jobView({ saved: _, ...job }: BackupJob): JobView {
-  return job;
 }
 
 /** Proposes a command that creates a job, and answers with that job. */

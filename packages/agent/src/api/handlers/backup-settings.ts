@@ -1,16 +1,12 @@
 /** Backup targets and schedules. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
-import type { ScheduleView } from '@n3x/core/api/vm-backup-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
-import { selects } from '@n3x/core/machine/backup/due';
 import { liveCopyProblem } from '@n3x/core/machine/snapshot/request';
-import { vmsOfProject } from '@n3x/core/machine/state/project-use';
-import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
-import { isTimeZone, slotsAround } from '@n3x/core/model/backup-slots';
+import { isTimeZone } from '@n3x/core/model/backup-slots';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { scheduleView } from '../../views/backup-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { oneTarget, withRepository } from './backup-lookup.ts';
@@ -45,11 +41,6 @@ async function removeBackupTarget(call: Call<'removeBackupTarget'>): Promise<Rou
   return { changed, index };
 }
 
-function scheduleView(state: ClusterState, schedule: BackupSchedule): ScheduleView {
-  const vms = [...vmsOfProject(state, projectOf(schedule.name))].filter((vm) => selects(schedule, vm));
-  return { ...schedule, nextAtMs: slotsAround(schedule.settings, Date.now()).nextMs, vms: vms.map(({ name }) => name) };
-}
-
 /** `GET /v1/backup-schedules` */
 function listBackupSchedules(call: Call<'listBackupSchedules'>): Promise<RouteResult<'listBackupSchedules'>> {
   const { project } = call.query;
@@ -58,7 +49,7 @@ function listBackupSchedules(call: Call<'listBackupSchedules'>): Promise<RouteRe
       .filter(
         ({ name }) => (project ?? projectOf(name)) === projectOf(name) && call.caller.sees('backupschedule', name),
       )
-      .map((schedule) => scheduleView(state, schedule)),
+      .map((schedule) => scheduleView(state, schedule, Date.now())),
   );
 }
 
@@ -89,7 +80,7 @@ async function putSchedule(
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
   const schedule = knownObject(state, 'backupschedule', command.name);
-  const view = scheduleView(state, schedule);
+  const view = scheduleView(state, schedule, Date.now());
   const notes = view.vms.flatMap((one) => {
     const vm = state.vm(one);
     const problem = vm?.volumes?.map((volume) => liveCopyProblem(state, vm, volume)).find(Boolean);

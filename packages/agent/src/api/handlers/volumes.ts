@@ -3,102 +3,22 @@
 import { allVolumes, seenVolumes, volumeNeed } from '@n3x/core/access/data-needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
-import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { chooseReplicaHosts } from '@n3x/core/control/replica-hosts';
-import { originProblem } from '@n3x/core/machine/snapshot/find';
 import { dataHostId, replicaPlan } from '@n3x/core/machine/snapshot/replicas';
-import { keptSnapshots, scheduleProblem } from '@n3x/core/machine/snapshot/standing';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { sourceOf } from '@n3x/core/machine/volume/source';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { diskSerial, lateVolumes, plugProblem } from '@n3x/core/model/hot-plug';
-import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
-import { formatRetention } from '@n3x/core/model/retention';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
-import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volume';
+import { tooSmall } from '@n3x/core/model/volume';
 import type { Caller } from '../../access/caller.ts';
-import { mirrorView } from '../../views/mirror-view.ts';
-import { replacedView, replicasView } from '../../views/snapshot-view.ts';
 import { poolViews } from '../../views/views.ts';
+import { type Owned, volumeView } from '../../views/volume-view.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
 import { checkCatalogue } from './images.ts';
-
-interface Owned {
-  readonly volume: VmVolume | StoredVolume;
-  readonly vm: Vm | undefined;
-}
-
-function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'] {
-  if ('deleting' in volume && volume.deleting === true) return 'deleting';
-  if (!volume.created) return 'planned';
-  if (volume.place !== undefined && state.host(volume.place.hostId) === undefined) return 'lost';
-  if ('moving' in volume && volume.moving !== undefined) return 'moving';
-  return vm === undefined ? 'kept' : 'attached';
-}
-
-function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView, 'move' | 'moveFailure'> {
-  const { moving, moveFailure } = 'kind' in volume ? volume : {};
-  const to = state.host(moving?.targetId ?? 0)?.name;
-  const { copiedBytes = 0, problem = null } = moving ?? {};
-  return { move: to === undefined ? null : { to, copiedBytes, problem }, moveFailure: moveFailure?.message ?? null };
-}
-
-function restoringView(state: ClusterState, { origin, place, problem }: Owned['volume']): VolumeView['restoring'] {
-  if (origin?.type !== 'snapshot') return origin && { snapshot: null, problem: problem ?? null };
-  const target = state
-    .table('snapshot')
-    .get(origin.snapshot)
-    ?.targets.find(({ hostId }) => hostId === place?.hostId);
-  return {
-    snapshot: origin.snapshot,
-    problem: originProblem(state, { origin, place }) ?? problem ?? target?.problem ?? null,
-  };
-}
-
-/** The fields about snapshots and replicas that have a value. */
-function protectionView(state: ClusterState, { volume, vm }: Owned): Partial<VolumeView> {
-  const { line, protection } = volume;
-  const { snapshotSeconds: everySeconds, retention = DEFAULT_RETENTION } = protection ?? {};
-  const kept = keptSnapshots(state, volume);
-  const problem = scheduleProblem(state, { volume, vm }) ?? null;
-  const fields: Partial<VolumeView> = {
-    line,
-    protection,
-    madeFrom: sourceOf(state, { volume, vm }),
-    restoring: restoringView(state, volume),
-    growing: volume.growing && { problem: volume.problem ?? null },
-    replaced: 'kind' in volume ? replacedView(volume) : undefined,
-    schedule: everySeconds === undefined ? undefined : { everySeconds, keep: formatRetention(retention), problem },
-    replicas: vm && replicasView(state, vm, Date.now()),
-    snapshots: kept.length === 0 ? undefined : kept.length,
-  };
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
-}
-
-function volumeView(state: ClusterState, owned: Owned): VolumeView {
-  const { volume, vm } = owned;
-  const { uid, name, pool, sizeMib, fsType, writer, place } = volume;
-  return {
-    ...{ uid, name, pool, sizeMib, fsType, writer },
-    state: stateOf(state, owned),
-    vm: vm?.name ?? null,
-    formerVm: 'formerVm' in volume ? volume.formerVm : null,
-    ...('standalone' in volume && { standalone: true }),
-    host: place?.host ?? null,
-    reachable: place !== undefined && state.host(place.hostId)?.reachable === true,
-    usedBytes: volume.usedBytes ?? null,
-    since: place?.since ?? null,
-    copiedFrom: volume.former?.host ?? null,
-    ...moveView(state, volume),
-    keep: vm === undefined || ('keep' in volume && volume.keep === true),
-    ...protectionView(state, owned),
-    ...mirrorView(state, volume.mirror),
-  };
-}
 
 /** The caller's volume with the reference `ref`. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when it is ambiguous. */
 export function findVolume(state: ClusterState, ref: string, caller: Caller): Owned {

@@ -1,0 +1,57 @@
+/** The view of each kind of object, for watches. A kind without a line here fails the type check. */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { ClusterObject } from '@n3x/core/model/object';
+import { jobView, scheduleView } from './backup-view.ts';
+import { deviceView } from './device-view.ts';
+import { imageView } from './image-view.ts';
+import { rolloutView } from './rollout-view.ts';
+import { secretView } from './secret-view.ts';
+import { setView } from './set-view.ts';
+import { snapshotView } from './snapshot-view.ts';
+import { hostView, keyView, lockView, networkView, projectView, tokenView, vmView } from './views.ts';
+import { volumeView } from './volume-view.ts';
+import { channelView } from './warning-view.ts';
+
+type Objects = { [One in ClusterObject as One['kind']]: One };
+type View<Stored> = (state: ClusterState, object: Stored, nowMs: number, leaderId: number) => unknown;
+
+/** For a kind that has nothing to hide, and nothing to add. */
+const AS_STORED: View<unknown> = (_state, object) => object;
+
+const VIEWS: { readonly [Kind in keyof Objects]: View<Objects[Kind]> } = {
+  cluster: AS_STORED,
+  host: (state, host, _nowMs, leaderId) => hostView(state, host, leaderId),
+  vm: vmView,
+  vmset: setView,
+  secret: (state, secret) => secretView(state, secret),
+  image: imageView,
+  backup: (_state, job) => jobView(job),
+  backupschedule: scheduleView,
+  backuptarget: AS_STORED,
+  channel: (_state, channel) => channelView(channel),
+  device: deviceView,
+  install: AS_STORED,
+  bootimage: AS_STORED,
+  token: tokenView,
+  user: AS_STORED,
+  key: keyView,
+  policy: AS_STORED,
+  lock: (_state, lock) => lockView(lock),
+  mirror: AS_STORED,
+  network: networkView,
+  project: projectView,
+  rollout: rolloutView,
+  rollouthost: AS_STORED,
+  snapshot: snapshotView,
+  volume: (state, volume) => volumeView(state, { volume, vm: undefined }),
+  event: AS_STORED,
+};
+
+function viewOf<Kind extends keyof Objects>(kind: Kind): View<Objects[Kind]> {
+  return VIEWS[kind];
+}
+
+/** An object in the form that the list of its kind has. `leaderId` is 0 when no leader is known. */
+export function objectView(state: ClusterState, object: ClusterObject, leaderId: number, nowMs: number): unknown {
+  return viewOf(object.kind)(state, object, nowMs, leaderId);
+}

@@ -1,0 +1,93 @@
+/** Volumes in the form for clients. */
+
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { originProblem } from '@n3x/core/machine/snapshot/find';
+import { keptSnapshots, scheduleProblem } from '@n3x/core/machine/snapshot/standing';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { sourceOf } from '@n3x/core/machine/volume/source';
+import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
+import { formatRetention } from '@n3x/core/model/retention';
+import type { Vm } from '@n3x/core/model/vm';
+import type { StoredVolume, VmVolume } from '@n3x/core/model/volume';
+import { mirrorView } from './mirror-view.ts';
+import { replacedView, replicasView } from './snapshot-view.ts';
+
+/** A volume, and its VM if it has one. */
+export interface Owned {
+  readonly volume: VmVolume | StoredVolume;
+  readonly vm: Vm | undefined;
+}
+
+function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'] {
+  if ('deleting' in volume && volume.deleting === true) return 'deleting';
+  if (!volume.created) return 'planned';
+  if (volume.place !== undefined && state.host(volume.place.hostId) === undefined) return 'lost';
+  if ('moving' in volume && volume.moving !== undefined) return 'moving';
+  return vm === undefined ? 'kept' : 'attached';
+}
+
+function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView, 'move' | 'moveFailure'> {
+  const { moving, moveFailure } = 'kind' in volume ? volume : {};
+  const to = state.host(moving?.targetId ?? 0)?.name;
+  const { copiedBytes = 0, problem = null } = moving ?? {};
+  return { move: to === undefined ? null : { to, copiedBytes, problem }, moveFailure: moveFailure?.message ?? null };
+}
+
+function restoringView(state: ClusterState, { origin, place, problem }: Owned['volume']): VolumeView['restoring'] {
+  if (origin?.type !== 'snapshot') return origin && { snapshot: null, problem: problem ?? null };
+  const target = state
+    .table('snapshot')
+    .get(origin.snapshot)
+    ?.targets.find(({ hostId }) => hostId === place?.hostId);
+  return {
+    snapshot: origin.snapshot,
+    problem: originProblem(state, { origin, place }) ?? problem ?? target?.problem ?? null,
+  };
+}
+
+/** The fields about snapshots and replicas that have a value. */
+function protectionView(state: ClusterState, { volume, vm }: Owned): Partial<VolumeView> {
+  const { line, protection } = volume;
+  const { snapshotSeconds: everySeconds, retention = DEFAULT_RETENTION } = protection ?? {};
+  const kept = keptSnapshots(state, volume);
+  const problem = scheduleProblem(state, { volume, vm }) ?? null;
+  const fields: Partial<VolumeView> = {
+    line,
+    protection,
+    madeFrom: sourceOf(state, { volume, vm }),
+    restoring: restoringView(state, volume),
+    growing: volume.growing && { problem: volume.problem ?? null },
+    replaced: 'kind' in volume ? replacedView(volume) : undefined,
+    schedule: everySeconds === undefined ? undefined : { everySeconds, keep: formatRetention(retention), problem },
+    replicas: vm && replicasView(state, vm, Date.now()),
+    snapshots: kept.length === 0 ? undefined : kept.length,
+  };
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
+/** A volume with its state, its host and its protection. */
+export function volumeView(state: ClusterState, owned: Owned): VolumeView {
+  const { volume, vm } = owned;
+  const { uid, name, pool, sizeMib, fsType, writer, place } = volume;
+  return {
+    uid,
+    name,
+    pool,
+    sizeMib,
+    fsType,
+    writer,
+    state: stateOf(state, owned),
+    vm: vm?.name ?? null,
+    formerVm: 'formerVm' in volume ? volume.formerVm : null,
+    ...('standalone' in volume && { standalone: true }),
+    host: place?.host ?? null,
+    reachable: place !== undefined && state.host(place.hostId)?.reachable === true,
+    usedBytes: volume.usedBytes ?? null,
+    since: place?.since ?? null,
+    copiedFrom: volume.former?.host ?? null,
+    ...moveView(state, volume),
+    keep: vm === undefined || ('keep' in volume && volume.keep === true),
+    ...protectionView(state, owned),
+    ...mirrorView(state, volume.mirror),
+  };
+}
