@@ -1,6 +1,6 @@
 /**
  * A new kind of object needs a folder or file of its own in each layer, and a line in each of a few lists. This adds a made-up
- * one to a copy of the sources, and uses it.
+ * one to a copy of the sources, and uses it. The copy also gets made-up fields of a VM, because its type check takes long.
  */
 import { execFile } from 'node:child_process';
 import { cp, glob, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -39,6 +39,24 @@ const WORKER = {
   from: '../host/gadgets/worker.ts',
 };
 
+const SPEC = { file: 'packages/core/src/model/vm.ts', to: '    labels: labelsSchema' };
+/** Lines without an import: the kind's view, the three places of the field `colour`, and a field without its row. */
+const LINES = [
+  { file: 'packages/agent/src/views/object-view.ts', to: '  mirror:', add: '  gadget: AS_STORED,\n' },
+  { ...SPEC, add: "    colour: since(7, 'refuse', z.string().optional()),\n" },
+  {
+    file: 'packages/core/src/model/vm-fields/table.ts',
+    to: '  cpu:',
+    add: "  colour: { ...BUILT, clone: leftOutAs('the colour') },\n",
+  },
+  {
+    file: 'packages/cli/src/arguments/vm-flags.ts',
+    to: "    flag('--hypervisor",
+    add: "    flag('--colour <name>', 'its colour').sets('spec', 'colour', one(plain)),\n",
+  },
+  { ...SPEC, add: "    forgotten: since(7, 'refuse', z.string().optional()),\n" },
+];
+
 const copy = await mkdtemp(join(tmpdir(), 'n3x-new-kind-'));
 t.teardown(() => rm(copy, { recursive: true }));
 
@@ -70,6 +88,14 @@ t.test('a new kind of object touches at most five files that are there, and its 
   }
 });
 
+t.test('its view is one line, and a field of a VM needs its schema and two rows', async (t) => {
+  for (const { file, to, add } of LINES) {
+    const parts = (await readFile(join(copy, file), 'utf8')).split(to);
+    t.equal(parts.length, 2, `${file} has one such place`);
+    await writeFile(join(copy, file), parts.join(`${add}${to}`));
+  }
+});
+
 t.test('the sources with it are right, and it can be used', async (t) => {
   const options = { cwd: copy, env: { ...process.env, N3X_SOURCES: '1' } };
   await run('node', ['--no-warnings', 'scripts/operations.ts'], options);
@@ -84,8 +110,12 @@ t.test('the sources with it are right, and it can be used', async (t) => {
   const types = await run('tsc', ['-p', join(copy, 'tsconfig.json')], options).catch(
     (error: { stdout: string }) => error,
   );
-  t.equal(types.stdout, '', 'no type is wrong');
+  t.match(
+    types.stdout,
+    /^\S+vm-fields\/table\.ts\S+ error TS2741: Property 'forgotten' is missing.*\n$/,
+    'only the missing row is wrong',
+  );
   const used = await run('node', ['--no-warnings', 'scenario.ts'], options).catch((error: { stdout: string }) => error);
-  t.match(used.stdout, /^ok 2 /m, used.stdout);
+  t.match(used.stdout, /^ok 3 /m, used.stdout);
   t.notMatch(used.stdout, /^not ok/m);
 });

@@ -1,5 +1,6 @@
 /** The fields that a support bundle may contain. The text of a new field is left out until it is listed here. */
 import type { Redactor } from '../base/redaction.ts';
+import { VM_FIELDS } from '../model/vm-fields/table.ts';
 
 /** The text that replaces a field which is not allowed. */
 export const LEFT_OUT = '[left out]';
@@ -27,8 +28,7 @@ const PRIVATE: ReadonlySet<string> = new Set([
   'annotations',
   'argv',
   'text',
-  'userData',
-  'passwordHash',
+  ...VM_FIELDS.filter(({ isPrivate }) => isPrivate).flatMap(({ path }) => path.slice(-1)),
   'extra_config',
   'probe.path',
   'readiness.path',

@@ -8,16 +8,13 @@ import { same } from '../machine/state/difference.ts';
 import { waitsForHost } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { changeNotes } from '../machine/vm/change-notes.ts';
-import { needsBuild } from '../machine/vm/revisions.ts';
+import { buildCauses } from '../machine/vm/spec-changes.ts';
 import { draftVm } from '../machine/vm/vm.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { DECLARED_MAX } from '../model/collection.ts';
 import { type Vm, type VmSpec, vmPriority } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, type VmSet } from '../model/vm-set.ts';
 import { placeTogether } from '../scheduler/set-placement.ts';
-
-/** Fields of a spec that can need a new build. */
-const BUILT_FROM = ['source', 'vcpu', 'cpu', 'memoryMib', 'secrets', 'placement'] as const;
 
 function specOf(object: Declarable): VmSpec | undefined {
   const declared = declarationOf(object);
@@ -51,7 +48,7 @@ export function ofChange(
   if (!('uid' in before && 'uid' in after) || old === undefined || next === undefined || same(old, next)) {
     return { restarts: false, notes: [] };
   }
-  const causes = BUILT_FROM.filter((field) => needsBuild(old, { ...old, [field]: next[field] }));
+  const causes = buildCauses(old, next);
   const inGuest = changeNotes(state, after.kind === 'vm' ? after.name : memberName(after.name, 0), old, next);
   if (causes.length === 0)
     return { restarts: false, notes: inGuest.length > 0 ? inGuest : ['takes effect without a restart'] };

@@ -1,82 +1,24 @@
 /** The spec of a clone: its source's spec, without everything that only one VM can have. */
 
-import { chosenMacs, type InlineSource, type VmSpec } from './vm.ts';
-import { wantedAddresses } from './vm-address.ts';
-import { SET_LABEL } from './vm-set.ts';
+import { assert } from '../base/assert.ts';
+import type { InlineSource, VmSpec } from './vm.ts';
+import { VM_FIELDS } from './vm-fields/table.ts';
 
 /** The spec of a VM that n3x describes. */
 export type InlineSpec = VmSpec & { readonly source: InlineSource };
 
-/** One kind of setting. It returns the spec without them, and a few words for each setting that it has found. */
-type Exclusive = (spec: InlineSpec) => readonly [rest: InlineSpec, leftOut: readonly (string | undefined)[]];
-
-function withSource(spec: InlineSpec, changes: Partial<InlineSource>): InlineSpec {
-  return { ...spec, source: { ...spec.source, ...changes } };
-}
-
-const macs: Exclusive = (spec) => [
-  withSource(spec, { interfaces: spec.source.interfaces.map(({ mac: _, ...one }) => one) }),
-  chosenMacs(spec.source).map((mac) => `the MAC ${mac}`),
-];
-
-const addresses: Exclusive = (spec) => {
-  const interfaces = spec.source.interfaces.map((one) => {
-    if (one.type === 'user') return one;
-    const { ipv4: _4, ipv6: _6, ...rest } = one;
-    return rest;
-  });
-  const fixed = wantedAddresses(spec).flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6]);
-  return [withSource(spec, { interfaces }), fixed.map((address) => address && `the address ${address}`)];
-};
-
-/** In the mode `passthru`, a guest has a link of the host to itself. */
-const links: Exclusive = (spec) => {
-  const { interfaces } = spec.source;
-  const own = interfaces.map((one) => (one.type === 'macvtap' && one.mode === 'passthru' ? one.link : undefined));
-  return [
-    withSource(spec, { interfaces: interfaces.filter((_, at) => own[at] === undefined) }),
-    own.map((link) => link && `the link ${link}`),
-  ];
-};
-
-const ports: Exclusive = (spec) => [
-  withSource(spec, { forwards: spec.source.forwards.map(({ protocol, guestPort }) => ({ protocol, guestPort })) }),
-  spec.source.forwards.flatMap(({ hostPort, clusterPort }) => [
-    hostPort === undefined ? undefined : `the host port ${hostPort}`,
-    clusterPort === undefined ? undefined : `port ${clusterPort} of the cluster's address`,
-  ]),
-];
-
-/** Shared folders stay, because they can have many users. */
-const devices: Exclusive = (spec) => {
-  const { devices: names = [], ...source } = spec.source;
-  return [{ ...spec, source }, names.map((name) => `the device ${name}`)];
-};
-
-const uuid: Exclusive = (spec) => {
-  if (spec.source.boot?.uuid === undefined) return [spec, []];
-  const { uuid: own, ...boot } = spec.source.boot;
-  return [withSource(spec, { boot }), [`the uuid ${own}`]];
-};
-
-const set: Exclusive = (spec) => {
-  const { [SET_LABEL]: name, ...labels } = spec.labels;
-  return [{ ...spec, labels }, [name && `the place in the set ${name}`]];
-};
-
-/** A new setting that two VMs cannot share needs an entry here. */
-const EXCLUSIVES: readonly Exclusive[] = [macs, addresses, links, ports, devices, uuid, set];
-
 /** The spec for a clone, and what it lacks. It names no existing volume. */
 export function clonedSpec(of: InlineSpec): { readonly spec: InlineSpec; readonly leftOut: readonly string[] } {
-  let spec = withSource(of, { volumes: of.source.volumes.map(({ from: _, ...one }) => one) });
+  let spec: VmSpec = of;
   const leftOut: string[] = [];
-  for (const without of EXCLUSIVES) {
-    const [rest, found] = without(spec);
-    spec = rest;
-    leftOut.push(...found.filter((one) => one !== undefined));
+  for (const field of VM_FIELDS) {
+    const cloned = field.cloned(spec);
+    spec = cloned.value;
+    leftOut.push(...cloned.leftOut);
   }
-  return { spec, leftOut };
+  const { source } = spec;
+  assert(source.kind === 'inline', 'a clone keeps the kind of its source');
+  return { spec: { ...spec, source }, leftOut };
 }
 
 /** What a copy of the volumes means for the identity inside the guest. */

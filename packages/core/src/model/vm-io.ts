@@ -17,11 +17,6 @@ export const diskSettingFields = {
 /** The settings for all volumes of a VM. */
 export type DiskSettings = z.infer<z.ZodObject<typeof diskSettingFields>>;
 
-/** The values of those settings, to compare them. */
-export function diskSettingsOf({ diskCache, diskMibPerSecond, diskIops }: DiskSettings): (string | number)[] {
-  return [diskCache ?? 'none', diskMibPerSecond ?? 0, diskIops ?? 0];
-}
-
 /** Most fallbacks that a host reports of one VM. */
 export const FALLBACKS_MAX = 8;
 

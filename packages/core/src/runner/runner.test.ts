@@ -3,7 +3,7 @@ import t from 'tap';
 import { identityNotes } from '../machine/backup/identity-notes.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { firstIdentity } from '../machine/vm/identity.ts';
-import { needsBuild } from '../machine/vm/revisions.ts';
+import { needsBuild } from '../machine/vm/spec-changes.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { bootChangeProblem, bootProblem } from '../model/boot-rules.ts';
 import { commonMachine, type QemuFacts, qemuProblem } from '../model/qemu.ts';

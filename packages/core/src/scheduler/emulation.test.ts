@@ -3,7 +3,7 @@ import { testSpec } from '../machine/backup/draft.ts';
 import { newerFields } from '../machine/fields-since.ts';
 import { specObstacle } from '../machine/move/obstacles.ts';
 import { SampleCluster, sampleSpec } from '../machine/sample.ts';
-import { needsBuild } from '../machine/vm/revisions.ts';
+import { needsBuild } from '../machine/vm/spec-changes.ts';
 import { EMULATES } from '../model/emulation.ts';
 import type { HostFacts } from '../model/host.ts';
 import type { VmSpecInput } from '../model/vm.ts';

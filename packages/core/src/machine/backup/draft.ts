@@ -6,7 +6,6 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { LeftOut, Manifest } from '../../model/backup-job.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { usedDevices } from '../../model/device-uses.ts';
-import { DEFAULT_READINESS } from '../../model/health.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
 import { specImages } from '../../model/image-uses.ts';
 import { poolEngine } from '../../model/mirror.ts';
@@ -14,6 +13,7 @@ import { DEFAULT_HOLD_SECONDS } from '../../model/network.ts';
 import { blocksReplicas, poolFailure, poolNames } from '../../model/pool.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import type { VmSpec } from '../../model/vm.ts';
+import { VM_FIELDS } from '../../model/vm-fields/table.ts';
 import { projectOf, qualifiedName } from '../../model/vm-name.ts';
 import { DEFAULT_POOL } from '../../model/volume.ts';
 import { whyUnusable } from '../device/uses.ts';
@@ -123,23 +123,8 @@ export function restoredSpec(manifest: Manifest, { name, host, pool }: RestoreCh
 
 /** The spec for a test: no network, and nothing that affects other VMs. Undefined for a user's own flake. */
 export function testSpec(spec: VmSpec): VmSpec | undefined {
-  const { source, vcpu, memoryMib, secrets, readiness, readyTimeoutSeconds } = spec;
-  if (source.kind === 'flake') return undefined;
-  const { system, emulate, features } = spec.placement;
-  const { devices: _devices, shares: _shares, ...alone } = source;
-  return {
-    source: { ...alone, interfaces: [], forwards: [] },
-    ...{ vcpu, memoryMib, labels: {}, failover: 'stay', readyTimeoutSeconds, stopTimeoutSeconds: 1 },
-    ...(secrets === undefined ? {} : { secrets }),
-    ...(spec.cpu !== undefined && { cpu: spec.cpu }),
-    placement: {
-      requireLabels: {},
-      ...(system && { system }),
-      ...(emulate && { emulate }),
-      ...(features && { features }),
-    },
-    readiness: ['tcp', 'http', 'command'].includes(readiness.type) ? DEFAULT_READINESS : readiness,
-  };
+  if (spec.source.kind === 'flake') return undefined;
+  return VM_FIELDS.reduce((tested, field) => field.tested(tested), spec);
 }
 
 type State = ClusterState & { readonly cluster: Cluster };

@@ -3,25 +3,30 @@
 import { CDROM_FAILED, CHANGING_CDROM } from '../../model/boot-limits.ts';
 import { flagsText, offersFlag } from '../../model/cpu-choice.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS } from '../../model/cpu-names.ts';
-import { usedDevices } from '../../model/device-uses.ts';
 import { FROZEN } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import { type BootState, EMULATED, type Processor } from '../../model/live.ts';
 import { isRenaming, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { SPEC_OBSTACLES, type SpecObstacle } from '../../model/vm-fields/field.ts';
+import { VM_FIELDS } from '../../model/vm-fields/table.ts';
 import { wantedBuild } from '../../model/wanted-build.ts';
+
+const BLOCKING_FIELDS = VM_FIELDS.filter(({ mayBlockLiveMove }) => mayBlockLiveMove);
+
+const OBSTACLE_TEXTS: Readonly<Record<Exclude<SpecObstacle, 'hypervisor'>, string>> = {
+  architecture: 'it is a guest for aarch64, and only guests for x86_64 move live',
+  device: 'it has a device or folder of its host: remove that, or use a file server',
+  userNetwork: 'it has user networking, which ends with its process: put it on a network with --net network=NAME',
+  routedTap: 'only its host routes to its tap: use a network with a VXLAN, a VLAN or a bridge',
+};
 
 /** Why no VM with this spec moves live. */
 export function specObstacle(spec: VmSpec): string | undefined {
   const { source } = spec;
   if (source.kind !== 'inline') return undefined;
-  if (source.hypervisor !== 'qemu') return `it runs on ${source.hypervisor}: use qemu`;
-  if (spec.placement.emulate === true) return 'it is a guest for aarch64, and only guests for x86_64 move live';
-  if (usedDevices(spec).length > 0) return 'it has a device or folder of its host: remove that, or use a file server';
-  if (source.interfaces.some(({ type }) => type === 'user')) {
-    return 'it has user networking, which ends with its process: put it on a network with --net network=NAME';
-  }
-  const isRouted = source.interfaces.some((one) => one.type === 'tap' && one.routed === true);
-  return isRouted ? 'only its host routes to its tap: use a network with a VXLAN, a VLAN or a bridge' : undefined;
+  const found = BLOCKING_FIELDS.map((field) => field.obstacleIn(spec));
+  const first = SPEC_OBSTACLES.find((obstacle) => found.includes(obstacle));
+  return first === 'hypervisor' ? `it runs on ${source.hypervisor}: use qemu` : first && OBSTACLE_TEXTS[first];
 }
 
 function diskObstacle(vm: Vm): string | undefined {

@@ -4,6 +4,7 @@ import { keysText } from '../../model/ssh-key.ts';
 import { bootOf, type VmSpec } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
+import { specChanges } from './spec-changes.ts';
 
 function keysNote(state: ClusterState, name: string, before: VmSpec, after: VmSpec): string {
   const removed = keysWithout(keysOf(before), keysOf(after));
@@ -20,14 +21,7 @@ export function changeNotes(state: ClusterState, name: string, before: VmSpec, a
   const next = bootOf(after.source);
   if (old === undefined || next === undefined) return [];
   const notes = haveSameKeys(before, after) ? [] : [keysNote(state, name, before, after)];
-  if (old.userData !== next.userData)
-    notes.push(
-      'a guest that has booted runs the new bootcmd and boot hooks from its next start on, but runcmd, users, packages and write_files only count at the first boot',
-    );
-  if (old.passwordHash !== next.passwordHash)
-    notes.push(
-      'cloud-init sets the password only at the first boot: a guest that has booted keeps its own until you run `passwd` there',
-    );
+  for (const { change } of specChanges(before, after)) if (typeof change === 'object') notes.push(change.note);
   if (old.firmware !== 'secure' && next.firmware === 'secure')
     notes.push(
       `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${name} --volume n3x-efi\``,

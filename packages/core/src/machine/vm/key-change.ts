@@ -12,12 +12,3 @@ export function keyChangeTo(state: ClusterState, vm: Vm, spec: VmSpec): Pick<Vm,
   const removed = keysWithout(former, keysOf(spec)).slice(-REMOVED_KEYS_MAX);
   return { keyChange: { generation: vm.generation + 1, restarts: vm.restarts, removed } };
 }
-
-/** An earlier spec with the VM's present keys, which are no part of its build. A member has the keys of its set. */
-export function withPresentKeys(state: ClusterState, vm: Vm, earlier: VmSpec): VmSpec {
-  if (!inForce(state, 7) || vm.memberOf !== undefined || haveSameKeys(vm.spec, earlier)) return earlier;
-  if (earlier.source.kind !== 'inline' || earlier.source.boot?.cloudInit !== true) return earlier;
-  const { sshKeys: _, ...source } = earlier.source;
-  const sshKeys = [...keysOf(vm.spec)];
-  return { ...earlier, source: sshKeys.length === 0 ? source : { ...source, sshKeys } };
-}

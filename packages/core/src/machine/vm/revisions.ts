@@ -1,39 +1,14 @@
-/** The builds of a VM: which changes need a new one, and what is kept of past ones. */
+/** The builds of a VM: the next one, and what is kept of past ones. */
 
 import { REVISIONS_MAX } from '../../model/revision.ts';
 import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
-import { diskSettingsOf } from '../../model/vm-io.ts';
-import { same } from '../state/difference.ts';
+import { VM_FIELDS } from '../../model/vm-fields/table.ts';
+import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { formerGrace } from './grace.ts';
-import { keyChangeTo, withPresentKeys } from './key-change.ts';
+import { keyChangeTo } from './key-change.ts';
+import { needsBuild, needsRestart } from './spec-changes.ts';
 import { agentOf } from './vouching.ts';
-
-/**
- * Whether a change of the spec needs a new build. For a user's own flake, its evaluation decides which resources it
- * needs.
- */
-export function needsBuild(before: VmSpec, after: VmSpec): boolean {
-  if (!same(builtPart(before), builtPart(after)) || !bootsAlike(before, after)) return true;
-  if (before.placement.emulate !== after.placement.emulate) return true;
-  return after.source.kind === 'inline' && (before.vcpu !== after.vcpu || before.memoryMib !== after.memoryMib);
-}
-
-/** CD-ROMs and the seed are no part of a runner. */
-function builtPart({ source }: VmSpec): object {
-  if (source.kind !== 'inline' || source.boot === undefined) return source;
-  return { ...source, sshKeys: [], boot: { ...source.boot, cdroms: [], userData: '', passwordHash: '' } };
-}
-
-/** A guest gets its secrets and its CPU when it boots. */
-function bootsAlike(before: VmSpec, after: VmSpec): boolean {
-  return same(before.secrets ?? [], after.secrets ?? []) && before.cpu === after.cpu;
-}
-
-function sameDiskSettings(before: VmSpec, after: VmSpec): boolean {
-  const settings = ({ source }: VmSpec) => diskSettingsOf(source.kind === 'inline' ? source : {});
-  return same(settings(before), settings(after));
-}
 
 /** Whether the first build of a VM, which has no revision record, has proved itself as far as n3x knows. */
 function firstWasReady({ phase, currentRunner }: Vm['status']): boolean {
@@ -102,10 +77,16 @@ export interface NextBuild {
   readonly failure?: string;
 }
 
+/** An earlier spec with the VM's present values of the fields that survive a rollback. A member has its set's values. */
+function rolledBack({ state }: Transaction, vm: Vm, earlier: VmSpec): VmSpec {
+  if (!inForce(state, 7) || vm.memberOf !== undefined) return earlier;
+  return VM_FIELDS.reduce((spec, field) => field.rolledBack(spec, vm.spec), earlier);
+}
+
 /** The VM with its new spec. The allocation is left unchanged. */
 export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   const { rebuild, restores, failure } = next;
-  const spec = restores === undefined ? next.spec : withPresentKeys(tx.state, before, next.spec);
+  const spec = restores === undefined ? next.spec : rolledBack(tx, before, next.spec);
   const vm = { ...before, ...formerGrace(tx.state, before, spec), ...keyChangeTo(tx.state, before, spec) };
   const generation = vm.generation + 1;
   if (rebuild !== true && restores === undefined && !needsBuild(vm.spec, spec)) return { ...vm, spec, generation };
@@ -118,8 +99,7 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
     ...vm,
     // Earlier exits and halts say nothing about the new build.
     ...{ spec, generation, poweredGeneration: generation },
-    // These count at a start, and other values may give the same runner.
-    restarts: vm.restarts + (bootsAlike(vm.spec, spec) && sameDiskSettings(vm.spec, spec) ? 0 : 1),
+    restarts: vm.restarts + (needsRestart(vm.spec, spec) ? 1 : 0),
     revision: {
       ...{ generation, index: tx.index, atMs: tx.atMs, state: 'pending' },
       ...(rebuilds === undefined || rebuilds === 0 ? {} : { rebuilds }),

@@ -38,7 +38,8 @@ import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
 import { macChangeRefusal } from './macs.ts';
-import { lastReady, type NextBuild, needsBuild, withSpec } from './revisions.ts';
+import { lastReady, type NextBuild, withSpec } from './revisions.ts';
+import { needsBuild } from './spec-changes.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 import { agentOf } from './vouching.ts';
 

@@ -1,0 +1,32 @@
+/** The fields in which two specs differ, and how each new value reaches a running guest. */
+import type { VmSpec } from '../../model/vm.ts';
+import type { Change } from '../../model/vm-fields/field.ts';
+import { VM_FIELDS } from '../../model/vm-fields/table.ts';
+import { same } from '../state/difference.ts';
+
+interface SpecChange {
+  readonly path: readonly string[];
+  readonly change: Change;
+}
+
+/** In the order of the table of fields. */
+export function specChanges(before: VmSpec, after: VmSpec): SpecChange[] {
+  const changed = VM_FIELDS.filter((field) => !same(field.valueIn(before), field.valueIn(after)));
+  return changed.map((field) => ({ path: field.path, change: field.changeIn(after) }));
+}
+
+/** The fields at the top of a spec, such as `source`, whose change needs a new build. */
+export function buildCauses(before: VmSpec, after: VmSpec): string[] {
+  const built = specChanges(before, after).filter(({ change }) => change === 'build' || change === 'start');
+  return [...new Set(built.flatMap(({ path }) => path.slice(0, 1)))];
+}
+
+/** Whether a change of the spec needs a new build. */
+export function needsBuild(before: VmSpec, after: VmSpec): boolean {
+  return buildCauses(before, after).length > 0;
+}
+
+/** Whether the guest must restart, even if the new build gives the same runner. */
+export function needsRestart(before: VmSpec, after: VmSpec): boolean {
+  return specChanges(before, after).some(({ change }) => change === 'start');
+}

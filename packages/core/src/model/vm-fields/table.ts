@@ -1,0 +1,179 @@
+/**
+ * Every field of a VM's spec, with the decisions about it. A field without a row fails the type check. `apply` reads this
+ * table, so a change of an existing row's `change`, `clone`, `rollback` or `blocksLiveMove` needs a new command format.
+ */
+import type { Boot } from '../boot.ts';
+import { DEFAULT_READINESS } from '../health.ts';
+import { bootOf, type VmSpec } from '../vm.ts';
+import type { InlineSource, Interface } from '../vm-source.ts';
+import { clonedForwards, clonedInterfaces, clonedLabels, clonedVolumes, leftOutAs } from './clones.ts';
+import { type Change, fieldsOf, type Rows, type SpecObstacle, type VmField } from './field.ts';
+import {
+  ofForwards,
+  ofInput,
+  ofInterfaces,
+  ofModules,
+  ofNetworks,
+  ofOwnFlake,
+  ofPriority,
+  ofProbe,
+} from './privileges.ts';
+
+/** A part of the guest's machine or system. Every copy of the VM has it. */
+const BUILT = {
+  change: 'build',
+  clone: 'kept',
+  rollback: 'restored',
+  test: 'kept',
+  blocksLiveMove: false,
+  privileged: false,
+  isPrivate: false,
+} as const;
+/** The same, but the host applies it at each start. */
+const AT_START = { ...BUILT, change: 'start' } as const;
+/** How the cluster treats the VM. The test of a backup does without it. */
+const POLICY = { ...BUILT, change: 'immediate', test: () => undefined } as const;
+/** Something that the VM borrows from its host. */
+const BORROWED = {
+  ...BUILT,
+  test: () => undefined,
+  blocksLiveMove: (list: readonly unknown[] = []) => (list.length > 0 ? 'device' : undefined),
+} as const;
+
+/** The evaluation of a user's own flake decides its size. The spec only reserves room until then. */
+function changeOfSize({ source }: VmSpec): Change {
+  return source.kind === 'inline' ? 'build' : 'immediate';
+}
+
+function networkObstacle(interfaces: readonly Interface[]): SpecObstacle | undefined {
+  if (interfaces.some(({ type }) => type === 'user')) return 'userNetwork';
+  return interfaces.some((one) => one.type === 'tap' && one.routed === true) ? 'routedTap' : undefined;
+}
+
+const FLAKE: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
+  kind: BUILT,
+  ref: { ...BUILT, privileged: ofOwnFlake },
+  attribute: BUILT,
+  networks: { ...BUILT, privileged: ofNetworks },
+};
+
+const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
+  kind: BUILT,
+  hypervisor: { ...BUILT, blocksLiveMove: (name) => (name === 'qemu' ? undefined : 'hypervisor') },
+  nixpkgs: { ...BUILT, privileged: ofInput },
+  microvm: { ...BUILT, privileged: ofInput },
+  modules: { ...BUILT, privileged: ofModules },
+  volumes: { ...BUILT, clone: clonedVolumes },
+  interfaces: {
+    ...BUILT,
+    clone: clonedInterfaces,
+    test: () => [],
+    blocksLiveMove: networkObstacle,
+    privileged: ofInterfaces,
+  },
+  forwards: { ...BUILT, clone: clonedForwards, test: () => [], privileged: ofForwards },
+  devices: { ...BORROWED, clone: leftOutAs('the device') },
+  // A folder can have many users.
+  shares: BORROWED,
+  sshKeys: {
+    ...BUILT,
+    change: ({ source }) => (bootOf(source) === undefined ? 'build' : 'agent'),
+    // A rollback must not let a removed key in again. Only cloud-init's keys are no part of the build.
+    rollback: ({ source }) => bootOf(source)?.cloudInit === true,
+  },
+  hardware: BUILT,
+  diskCache: { ...AT_START, absent: 'none' },
+  diskMibPerSecond: AT_START,
+  diskIops: AT_START,
+};
+
+const BOOT: Rows<Boot> = {
+  firmware: BUILT,
+  tpm: BUILT,
+  os: BUILT,
+  machine: BUILT,
+  diskBus: BUILT,
+  nic: BUILT,
+  netQueues: BUILT,
+  uuid: { ...BUILT, clone: leftOutAs('the uuid') },
+  order: BUILT,
+  cdroms: { ...BUILT, change: 'immediate' },
+  cloudInit: BUILT,
+  userData: {
+    ...BUILT,
+    change: {
+      note: 'a guest that has booted runs the new bootcmd and boot hooks from its next start on, but runcmd, users, packages and write_files only count at the first boot',
+    },
+    isPrivate: true,
+  },
+  passwordHash: {
+    ...BUILT,
+    change: {
+      note: 'cloud-init sets the password only at the first boot: a guest that has booted keeps its own until you run `passwd` there',
+    },
+    isPrivate: true,
+  },
+};
+
+const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
+  vcpu: { ...BUILT, change: changeOfSize },
+  cpu: AT_START,
+  memoryMib: { ...BUILT, change: changeOfSize },
+  secrets: { ...AT_START, absent: [] },
+  labels: { ...POLICY, clone: clonedLabels, test: () => ({}) },
+  readiness: {
+    ...POLICY,
+    test: (probe) => (['tcp', 'http', 'command'].includes(probe.type) ? DEFAULT_READINESS : probe),
+    privileged: ofProbe,
+  },
+  readyTimeoutSeconds: { ...POLICY, test: 'kept' },
+  health: { ...POLICY, privileged: (health) => ofProbe(health?.probe) },
+  restart: POLICY,
+  stopTimeoutSeconds: { ...POLICY, test: () => 1 },
+  priority: { ...POLICY, privileged: ofPriority },
+  disposable: POLICY,
+  failover: { ...POLICY, test: () => 'stay' },
+  hostLossGraceSeconds: POLICY,
+  maxLossSeconds: POLICY,
+};
+
+const PLACEMENT: Rows<VmSpec['placement']> = {
+  host: POLICY,
+  requireLabels: { ...POLICY, test: () => ({}) },
+  system: { ...POLICY, test: 'kept' },
+  emulate: { ...BUILT, blocksLiveMove: (emulate) => emulate && 'architecture' },
+  features: { ...POLICY, test: 'kept' },
+  near: POLICY,
+  apart: POLICY,
+  limits: POLICY,
+  strategy: POLICY,
+  prefer: POLICY,
+  spread: POLICY,
+  pack: POLICY,
+  costWeight: POLICY,
+};
+
+/** All fields. Messages name them in this order. */
+export const VM_FIELDS: readonly VmField[] = [
+  ...fieldsOf(FLAKE, {
+    path: ['source'],
+    read: ({ source }) => (source.kind === 'flake' ? source : undefined),
+    write: (spec, source) => ({ ...spec, source }),
+  }),
+  ...fieldsOf(INLINE, {
+    path: ['source'],
+    read: ({ source }) => (source.kind === 'inline' ? source : undefined),
+    write: (spec, source) => ({ ...spec, source }),
+  }),
+  ...fieldsOf(BOOT, {
+    path: ['source', 'boot'],
+    read: ({ source }) => bootOf(source),
+    write: (spec, boot) => (spec.source.kind === 'inline' ? { ...spec, source: { ...spec.source, boot } } : spec),
+  }),
+  ...fieldsOf(SPEC, { path: [], read: (spec) => spec, write: (_before, spec) => spec }),
+  ...fieldsOf(PLACEMENT, {
+    path: ['placement'],
+    read: ({ placement }) => placement,
+    write: (spec, placement) => ({ ...spec, placement }),
+  }),
+];
