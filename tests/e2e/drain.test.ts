@@ -116,7 +116,7 @@ await t.test('a drain goes on when the leader dies, and says what stays', async 
   const drained = await n2.ctl(['host', 'drain', 'n1', '--parallel', '1'], { timeoutMs: 60_000 });
   t.equal(drained.code, 0, drained.stderr);
   t.match(drained.stdout, /^host n1: drained \(4 VMs moved\)/);
-  t.match(await n2.json<HostView>(['host', 'show', 'n1']), { vms: 0, drain: { outcome: 'drained' } });
+  t.match(await n2.json<HostView>(['host', 'show', 'n1']), { vms: 0, drain: { outcome: /^drained$/ } });
   const events = await n2.ctl(['events', '--kind', 'host', '--name', 'n1']);
   t.match(events.stdout, /Draining[\s\S]*DrainStuck[\s\S]*1 VM stays: pinned[\s\S]*Drained/);
 });

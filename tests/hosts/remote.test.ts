@@ -16,6 +16,10 @@ t.test('a user logs in, works with a VM, and is cut off', async (t) => {
   t.equal(facts.api.urls[0], `https://${place}`);
   await laptop.write({ 'etc/ca.pem': facts.api.certificates });
   const seen = await remoteTrial(n1, { laptop, place, ca: '/etc/ca.pem' }, 'web');
-  t.match(await n1.unit('microvm@web.service', ['ActiveState']), { ActiveState: 'active' }, 'the VM has its own unit');
+  t.match(
+    await n1.unit('microvm@web.service', ['ActiveState']),
+    { ActiveState: /^active$/ },
+    'the VM has its own unit',
+  );
   t.match(seen, { watched: /N3X_FORBIDDEN/, refusal: /N3X_FORBIDDEN.*vm\.get/ });
 });

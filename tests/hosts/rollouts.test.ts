@@ -24,7 +24,7 @@ await t.test('a good rollout takes every host to its new system, also after a po
   await n3.answers();
   for (const host of lab.hosts) {
     t.same(await stateOf(host), at('good'), host.name);
-    t.match(await host.unit('web.service', ['ActiveState']), { ActiveState: 'active' });
+    t.match(await host.unit('web.service', ['ActiveState']), { ActiveState: /^active$/ });
   }
 });
 

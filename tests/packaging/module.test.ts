@@ -116,7 +116,11 @@ else
         `import ${ROOT}/tests/packaging/evaluate-module.nix { lib = import ${lib}; settings = ${settings}; ${more} }`,
       ) as Record<string, unknown>;
 
-    t.match(module('{ }'), { unit: null, users: [], ports: [] }, 'it does nothing unless it is turned on');
+    t.match(
+      module('{ }'),
+      { unit: null, users: { length: 0 }, ports: { length: 0 } },
+      'it does nothing unless it is turned on',
+    );
 
     t.match(module('{ enable = true; pools.fast = { path = "/mnt/fast"; replicate = "5m"; }; }'), {
       settings: { pools: [{ name: 'fast', path: '/mnt/fast', replicate: '5m' }] },
@@ -125,8 +129,8 @@ else
 
     const plain = module('{ enable = true; settings.labels.zone = "x"; }');
     t.match(plain, {
-      failed: [],
-      ports: [],
+      failed: { length: 0 },
+      ports: { length: 0 },
       users: ['microvm', 'n3x-nix'],
       groups: ['n3x', 'n3x-nix'],
       settings: { nix: { user: 'n3x-nix' } },
@@ -138,7 +142,7 @@ else
     t.notMatch(restartTriggers.join(), /zone/, 'a label does not restart n3xd');
 
     t.match(plain, {
-      kernelParams: [],
+      kernelParams: { length: 0 },
       nixDaemon: { OOMScoreAdjust: 1000, OOMPolicy: 'continue' },
       rolloutUnit: {
         wantedBy: ['sysinit.target', 'emergency.target', 'rescue.target'],
@@ -157,7 +161,7 @@ else
     const withPool = (keys: string, more = '') =>
       module(`{ enable = true; settings.pools = [ { name = "p"; path = "/srv/p"; ${keys} } ]; }`, more);
     const thin = withPool('type = "lvm-thin"; thin_pool = "vg/vms";');
-    t.match(thin, { failed: [], udev: [{ name: /12-n3x-pools/, text: /dm\/name/ }] });
+    t.match(thin, { failed: { length: 0 }, udev: [{ name: /12-n3x-pools/, text: /dm\/name/ }] });
     t.match(JSON.stringify(thin['unit']), /lvm2.*thin-provisioning-tools/);
     t.notMatch(JSON.stringify(thin['udev']), /zvol_id/);
     const withZfs = (isEnabled: boolean) =>

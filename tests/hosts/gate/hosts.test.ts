@@ -31,14 +31,14 @@ function hostOf(vm: string): Host {
 await t.test('each host joins with a token, and systemd knows n3xd to be ready', async (t) => {
   await lab.form();
   for (const host of lab.hosts) {
-    t.match(await host.unit('n3xd.service', ['ActiveState', 'NRestarts']), { ActiveState: 'active', NRestarts: '0' });
+    t.match(await host.unit('n3xd.service', ['ActiveState', 'NRestarts']), { ActiveState: /^active$/, NRestarts: '0' });
   }
 });
 
 await t.test('a VM whose console ends in a login prompt gets ready under its unit', async (t) => {
   await createVm(lab, 'web', { hasLogin: true });
   const host = hostOf('web');
-  t.match(await host.unit('microvm@web.service', ['ActiveState']), { ActiveState: 'active' });
+  t.match(await host.unit('microvm@web.service', ['ActiveState']), { ActiveState: /^active$/ });
 });
 
 await t.test('all cables are out for longer than a lease: the VM goes on with the same process', async (t) => {
@@ -96,6 +96,6 @@ await t.test('the directory of the switch is removed while n3xd is down: the VM 
 
 await t.test('systemd never had to start n3xd again', async (t) => {
   for (const host of lab.hosts) {
-    t.match(await host.unit('n3xd.service', ['ActiveState', 'NRestarts']), { ActiveState: 'active', NRestarts: '0' });
+    t.match(await host.unit('n3xd.service', ['ActiveState', 'NRestarts']), { ActiveState: /^active$/, NRestarts: '0' });
   }
 });

@@ -75,7 +75,7 @@ t.test('remains of deleted VMs are listed, and removed on request', async (t) =>
   host.orphans = [ours, other];
   t.match(await call(socket, 'GET', '/v1/hosts/n1/orphans'), { json: { host: 'n1', items: [ours, other] } });
   const clean = (body: unknown) => call(socket, 'POST', '/v1/hosts/n1/orphans/clean', body);
-  t.match(await clean({}), { status: 200, json: { host: 'n1', cleaned: [ours], failed: [] } });
+  t.match(await clean({}), { status: 200, json: { host: 'n1', cleaned: [ours], failed: { length: 0 } } });
   t.match(await clean({ all: true }), { json: { cleaned: [other] } });
   t.match(await call(socket, 'GET', '/v1/hosts/n9/orphans'), { status: 404 });
 });

@@ -11,7 +11,13 @@ t.test('a lock is claimed, seen, renewed and released', async (t) => {
     status: 200,
     json: {
       claim: { state: 'held', token: Number, position: null, holdMs: 18_000 },
-      lock: { name: 'deploy', slots: 2, free: 1, holders: [{ holder: 'a', reason: 'upgrade' }], waiters: [] },
+      lock: {
+        name: 'deploy',
+        slots: 2,
+        free: 1,
+        holders: [{ holder: 'a', reason: 'upgrade' }],
+        waiters: { length: 0 },
+      },
     },
   });
   const token = acquired.at('claim.token');

@@ -37,7 +37,7 @@ t.test('a drain is begun, looked at and ended', async (t) => {
   t.match(await call(socket, 'GET', '/v1/hosts/n1'), { json: { drain: { mode: 'evacuate', parallel: 256 } } });
   cluster.apply({ type: 'hostReachable', hostId: 1, reachable: false });
   t.match(await call(socket, 'GET', '/v1/hosts/n1/drain'), {
-    json: { vms: [{ state: 'waiting', text: /^n1 is unreachable and cannot stop it/ }, {}] },
+    json: { vms: [{ state: 'waiting', text: /^n1 is unreachable and cannot stop it/ }, Object] },
   });
   t.match(await call(socket, 'POST', '/v1/hosts/n1/undrain'), { status: 200, json: { changed: true } });
   t.match(await call(socket, 'POST', '/v1/hosts/n1/undrain'), { status: 200, json: { changed: false } });
@@ -85,7 +85,7 @@ t.test('a plan is made, and carried out as far as it still holds', async (t) => 
     cluster.apply({ type: 'vmReport', hostId: 1, reports: [report] });
   }
   const plan = await call(socket, 'GET', '/v1/cluster/rebalance?max=64');
-  t.match(plan, { status: 200, json: { considered: 4, moves: [{ from: 'n1', to: 'n2', targetId: 2 }, {}] } });
+  t.match(plan, { status: 200, json: { considered: 4, moves: [{ from: 'n1', to: 'n2', targetId: 2 }, Object] } });
   t.match(await call(socket, 'GET', '/v1/cluster/rebalance?max=1'), { json: { moves: { length: 1 } } });
   const { moves } = plan.json as { moves: { name: string; uid: string; epoch: number; targetId: number }[] };
   const asked = moves.map(({ name, uid, epoch, targetId }) => ({ name, uid, epoch, targetId }));
@@ -137,7 +137,10 @@ t.test('VMs that are near each other move together, and a move is taken back', a
   await call(socket, 'POST', '/v1/vms', { name: 'alone', spec: SPEC });
   cluster.assign('alone', 1);
   await call(socket, 'POST', '/v1/hosts/n2/settings', { cordoned: false });
-  t.match(await migrate('alone', { together: true }), { status: 200, json: { together: [], vm: { movingTo: 'n2' } } });
+  t.match(await migrate('alone', { together: true }), {
+    status: 200,
+    json: { together: { length: 0 }, vm: { movingTo: 'n2' } },
+  });
 });
 
 t.test('VMs on an unreachable host wait for their grace, unless the host is said to be off', async (t) => {

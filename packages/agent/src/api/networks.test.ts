@@ -25,7 +25,7 @@ t.test('a network is made, seen, used, changed and deleted', async (t) => {
   });
   t.match((await call(socket, 'GET', '/v1/networks/lan')).json, {
     users: [{ vm: 'web', addresses: ['10.0.0.2'] }],
-    releasedAddresses: [],
+    releasedAddresses: { length: 0 },
   });
   t.match(await call(socket, 'DELETE', '/v1/networks/lan'), {
     status: 422,
@@ -33,7 +33,7 @@ t.test('a network is made, seen, used, changed and deleted', async (t) => {
   });
   await call(socket, 'DELETE', '/v1/vms/web');
   t.match((await call(socket, 'GET', '/v1/networks/lan')).json, {
-    ...{ uses: 0, held: 1, free: { ipv4: 4 }, users: [] },
+    ...{ uses: 0, held: 1, free: { ipv4: 4 }, users: { length: 0 } },
     releasedAddresses: [{ address: '10.0.0.2', vm: 'web', held: true }],
   });
   t.match(await call(socket, 'POST', '/v1/networks/lan/settings', { holdSeconds: 0 }), {
@@ -41,7 +41,7 @@ t.test('a network is made, seen, used, changed and deleted', async (t) => {
     json: { changed: true, network: { held: 0, spec: { holdSeconds: 0 } } },
   });
   t.match(await call(socket, 'DELETE', '/v1/networks/lan'), { status: 200, json: { changed: true } });
-  t.match((await call(socket, 'GET', '/v1/networks')).json, { items: [] });
+  t.match((await call(socket, 'GET', '/v1/networks')).json, { items: { length: 0 } });
 });
 
 t.test('a name that does not exist is answered with the nearest', async (t) => {
@@ -97,7 +97,9 @@ t.test('a host says which others it reaches over a network', async (t) => {
     ],
   });
   host.packets.clear();
-  t.match((await check('far')).json, { items: [{ bytes: 0, problem: /^no packet arrives: allow UDP port 7421/ }, {}] });
+  t.match((await check('far')).json, {
+    items: [{ bytes: 0, problem: /^no packet arrives: allow UDP port 7421/ }, Object],
+  });
 });
 
 t.test('packets must fit through the host, and other machines on a VLAN are judged', async (t) => {

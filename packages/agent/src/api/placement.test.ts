@@ -47,7 +47,7 @@ t.test('an explanation has every host, and leaves the VM itself out of account',
     json: {
       summary: 'is on n1; no host would fit it now',
       hosts: [
-        { rules: [{ rule: 'cordoned', text: 'is cordoned', remedy: 'uncordon n1' }], score: null },
+        { rules: [{ rule: /^cordoned$/, text: 'is cordoned', remedy: 'uncordon n1' }], score: null },
         { rules: [{ rule: 'data', text: 'does not have its data, which is on n1', remedy: 'migrate it to n2' }] },
       ],
     },
@@ -63,19 +63,19 @@ t.test('an explanation as of the decision stays what it was', async (t) => {
   const explain = (asOf: string) => call(socket, 'GET', `/v1/vms/web/placement?asOf=${asOf}`);
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: { ...FLAKE_SPEC, placement: { strategy: 'manual' } } });
   t.match(await explain('decision'), {
-    json: { asOf: 'decision', decision: null, hosts: [], summary: /has not been placed yet/ },
+    json: { asOf: 'decision', decision: null, hosts: { length: 0 }, summary: /has not been placed yet/ },
   });
   await call(socket, 'POST', '/v1/vms/web/place', { host: 'n2' });
   await call(socket, 'POST', '/v1/hosts/n2/settings', { cordoned: true });
   t.match(await explain('decision'), {
     status: 200,
     json: {
-      ...{ asOf: 'decision', host: 'n2', choice: 'n2', hosts: [], decision: { maker: 'user', by: null } },
+      ...{ asOf: 'decision', host: 'n2', choice: 'n2', hosts: { length: 0 }, decision: { maker: 'user', by: null } },
       summary: "was placed on n2 at a user's request: other hosts were not considered",
     },
   });
   t.match(await explain('now'), {
-    json: { asOf: 'now', decision: null, hosts: [{ fits: false }, { rules: [{ rule: 'cordoned' }] }] },
+    json: { asOf: 'now', decision: null, hosts: [{ fits: false }, { rules: [{ rule: /^cordoned$/ }] }] },
   });
   t.match(await explain('then'), { status: 400 });
   t.notOk((await call(socket, 'GET', '/v1/vms/web')).text.includes('decision'), 'lists and views go without it');

@@ -88,7 +88,9 @@ t.test('a rollout is planned, started, and shown with what it waits for', async 
   t.match((await show()).json, { waitsFor: '', steps: { updated: 1, ready: 3 } });
   cluster.apply({ type: 'hostReachable', hostId: 3, reachable: false });
   const why = /^n1 votes, and n3 is away: one more failure would stop the cluster$/;
-  t.match((await show()).json, { hosts: [{}, { host: 'n3', waitsFor: 'n3 is unreachable' }, {}, { waitsFor: why }] });
+  t.match((await show()).json, {
+    hosts: [Object, { host: 'n3', waitsFor: 'n3 is unreachable' }, Object, { waitsFor: why }],
+  });
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   t.match((await show()).json, {
     ...{ waitsFor: 'n2 is unreachable since the update' },

@@ -71,10 +71,10 @@ t.test('the cluster, its hosts and its history', async (t) => {
     cluster: { name: 'lab' },
     leader: { id: 1, name: 'n1' },
     quorum: { voters: 2, needed: 2, reachable: 2 },
-    vmsByPhase: {},
     stale: false,
   });
   t.equal(status.at('hosts.length'), 2);
+  t.strictSame(status.at('vmsByPhase'), {});
   const hosts = await call(socket, 'GET', '/v1/hosts');
   t.match(hosts.at('items.0'), { name: 'n1', leader: true, capacity: { vcpu: 7, memoryMib: 7680 }, free: { vcpu: 7 } });
   t.equal(hosts.at('index'), cluster.state?.index);
@@ -105,7 +105,7 @@ t.test('tokens never show their secret', async (t) => {
   t.notMatch(list.text, /secretHash|cccc/);
   cluster.addHost('n2', 'peer-2');
   t.match((await call(socket, 'GET', '/v1/tokens')).at('items.1'), {
-    state: 'used',
+    state: /^used$/,
     usedBy: { peerId: 'peer-2', hostName: 'n2' },
   });
   t.match(await call(socket, 'POST', '/v1/tokens', { ttlSeconds: 9 }), { status: 400 });
@@ -314,7 +314,9 @@ t.test('annotations are kept, read back and taken away', async (t) => {
   const { socket } = await serve(t);
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: { source: { kind: 'inline' } }, power: 'stopped' });
   const path = '/v1/vms/web/annotations';
-  t.match(await call(socket, 'GET', path), { status: 200, json: { annotations: {}, stale: false } });
+  const first = await call(socket, 'GET', path);
+  t.match(first, { status: 200, json: { stale: false } });
+  t.strictSame(first.at('annotations'), {});
   t.match(await call(socket, 'POST', path, { set: { owner: 'kim', note: 'x' } }), {
     status: 200,
     json: { changed: true },

@@ -12,7 +12,7 @@ t.test('a set is asked about before it is made', async (t) => {
     json: {
       ...{ name: 'web', replicas: 2, stale: false },
       members: [
-        { name: 'web-0', host: null, choice: /n[12]/, displaces: [], summary: /^will be placed on n[12]$/ },
+        { name: 'web-0', host: null, choice: /n[12]/, displaces: { length: 0 }, summary: /^will be placed on n[12]$/ },
         { name: 'web-1' },
       ],
     },

@@ -66,7 +66,7 @@ t.test('from now on, and the same form as a list', async (t) => {
   t.same(await take(lines, 1, true), [{ type: 'bookmark', index: 1 }], 'it immediately confirms that it works');
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: FLAKE_SPEC });
   const [made] = await take(lines, 1);
-  t.match(made, { type: 'changed', index: 2, kind: 'vm', name: 'web', object: { phase: 'pending', hostName: null } });
+  t.match(made, { type: /^changed$/, index: 2, kind: 'vm', name: 'web', object: { phase: 'pending', hostName: null } });
   const listed = (await call(socket, 'GET', '/v1/vms/web')).json;
   t.same(made?.object, listed);
   cluster.assign('web', 1);

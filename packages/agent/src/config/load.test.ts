@@ -39,14 +39,22 @@ t.test('a pool has a type, and settings for replicas', async (t) => {
 
 t.test('an empty file has every default', async (t) => {
   const { config } = loaded('');
+  t.same([config.settings.labels, config.settings.capacity], [{}, {}]);
   t.match(config, {
     name: 'rack-7',
     dataDir: '/var/lib/n3x',
-    settings: { role: 'auto', labels: {}, capacity: {}, reserve: { vcpu: 0, memoryMib: 512 } },
+    settings: { role: 'auto', reserve: { vcpu: 0, memoryMib: 512 } },
     listen: { addresses: ['/ip4/0.0.0.0/tcp/7420', '/ip6/::/tcp/7420'], announce: null, discovery: true },
     network: { trunk: null },
-    api: { socket: '/run/n3x/n3xd.sock', socketGroup: null, sockets: [], requestsPerSecond: 50 },
-    remote: { listen: [], names: [], urls: [], pinned: true, files: null, trustedProxies: [] },
+    api: { socket: '/run/n3x/n3xd.sock', socketGroup: null, sockets: { length: 0 }, requestsPerSecond: 50 },
+    remote: {
+      listen: { length: 0 },
+      names: { length: 0 },
+      urls: { length: 0 },
+      pinned: true,
+      files: null,
+      trustedProxies: { length: 0 },
+    },
     nix: { binary: 'nix', buildTimeoutSeconds: 3600 },
     raft: { tickMs: 50, electionTicks: 10, compactAfterBytes: 33_554_432 },
     log: { level: 'info', format: 'json' },

@@ -51,7 +51,7 @@ t.test('the most advanced survivor continues with its whole log', async (t) => {
   t.match(console.printed(), /LOST {3}Nothing that was acknowledged: the missing voters \(n3\) are 1 of 3/);
   const { stored, identity, state } = await look(a);
   t.equal(identity.peerId, before.identity.peerId);
-  t.match(identity.cluster, { clusterId, hostId: 1, name: 'n1', peers: [] });
+  t.match(identity.cluster, { clusterId, hostId: 1, name: 'n1', peers: { length: 0 } });
   t.same(stored.hardState, { term: 3, vote: 0, commit: BASE + 3 + INDEX_GAP });
   t.same(stored.applied.confState.voters, [1]);
   t.same(

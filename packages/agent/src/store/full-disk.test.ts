@@ -65,7 +65,7 @@ if (await canMount()) {
   t.test('a full and a read-only file system', async (t) => {
     const [written, readOnly, read] = await script(SMALL_DISK, ['unshare', ...namespace]);
     const failures = Array.isArray(written?.['failures']) ? written['failures'] : [];
-    t.match(failures, [{ reason: 'full', message: /No space left/ }, { reason: 'full' }, {}, {}]);
+    t.match(failures, [{ reason: 'full', message: /No space left/ }, { reason: 'full' }, Object, Object]);
     t.match(readOnly, { error: { code: 'N3X_STORAGE', details: { reason: 'readOnly' } } });
     t.ok(Number(written?.['acknowledged']) > 5);
     t.ok(Number(read?.['entries']) >= Number(written?.['acknowledged']), JSON.stringify(read));

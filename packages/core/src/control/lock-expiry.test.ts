@@ -54,7 +54,7 @@ t.test('a renewal begins the count anew, as does a slot for one who waited', (t)
   ]);
   const [, holder] = decisions;
   if (holder?.type === 'command') cluster.apply(holder.command);
-  t.match(state.table('lock').get('deploy'), { holders: [{ holder: 'b' }], waiters: [] });
+  t.match(state.table('lock').get('deploy'), { holders: [{ holder: 'b' }], waiters: { length: 0 } });
   t.same(due(expiry, state, 10_050 + LIMIT_MS), []);
   t.end();
 });

@@ -122,7 +122,10 @@ t.test('hosts that refuse are not chosen again and again, and the user is told',
   for (let round = 0; round < 3; round++) for (const id of lab.hosts('web')) lab.report('web', id, FULL);
   t.same(lab.hosts('web'), [2, 3, 4]);
   t.match(lab.state.lastEvent, { reason: 'NoStandby', severity: 'warning', message: /n\d is full$/ });
-  t.match(standbyView(lab.state, lab.vm('web')), { ready: [], warning: 'n2 is full; n3 is full; n4 is full' });
+  t.match(standbyView(lab.state, lab.vm('web')), {
+    ready: { length: 0 },
+    warning: 'n2 is full; n3 is full; n4 is full',
+  });
   t.equal(lab.settle(), 0);
 });
 

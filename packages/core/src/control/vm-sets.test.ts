@@ -188,7 +188,7 @@ t.test('an update takes one VM down after the other, the highest number first', 
   );
   lab.settle();
   t.same(lab.memory, [128, 128, 128]);
-  t.match(lab.set, { current: 2, good: 2, revisions: [{}, { number: 2, outcome: 'ready' }] });
+  t.match(lab.set, { current: 2, good: 2, revisions: [Object, { number: 2, outcome: 'ready' }] });
   t.end();
 });
 
@@ -218,7 +218,7 @@ t.test('a bad revision stops at the first VM, and all go back', (t) => {
   t.same(lab.memory, [128, 128, 128]);
   t.match(lab.set, {
     current: 2,
-    revisions: [{}, {}, { number: 3, outcome: 'failed', message: 'web-2: not ready in time' }],
+    revisions: [Object, Object, { number: 3, outcome: 'failed', message: 'web-2: not ready in time' }],
   });
   t.match(lab.vm(2)?.revisions?.at(-1), { outcome: 'failed' });
   t.equal(lab.vm(1)?.revisions?.length, 1);
@@ -303,7 +303,7 @@ t.test('a set stops and starts as a whole, and what it gets meanwhile stays stop
   lab.update(128);
   lab.settle();
   t.same(lab.memory, [128, 128, 128], 'an update reaches those that are stopped');
-  t.match(lab.set, { revisions: [{}, { outcome: 'pending' }] });
+  t.match(lab.set, { revisions: [Object, { outcome: 'pending' }] });
   lab.apply({ type: 'vmSetPower', name: 'web-0', power: 'running' });
   lab.settle();
   t.equal(lab.waitsFor, 'web-0 is not stopped');
@@ -311,7 +311,7 @@ t.test('a set stops and starts as a whole, and what it gets meanwhile stays stop
   t.equal(lab.set.power, undefined);
   lab.settle();
   t.equal(lab.waitsFor, '');
-  t.match(lab.set, { good: 2, revisions: [{}, { outcome: 'ready' }] });
+  t.match(lab.set, { good: 2, revisions: [Object, { outcome: 'ready' }] });
   t.match(lab.apply({ ...run('stop'), ifGeneration: 1 }), { error: { code: 'N3X_CONFLICT' } });
   t.match(lab.apply({ ...run('stop'), name: 'wbe' }), { error: { message: /^set wbe does not exist/ } });
   t.end();

@@ -275,7 +275,7 @@ t.test('before its first snapshot a host refuses everything, and keeps nothing',
     { index: 1, term: 1 },
     { format: COMMAND_FORMATS[1], requestId: 'r', atMs: 0, command },
   );
-  t.match(outcome, { result: { ok: false, error: { code: 'N3X_NOT_INITIALISED' } }, changes: [] });
+  t.match(outcome, { result: { ok: false, error: { code: 'N3X_NOT_INITIALISED' } }, changes: { length: 0 } });
   t.end();
 });
 
@@ -338,7 +338,7 @@ t.test(
     const made = ask(create);
     t.match(made, { result: { ok: true, changed: true } });
     t.match(made.objectChanges, [{ kind: 'project' }, { kind: 'event', object: { by } }], 'the event says who asked');
-    t.match(ask(create), { result: made.result, objectChanges: [] });
+    t.match(ask(create), { result: made.result, objectChanges: { length: 0 } });
     t.match(ask({ type: 'projectDelete', name: 'first' }), { result: { ok: false, error: { code: 'N3X_CONFLICT' } } });
     t.ok(lab.state.table('project').get('first'), 'nothing was deleted');
     const vm = (uid: string): Command => ({ type: 'vmCreate', name: 'web', uid, spec: sampleSpec(), power: 'running' });

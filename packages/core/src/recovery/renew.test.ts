@@ -77,7 +77,7 @@ t.test('the same objects under a new identity, with one voter', async (t) => {
   const ordinal = state.cluster?.nextVmOrdinal ?? 0;
   const { hostId, meta, records } = renew(state, options(state));
   t.equal(hostId, 2);
-  t.match(meta, { index: lastIndex + INDEX_GAP, term: 9, confState: { voters: [2], learners: [] } });
+  t.match(meta, { index: lastIndex + INDEX_GAP, term: 9, confState: { voters: [2], learners: { length: 0 } } });
   const next = ClusterState.fromRecords(meta.index, records);
   t.same(checkInvariants(next), []);
   t.match(next.cluster, {
@@ -270,7 +270,7 @@ t.test('the log is replayed to its end, and described', async (t) => {
   t.equal(state.vmCount, 6);
   t.same(last, { index: 9, term: 3 });
   t.match(confStates, [
-    { voters: [1], learners: [] },
+    { voters: [1], learners: { length: 0 } },
     { voters: [1], learners: [2] },
   ]);
   t.equal(held.records.size, stored(6, 2).records.size, 'what was stored is as it was');

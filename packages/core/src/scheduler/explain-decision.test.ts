@@ -45,7 +45,15 @@ t.test('of few hosts each is kept as it was seen, whatever became of it since', 
   const found = then(cluster, 'a');
   t.match(found, {
     ...{ host: 'n2', choice: 'n2', strategy: 'most-available', summary: 'was placed on n2' },
-    decision: { index: from + 1, by: 'n1', from, considered: 4, excluded: [], others: 0, maker: 'scheduler' },
+    decision: {
+      index: from + 1,
+      by: 'n1',
+      from,
+      considered: 4,
+      excluded: { length: 0 },
+      others: 0,
+      maker: 'scheduler',
+    },
   });
   t.same(
     found.hosts.map(({ host }) => host),
@@ -104,7 +112,7 @@ t.test('of many hosts the best are kept, and how many each rule ruled out', (t) 
       t.ok(JSON.stringify(vmOf(cluster, vm).decision).length < 600);
     }
   }
-  t.match(then(cluster, 'plain-0').decision?.excluded, [{ rule: 'cordoned', hosts: 3 }]);
+  t.match(then(cluster, 'plain-0').decision?.excluded, [{ rule: /^cordoned$/, hosts: 3 }]);
   t.end();
 });
 
@@ -116,7 +124,7 @@ t.test('hosts that fill up in the same pass count as ruled out once that was met
   t.match(last, { decision: { excluded: [{ rule: 'vcpu', hosts: 19 }], others: 0 }, hosts: [{ fits: true }] });
   t.match(then(cluster, 'v29'), {
     ...{ choice: null, host: null, summary: /^was given no host: needs 6 vcpu; n1 has .* To make it fit:/ },
-    ...{ hosts: [], decision: { excluded: [{ rule: 'vcpu', hosts: 20 }], others: 0 } },
+    ...{ hosts: { length: 0 }, decision: { excluded: [{ rule: 'vcpu', hosts: 20 }], others: 0 } },
   });
   t.end();
 });
@@ -141,7 +149,7 @@ t.test('what was decided by others says so', (t) => {
   cluster.apply({ type: 'vmPlace', name: 'hand', host: 'n2' });
   const named = ': other hosts were not considered';
   t.match(then(cluster, 'hand'), {
-    ...{ summary: `was placed on n2 at a user's request${named}`, choice: 'n2', hosts: [] },
+    ...{ summary: `was placed on n2 at a user's request${named}`, choice: 'n2', hosts: { length: 0 } },
     decision: { maker: 'user', by: null, from: null, considered: 0 },
   });
   const { uid, assignment } = vmOf(cluster, 'hand');
@@ -161,7 +169,7 @@ t.test('without a record it says that there is none', (t) => {
   const cluster = fleet(2);
   cluster.create('new');
   t.match(then(cluster, 'new'), {
-    ...{ decision: null, hosts: [], choice: null },
+    ...{ decision: null, hosts: { length: 0 }, choice: null },
     summary: 'has not been placed yet. `n3xctl vm explain new` shows the current view',
   });
   cluster.assign('new', 2);

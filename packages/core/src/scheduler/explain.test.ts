@@ -32,9 +32,9 @@ t.test('the score is the sum of its parts, and the best is what the scheduler ch
       {
         host: 'n1',
         score: 85,
-        parts: [{ part: 'most-available', points: 75 }, { part: 'prefer ssd=yes', points: 0 }, {}],
+        parts: [{ part: 'most-available', points: 75 }, { part: 'prefer ssd=yes', points: 0 }, Object],
       },
-      { host: 'n2', score: 125, parts: [{}, { points: 40 }, { part: 'cost', points: 10 }] },
+      { host: 'n2', score: 125, parts: [Object, { points: 40 }, { part: 'cost', points: 10 }] },
     ],
   });
   pass(cluster);
@@ -69,7 +69,7 @@ t.test('what fits nowhere says what would make it fit; what is placed by hand sa
   t.match(explain(cluster, 'hand'), {
     choice: null,
     summary: /manual placement: n3xctl vm place hand/,
-    hosts: [{ fits: true }, {}],
+    hosts: [{ fits: true }, Object],
   });
   cluster.apply({ type: 'vmSetPower', name: 'hand', power: 'stopped' });
   cluster.create('later', { placement: { host: 'n2' } });

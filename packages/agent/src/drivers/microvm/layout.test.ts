@@ -22,7 +22,7 @@ t.test('whose a VM is', async (t) => {
   t.same(await layout.names(), [], 'no directory yet');
   t.match(await layout.claim('web'), { kind: 'free' });
   await layout.create('web', MARKER);
-  t.match(await layout.claim('web'), { kind: 'managed', marker: { uid: 'u' } });
+  t.match(await layout.claim('web'), { kind: /^managed$/, marker: { uid: 'u' } });
   await t.rejects(layout.managed('web', 'other'), { reason: 'NameTaken', message: /earlier/ });
   await t.rejects(layout.managed('none', 'u'), { reason: 'NotManaged', message: /not on this host/ });
   await mkdir(layout.path('theirs', 'x'), { recursive: true });

@@ -34,16 +34,19 @@ t.test('the running system is compared with a flake, and generations with each o
   const found = await inspection.compare({ flake: host.flake('kernel') }, signal);
   t.match(found, {
     ...{ from: { path: host.path('old') }, to: { path: host.path('kernel') } },
-    ...{ reboot: ['kernel parameters'], units: [], packages: ['nginx 1.3 → 1.6'] },
+    ...{ reboot: ['kernel parameters'], units: { length: 0 }, packages: ['nginx 1.3 → 1.6'] },
   });
   t.notOk(await exists(join(host.places.directory, 'comparison')), 'the store may give it up again');
-  t.match(await inspection.compare({ from: 2, to: 1 }, signal), { from: { path: host.path('new') }, packages: [] });
+  t.match(await inspection.compare({ from: 2, to: 1 }, signal), {
+    from: { path: host.path('new') },
+    packages: { length: 0 },
+  });
   t.match(await inspection.compare({ from: 2 }, signal), { to: { path: host.path('old') } });
   await t.rejects(inspection.compare({ from: 3 }, signal), { message: 'the host has no generation 3' });
   await t.rejects(inspection.compare({ flake: 'test:missing' }, signal), { message: /has no nixosConfigurations\.n1/ });
   t.match(
     await inspection.compare({ flake: host.flake('new') }, signal),
-    { reboot: [] },
+    { reboot: { length: 0 } },
     'a failure blocks no later one',
   );
 });

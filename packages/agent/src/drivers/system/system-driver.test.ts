@@ -161,7 +161,7 @@ t.test('what somebody else does to the host stays', { buffered: true }, async (t
   t.match(host.system, {
     running: other,
     next: other,
-    change: { decision: 'back', isOver: true, interrupted: 'changed' },
+    change: { decision: 'back', isOver: true, interrupted: /^changed$/ },
   });
   t.equal(host.system?.change?.message.match(/somebody else/g)?.length, 1, 'it is said once');
   t.same(await host.calls(), ['test new']);

@@ -59,7 +59,7 @@ t.test('a microVM is taken over and handed back without touching its process', a
   await host.restart();
   t.match(await host.until('web', (found) => found.process !== undefined), { process: { pid } }, 'found again');
   await host.driver.release('web', 'another');
-  t.match(await host.driver.findVms(), [{ kind: 'managed' }], 'only by its own identity');
+  t.match(await host.driver.findVms(), [{ kind: /^managed$/ }], 'only by its own identity');
   await host.driver.release('web', vm.uid);
   t.ok(await isAlive(pid));
   t.same((await readdir(join(host.directory, 'microvms/web'))).sort(), ['booted', 'current', 'data.img', 'flake']);

@@ -106,13 +106,13 @@ t.test('a marker of another cluster makes no VM of this one', async (t) => {
     ...{ format: 1, uid: 'uid-db', epoch: 3, builtGeneration: 1, restarts: 0, volumes: [], run: null },
   };
   await layout.create('db', marker);
-  t.match(await layout.claim('db'), { kind: 'managed', marker });
+  t.match(await layout.claim('db'), { kind: /^managed$/, marker });
   await writeMark(layout.directory('db'), OTHER);
   t.match(await layout.claim('db'), { kind: 'foreign', left: { marker, mark: OTHER } });
   await t.rejects(layout.managed('db', 'uid-db'), { reason: 'NotManaged', message: /not managed by n3x/ });
   // As the released build left it: the cluster that knows its uid made it.
   await rm(layout.path('db', HOST_MARK_FILE));
-  t.match(await layout.claim('db'), { kind: 'managed' });
+  t.match(await layout.claim('db'), { kind: /^managed$/ });
   await writeFile(layout.path('db', 'n3x.json'), JSON.stringify({ ...marker, uid: 'uid-other' }));
   t.match(await layout.claim('db'), { kind: 'foreign' });
 });

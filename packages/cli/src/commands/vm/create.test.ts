@@ -42,7 +42,9 @@ t.test('a conflict names the field', async (t) => {
   t.same(text, { code: 4, stdout: '', stderr: 'n3xctl: VM web exists with another spec: vcpu is 1, asked for 2\n' });
   const json = await runCli([...FLAKE, '--socket', api.socket, '-o', 'json']);
   t.equal(json.code, 4);
-  t.match(JSON.parse(json.stderr), { error: { code: 'N3X_CONFLICT', exitCode: 4, details: { fields: [] } } });
+  t.match(JSON.parse(json.stderr), {
+    error: { code: 'N3X_CONFLICT', exitCode: 4, details: { fields: { length: 0 } } },
+  });
 });
 
 /** An answer of the scheduler: n1 is full, n2 is chosen. */

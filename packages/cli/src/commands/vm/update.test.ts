@@ -172,7 +172,7 @@ t.test('vm update removes settings', async (t) => {
   t.same((await changed('--label', 'old-', '--label', 'env=test')).labels, { app: 'web', env: 'test' });
   t.same((await changed('--label', 'env=test')).labels, { env: 'test' }, 'without KEY- all are replaced');
   t.same((await changed('--label', 'none')).labels, {});
-  t.match((await changed('--forward', 'none')).source, { forwards: [], interfaces: [{ type: 'user' }] });
+  t.match((await changed('--forward', 'none')).source, { forwards: { length: 0 }, interfaces: [{ type: 'user' }] });
   const rest = await changed(
     '--priority',
     'default',

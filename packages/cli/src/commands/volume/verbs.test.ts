@@ -34,7 +34,10 @@ t.test('volume list and show in every form', async (t) => {
   );
   t.match((await ctl('list', '-o', 'wide')).stdout, /KEEP +FS +WRITER +SINCE\nv1 .* ext4 +7 +5\nv2 .* ext4 +0 +-\n/);
   t.equal((await ctl('list', '-q')).stdout, 'v1\nv2\nv3\nv4\n');
-  t.match(JSON.parse((await ctl('list', '-o', 'json')).stdout), { items: [attached, {}, {}, {}], index: 12 });
+  t.match(JSON.parse((await ctl('list', '-o', 'json')).stdout), {
+    items: [attached, Object, Object, Object],
+    index: 12,
+  });
   const shown = (await ctl('show', 'db.data')).stdout;
   for (const line of [/^UID: +v1\n/, /\nHost: +n1\n/, /\nThere since: +index 5\n/, /\nLast writer: +epoch 7\n/]) {
     t.match(shown, line);

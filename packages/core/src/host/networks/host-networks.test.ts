@@ -62,7 +62,11 @@ t.test('a host has the networks that n3x connects, with its own guests and the n
     ['n1.lan', 'n2.lan', 'web.lan', 'web.old'],
   );
   const other = hostNetworks(state, [...state.hosts()][1]?.id ?? 0);
-  t.match(other, { local: '192.0.2.2', peers: ['192.0.2.1'], networks: [{ own: ['10.7.0.3/24'], guests: [] }] });
+  t.match(other, {
+    local: '192.0.2.2',
+    peers: ['192.0.2.1'],
+    networks: [{ own: ['10.7.0.3/24'], guests: { length: 0 } }],
+  });
   t.end();
 });
 
@@ -103,7 +107,7 @@ t.test('rules have the addresses of the VMs that fit', (t) => {
     { from: ['10.7.0.4'], to: ['10.7.0.5'], ports },
   ]);
   set([{ from: { project: 'shop' }, to: {} }]);
-  t.match(allowed()?.[2], { from: [], to: undefined });
+  t.match(allowed()?.[2], { from: { length: 0 }, to: undefined });
   t.match(set(null), { changed: true });
   t.equal(allowed(), undefined);
   const refused = cluster.apply({ type: 'networkSet', name: 'old', changes: { rules: [] } });
@@ -117,7 +121,7 @@ t.test('rules have the addresses of the VMs that fit', (t) => {
 t.test('hosts speak the IP version that this host has', (t) => {
   const { state } = lab(['/ip6/2001:db8::1/tcp/7420'], ['/ip4/192.0.2.2/tcp/7420', '/ip6/2001:db8::2/tcp/7420']);
   t.match(hostNetworks(state, 1), { local: '2001:db8::1', peers: ['2001:db8::2'] });
-  t.match(hostNetworks(lab(['/ip4/127.0.0.1/tcp/7420']).state, 1), { local: undefined, peers: [] });
+  t.match(hostNetworks(lab(['/ip4/127.0.0.1/tcp/7420']).state, 1), { local: undefined, peers: { length: 0 } });
   t.same(hostNetworks(new SampleCluster().state, 1), NO_NETWORKS);
   t.end();
 });

@@ -126,8 +126,8 @@ t.test('a code says whether the new system was at fault, and no wording does', (
   t.match(stepOf({}, { armed: false }), { action: { interrupted: 'restarted' } });
   t.match(stepOf(undefined, {}), { action: { interrupted: 'aborted' } });
   const changed = { ok: false, message: '', interrupted: 'changed' } as const;
-  t.match(stepOf({}, { activated: changed }), { action: { interrupted: 'changed' } });
-  t.match(stepOf({}, { activated: OK, checked: changed }), { action: { interrupted: 'changed' } });
+  t.match(stepOf({}, { activated: changed }), { action: { interrupted: /^changed$/ } });
+  t.match(stepOf({}, { activated: OK, checked: changed }), { action: { interrupted: /^changed$/ } });
   t.end();
 });
 

@@ -22,7 +22,7 @@ t.test('what is under way is reported and not doubled', (t) => {
   const [build] = host.look().actions;
   if (build === undefined) throw new Error('a build');
   host.inFlight.set('web', build);
-  t.match(host.look(), { actions: [], reports: [{ status: { phase: 'building', reason: '' } }] });
+  t.match(host.look(), { actions: { length: 0 }, reports: [{ status: { phase: 'building', reason: '' } }] });
   t.end();
 });
 

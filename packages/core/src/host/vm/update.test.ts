@@ -200,7 +200,7 @@ t.test('a process that ends before its guest is ready fails its build; so do sta
   host.settle();
   host.driver.crash('web', host.nowMs);
   t.same(host.settle(), ['build', 'start']);
-  t.match(host.vm, { revision: { restores: 1 }, revisions: [{}, { generation: 2, outcome: 'failed' }] });
+  t.match(host.vm, { revision: { restores: 1 }, revisions: [Object, { generation: 2, outcome: 'failed' }] });
   host.driver.boot();
   host.settle();
   host.update({ memoryMib: 2048 });

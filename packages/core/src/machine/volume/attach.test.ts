@@ -122,7 +122,7 @@ t.test('a volume goes from one VM to another, with who wrote on it last', (t) =>
   t.match(lab.detach(uid), { ok: true, changed: true });
   t.match(lab.vm('db'), {
     generation: generation + 1,
-    spec: { source: { volumes: [] } },
+    spec: { source: { volumes: { length: 0 } } },
     revision: { state: 'pending' },
   });
   t.equal(lab.vm('db').volumes, undefined);
@@ -380,7 +380,7 @@ t.test('no update, edit or rollback changes the list of volumes', (t) => {
     ...{ type: 'vmReport', hostId: 1 },
     reports: [{ name: 'db', uid: vmUid, epoch: assignment?.epoch ?? 0, status: next, gate }],
   });
-  t.match(lab.vm('db'), { revision: { state: 'failed' }, spec: { source: { volumes: [] } } });
+  t.match(lab.vm('db'), { revision: { state: 'failed' }, spec: { source: { volumes: { length: 0 } } } });
   t.equal(lab.vm('db').volumes, undefined);
   t.match(lab.state.table('volume').get(uid), { formerVm: 'db' });
   t.match(

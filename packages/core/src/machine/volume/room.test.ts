@@ -103,7 +103,7 @@ t.test('snapshots leave the room that volumes were promised', async (t) => {
   lab.must(lab.assign('web', 2));
   t.equal(move(lab, 2), 'ok');
   lab.settle();
-  t.match(lab.actions.at(-1), { type: 'fetch', volumes: [{ promisedMib: 70 }, {}] }, 'a move fills its own room');
+  t.match(lab.actions.at(-1), { type: 'fetch', volumes: [{ promisedMib: 70 }, Object] }, 'a move fills its own room');
 });
 
 t.test('a volume with more than half of its pool is restored if the data that it keeps fits', async (t) => {

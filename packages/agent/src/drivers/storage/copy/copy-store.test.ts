@@ -99,7 +99,7 @@ t.test('a copy goes on where it is durable, and what is beyond is cut off', asyn
   t.ok(blocks * 512 < 2 * CHUNK_BYTES, 'holes stay holes');
   await again.finish();
   await again.close();
-  t.match(await found(here), { volumes: [], copies: [{ copiedBytes: 4 * CHUNK_BYTES, isWhole: true }] });
+  t.match(await found(here), { volumes: { length: 0 }, copies: [{ copiedBytes: 4 * CHUNK_BYTES, isWhole: true }] });
   t.ok((await here.openCopy()).isWhole);
 });
 

@@ -33,7 +33,7 @@ t.test('a volume is made once, sparse, with its file system and a stamp', async 
   t.same(await readdir(join(directory, 'pool')), ['v5-0']);
   t.match(await store.list(() => t.fail('all can be read')), {
     volumes: [{ uid: 'v5-0', pool: 'default', epoch: 0 }],
-    copies: [],
+    copies: { length: 0 },
   });
 });
 

@@ -20,7 +20,7 @@ t.test('a guest falls ill and recovers, also while its daemon is replaced', asyn
   t.same(await host.act({ type: 'build', vm }), OK);
   t.same(await host.act({ type: 'start', vm, restarts: 0 }), OK);
   const ready = await host.until('ill', (seen) => seen.ready);
-  t.match(ready, { unhealthy: undefined, managed: { startedGeneration: 1, again: [] } });
+  t.match(ready, { unhealthy: undefined, managed: { startedGeneration: 1, again: { length: 0 } } });
   await rm(well);
   const ill = await host.until('ill', (seen) => seen.unhealthy === true);
   t.match(ill, { ready: true, said: /^command ls: exit code 2: ls: / });
@@ -53,7 +53,7 @@ t.test('how often it was started again is kept beside it', async (t) => {
   t.equal(again.lastExit, undefined);
   t.same(await host.act(stop), OK);
   const over = await host.until('again', (seen) => seen.process === undefined);
-  t.match(over, { lastExit: undefined, managed: { again: [] } }, 'a stop that was asked for forgets');
+  t.match(over, { lastExit: undefined, managed: { again: { length: 0 } } }, 'a stop that was asked for forgets');
 });
 
 t.test('a guest that is still booting hears of its shutdown once it listens', async (t) => {

@@ -228,7 +228,7 @@ t.test('a guest may shut down when systemd stops its unit, whether its runner wa
 t.test('systemd does not restart a process that ends on its own, and its end is reported', async (t) => {
   const { supervisor, marker, runner, pid, directory } = await setUp(t);
   await supervisor.start('web', runner, cause(0));
-  t.match(await marker(), { startedGeneration: 5, again: [] });
+  t.match(await marker(), { startedGeneration: 5, again: { length: 0 } });
   process.kill(await pid(), 'SIGKILL');
   await eventually(async () => {
     await supervisor.inspect('web', await marker());
