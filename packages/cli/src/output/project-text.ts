@@ -84,6 +84,7 @@ export function projectDetails(project: ProjectView, nowMs: number): string {
     ['Strategy', project.strategy ?? "the cluster's"],
     ['Sources', project.approved?.sources.join(', ')],
     ['Networks', project.approved?.networks.join(', ')],
+    ['Image URLs', project.approved?.images?.join(', ')],
     ...annotationFields(project.annotations),
     ['Modified', project.modifiedIndex === 0 ? 'never' : `index ${project.modifiedIndex}`],
     ['Collection', project.collection?.name],
@@ -104,5 +105,6 @@ export function approvalsText({ approved }: ProjectView): string {
   return renderFields([
     ['Sources', approved?.sources.join(', ') || 'none'],
     ['Networks', approved?.networks.join(', ') || 'none'],
+    ['Image URLs', approved?.images?.join(', ')],
   ]);
 }

@@ -123,9 +123,14 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need
 /** A host reaches servers that a user does not, so a URL needs an approval, as a flake does. */
 function downloadNeeds(state: ClusterState, name: string, source: ImageSource): Need[] {
   const project = projectOf(name);
-  const approved = state.table('project').get(project)?.approved?.sources ?? [];
-  if (source.type !== 'url' || approved.includes(withoutLogin(source.url))) return [];
-  const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --source ${shownUrl(source.url)}\``;
+  if (source.type !== 'url') return [];
+  const { images = [], sources = [] } = state.table('project').get(project)?.approved ?? {};
+  const url = shownUrl(source.url);
+  // A source has more trust, and was the only approval before command format 7.
+  if (images.includes(url) || sources.includes(withoutLogin(source.url))) return [];
+  // A member chooses the URL, and an admin pastes this into a shell.
+  const word = `'${url.replaceAll("'", "'\\''")}'`;
+  const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --image ${word}\``;
   return [{ action: PRIVILEGED, project, name, because }];
 }
 

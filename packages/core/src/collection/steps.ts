@@ -3,6 +3,7 @@ import type { Declaration } from '../api/collection-routes.ts';
 import type { Step } from '../machine/collection/commands.ts';
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
 import { inForce } from '../machine/in-force.ts';
+import { approvedOf } from '../machine/project/approved.ts';
 import { findProject } from '../machine/project/find.ts';
 import { membersOf } from '../machine/set/set.ts';
 import { same } from '../machine/state/difference.ts';
@@ -72,9 +73,7 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
 
 /** The approvals that only `these` has; undefined when there are none. */
 function beyond(these: Approved | undefined, those: Approved | undefined): Approved | undefined {
-  const only = (list: keyof Approved) => (these?.[list] ?? []).filter((one) => those?.[list].includes(one) !== true);
-  const found = { sources: only('sources'), networks: only('networks') };
-  return found.sources.length + found.networks.length === 0 ? undefined : found;
+  return approvedOf((list) => (these?.[list] ?? []).filter((one) => those?.[list]?.includes(one) !== true));
 }
 
 function projectSteps(state: ClusterState, { name, quotas, strategy, approved }: Declared<'project'>): Step[] {

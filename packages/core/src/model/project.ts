@@ -1,6 +1,7 @@
 /** Projects. A project groups VMs, has its own names for them, and sets quotas for them. */
 import { z } from 'zod';
 import { collectionMarkSchema } from './collection.ts';
+import { shownUrl } from './image-names.ts';
 import { annotationsSchema, attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { strategySchema } from './placement.ts';
 import { DEFAULT_RETENTION } from './protection.ts';
@@ -70,7 +71,7 @@ export const quotaChangesSchema = z.strictObject({
 /** Changes of quotas. */
 export type QuotaChanges = z.infer<typeof quotaChangesSchema>;
 
-/** Most sources, and most networks, that a project approves. */
+/** Most sources, most networks and most images that a project approves. */
 export const APPROVED_MAX = 64;
 
 const sourceSchema = z.string().refine((text) => {
@@ -78,13 +79,24 @@ const sourceSchema = z.string().refine((text) => {
   return rest.length === 0 && flakeRefSchema.safeParse(ref).success && attributeSchema.safeParse(attribute).success;
 }, 'a source is a flake reference without spaces or quotes, and optionally #ATTRIBUTE');
 
-/** The flakes and networks that users may give to a project's VMs without the role `privileged`. */
+/** Everybody in a project can read it, so it has no login, and `?...` stands for any query. */
+const imageUrlSchema = z
+  .string()
+  .max(4096)
+  .refine(
+    (url) => /^https?:\/\/[!-~]+$/.test(url) && url === shownUrl(url),
+    'write the URL of an image without its user and password, and with ?... in the place of its query',
+  );
+
+/** The flakes, networks and images that users may give to a project's VMs without the role `privileged`. */
 export const approvedSchema = z.strictObject({
   /** `REF` for all outputs of a flake, `REF#ATTRIBUTE` for one. */
   sources: z.array(sourceSchema).max(APPROVED_MAX).default([]),
   networks: z.array(nameSchema).max(APPROVED_MAX).default([]),
+  /** URLs that hosts may download as images. Unlike a source, that runs nothing on a host. */
+  images: since(7, 'refuse', z.array(imageUrlSchema).max(APPROVED_MAX).optional()),
 });
-/** The flakes and networks that a project approves. */
+/** What a project approves. */
 export type Approved = z.infer<typeof approvedSchema>;
 
 /** A project. The project `default` exists even without a record. */

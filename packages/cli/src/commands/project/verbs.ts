@@ -44,7 +44,7 @@ export async function set(
   const approvals = parseApprovals(flags, context.pathBase);
   const hasApprovals = Object.keys(approvals).length > 0;
   if (texts.length === 0 && !hasApprovals)
-    throw new UsageError("missing required argument 'setting': give KEY=VALUE, --source or --network");
+    throw new UsageError("missing required argument 'setting': give KEY=VALUE, --source, --network or --image");
   const body = { ...parseProjectSettings(texts), ...approvals };
   const answer = await context.call('setProject', { params: { name }, body });
   const text = () =>

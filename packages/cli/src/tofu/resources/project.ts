@@ -26,6 +26,7 @@ export const PROJECT: Resource<Settings> = {
     approved: {
       sources: inOrderOf(approved?.sources, settings.approved?.sources),
       networks: inOrderOf(approved?.networks, settings.approved?.networks),
+      ...(settings.approved?.images?.length && { images: inOrderOf(approved?.images, settings.approved.images) }),
     },
   }),
   delete: ({ cluster, id }) => cluster.context.call('deleteProject', { params: { name: id } }),

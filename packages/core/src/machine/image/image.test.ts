@@ -1,9 +1,10 @@
 import t from 'tap';
-import { contentNeeds } from '../../access/needs.ts';
+import { contentNeeds, specNeeds } from '../../access/needs.ts';
 import { assert } from '../../base/assert.ts';
 import { ImageControl } from '../../control/images.ts';
 import { cdromsOn, imageHold, volumeImageOn } from '../../host/images/gate.ts';
 import { imageSourceSchema } from '../../model/image.ts';
+import { approvedSchema } from '../../model/project.ts';
 import { type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
 import { planRestore } from '../backup/draft.ts';
 import { said } from '../snapshot/test-cluster.ts';
@@ -195,8 +196,22 @@ t.test('a URL needs an approval of exactly its text, apart from the login', asyn
   t.same(needs({ type: 'catalogue', entry: 'debian/13' }), []);
   t.same(needs({ type: 'url', url: 'https://me:secret@images.invalid/a' }), []);
   t.match(needs({ type: 'url', url: 'https://me:secret@images.invalid/a?secret' }), [
-    { action: 'vm.privileged', because: /--source https:\/\/images.invalid\/a\?\.\.\.`$/ },
+    { action: 'vm.privileged', because: /--image 'https:\/\/images.invalid\/a\?\.\.\.'`$/ },
   ]);
+  const images = { sources: [], networks: [], images: ['https://images.invalid/b', 'https://images.invalid/c?...'] };
+  lab.apply({ type: 'projectSet', name: 'default', quotas: {}, approve: images });
+  const allowed = () =>
+    ['b', 'b?secret', 'bb', 'c?secret'].filter(
+      (path) => needs({ type: 'url', url: `https://images.invalid/${path}` }).length === 0,
+    );
+  t.same(allowed(), ['b', 'c?secret']);
+  const flake = vmSpecSchema.parse({ source: { kind: 'flake', ref: 'https://images.invalid/b', attribute: 'x' } });
+  t.match(specNeeds(lab.state, 'x', flake), [{ action: 'vm.privileged' }], 'that approves no flake');
+  lab.apply({ type: 'projectSet', name: 'default', quotas: {}, withdraw: images });
+  t.same(allowed(), []);
+  for (const url of ['https://images.invalid/c?secret', 'https://me:secret@images.invalid/c']) {
+    t.notOk(approvedSchema.safeParse({ images: [url] }).success, 'viewers would see the secret');
+  }
   for (const url of ['https://b.invalid\\@images.invalid/a', 'https://b.invalid#@images.invalid/a', 'file:///a']) {
     t.notOk(imageSourceSchema.safeParse({ type: 'url', url }).success, url);
   }

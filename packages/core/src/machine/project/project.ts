@@ -185,6 +185,10 @@ export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projec
     const message = `a project approves at most ${APPROVED_MAX} sources and ${APPROVED_MAX} networks: remove one first`;
     return no(ERROR_CODES.refused, message, { name: project.name });
   }
+  if ((approved?.images?.length ?? 0) > APPROVED_MAX) {
+    const message = `a project approves at most ${APPROVED_MAX} images: remove one with --withdraw-image`;
+    return no(ERROR_CODES.refused, message, { name: project.name });
+  }
   const unknown = command.approve?.networks.find((name) => tx.state.table('network').get(name) === undefined);
   if (unknown !== undefined) return notFound('network', unknown, 'create it first');
   const strategy = command.strategy === undefined ? before : (command.strategy ?? undefined);
