@@ -67,6 +67,7 @@ export async function sendRequest(url: URL, { body, ca, proxyMs, ...options }: O
   } catch (error) {
     options.signal.throwIfAborted();
     if (error instanceof DriverFailure) throw error;
+    if (error instanceof URIError) throw new Error('the URL must have %25 for each % in its user or password');
     // The messages of Node may repeat a URL with its password.
     const code = errorCode(error) ?? 'an unknown error';
     if (CAUSES[code] === UNTRUSTED) throw new UntrustedServer(UNTRUSTED);

@@ -22,8 +22,11 @@ const sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256 has 64 digits
 const urlSchema = z
   .string()
   .max(4096)
-  .regex(/^[!"$-[\]-~]+$/)
-  .regex(/^https?:\/\/(?:[^/?@]*@)?(?:[\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?\//);
+  .regex(/^[!"$-[\]-~]+$/, 'encode each space, #, backslash and letter outside ASCII, such as %20 for a space')
+  .regex(
+    /^https?:\/\/(?:[^/?@]*@)?(?:[\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?\//,
+    'the URL of an image must be like https://HOST/PATH, or begin with http://',
+  );
 
 /** Where an image comes from. `sha256` is the expected digest of that file. */
 export const imageSourceSchema = z.discriminatedUnion('type', [

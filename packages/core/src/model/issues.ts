@@ -143,12 +143,22 @@ function kindText(expected: string): string {
   return /^[aeiou]/.test(expected) ? `an ${expected}` : `a ${expected}`;
 }
 
+/** A URL loses its login and its query. It may be malformed, so all before its last `@` counts as a login. */
+function withoutSecrets(text: string): string {
+  const scheme = /^\s*[a-z][a-z0-9+.-]{0,15}:\/\//i.exec(text)?.[0];
+  if (scheme === undefined) return text;
+  const at = text.lastIndexOf('@');
+  if (text.slice(0, at + 1).includes('?')) return `${scheme}...`;
+  const rest = at < 0 ? text : `${scheme}...${text.slice(at)}`;
+  return rest.replace(/\?.*/s, '?...');
+}
+
 /** A value in at most 60 characters. Nested values are only named, since they may be deep. */
 function show(value: unknown): string {
   if (value === undefined) return 'nothing';
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (typeof value === 'object' && value !== null) return 'an object';
-  const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
+  const text = typeof value === 'string' ? JSON.stringify(withoutSecrets(value)) : String(value);
   return text.length <= 60 ? text : `${text.slice(0, 57)}...`;
 }
 
