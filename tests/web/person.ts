@@ -11,7 +11,7 @@ import { record } from './recorder.ts';
 
 const TABS_MAX = 120;
 /** A public key. n3xctl finds it in its home, and the page does not. */
-export const SSH_KEY = `ssh-ed25519 ${'A'.repeat(68)}`;
+export const SSH_KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`;
 
 /** The arguments that a shell gives to n3xctl for a line. */
 function argumentsOf(line: string): string[] {

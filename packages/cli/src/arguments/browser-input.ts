@@ -1,5 +1,5 @@
 /** `local-input.ts` for the web page, which has no files. It reads a text as n3xctl does, or refuses it with `UsageError`. */
-import { sshKeyIdentity, sshKeysIn } from '@n3x/core/model/ssh-key';
+import { parseSshKey, sshKeysIn } from '@n3x/core/model/ssh-key';
 import type * as Local from './local-input.ts';
 import { UsageError } from './usage-error.ts';
 
@@ -28,7 +28,7 @@ export const parseModule: typeof Local.parseModule = (text, base) => {
 
 /** Reads public keys. */
 export const parseSshKeys: typeof Local.parseSshKeys = (values) => {
-  if (values.every((value) => sshKeyIdentity(value) !== undefined)) return sshKeysIn(values.join('\n'));
+  if (values.every((value) => parseSshKey(value) !== undefined)) return sshKeysIn(values.join('\n'));
   throw new UsageError('--ssh-key: paste the line of a .pub file, like ssh-ed25519 AAAA... me@home');
 };
 

@@ -1,9 +1,9 @@
-import { readFileSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
 import type { GuestModule } from '@n3x/core/model/vm';
 import { type PathBase, parseFlake } from './flake-reference.ts';
+import { readSmallFile } from './small-file.ts';
 import { UsageError } from './usage-error.ts';
 
 const MODULE_BYTES_MAX = 65_536;
@@ -18,7 +18,7 @@ export function parseModule(text: string, base: PathBase): GuestModule {
   const path = resolve(base.cwd, text);
   let content: string;
   try {
-    content = decodeText(readFileSync(path));
+    content = decodeText(readSmallFile(path));
   } catch (error) {
     throw new UsageError(
       `--module: cannot read ${path}: ${describeError(error)}`,

@@ -1,8 +1,7 @@
-/** URLs, pins and keys as users write them. Errors never quote a text that may contain a secret. */
-import { readFileSync } from 'node:fs';
 import { parseKey } from '@n3x/core/api/key-text';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeLoosely } from '@n3x/core/base/text-file';
+import { readSmallFile } from './small-file.ts';
 import { UsageError } from './usage-error.ts';
 
 /** No part can become an option of ssh, or mean something to the shell on the host. */
@@ -52,7 +51,7 @@ export function parseKeyText(from: string, text: string): string {
 export function readCaFile(path: string): string {
   let text: string;
   try {
-    text = decodeLoosely(readFileSync(path));
+    text = decodeLoosely(readSmallFile(path));
   } catch (error) {
     throw new UsageError(`cannot read the CA file ${path}: ${describeError(error)}`);
   }

@@ -4,8 +4,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeLoosely } from '@n3x/core/base/text-file';
-import { sshKeyIdentity, sshKeysIn } from '@n3x/core/model/ssh-key';
+import { parseSshKey, SSH_KEYS_MAX, sshKeysIn } from '@n3x/core/model/ssh-key';
 import type { PathBase } from './flake-reference.ts';
+import { readSmallFile } from './small-file.ts';
 import { UsageError } from './usage-error.ts';
 
 /** How long, in ms, the agent may take. */
@@ -13,18 +14,18 @@ const AGENT_MS = 3_000;
 
 /** Reads the values of `--ssh-key`: a public key, or the name of its file. Throws `UsageError`. */
 export function parseSshKeys(values: readonly string[], base: PathBase): string[] {
-  return values.reduce<string[]>((keys, value) => sshKeysIn(keyText(value, base), keys), []);
+  return sshKeysIn(values.map((value) => keyText(value, base)).join('\n'));
 }
 
 function keyText(value: string, base: PathBase): string {
-  if (sshKeyIdentity(value.trim()) !== undefined) return value;
+  if (parseSshKey(value) !== undefined) return value;
   if (/^(ssh-|ecdsa-|sk-)\S* /.test(value.trim())) {
     throw new UsageError(`--ssh-key: not a valid public key: ${value.trim().slice(0, 60)}`);
   }
   const path = resolve(base.cwd, value.replace(/^~(?=\/)/, base.home ?? '~'));
   let text: string;
   try {
-    text = decodeLoosely(readFileSync(path));
+    text = decodeLoosely(readSmallFile(path));
   } catch (error) {
     throw new UsageError(
       `--ssh-key: cannot read ${path}: ${describeError(error)}`,
@@ -32,9 +33,12 @@ function keyText(value: string, base: PathBase): string {
     );
   }
   if (text.includes('PRIVATE KEY')) throw new UsageError(`--ssh-key: ${path} is a private key: give ${path}.pub`);
+  if (text.includes('BEGIN SSH2 PUBLIC KEY')) {
+    throw new UsageError(`--ssh-key: ${path} has the format of PuTTY: give the output of \`ssh-keygen -i -f ${path}\``);
+  }
   if (sshKeysIn(text).length === 0) throw new UsageError(`--ssh-key: ${path} contains no ssh public key`);
   const lines = text.split('\n').map((line) => line.trim());
-  const wrong = lines.findIndex((line) => line !== '' && !line.startsWith('#') && sshKeyIdentity(line) === undefined);
+  const wrong = lines.findIndex((line) => line !== '' && !line.startsWith('#') && parseSshKey(line) === undefined);
   if (wrong >= 0) {
     throw new UsageError(
       `--ssh-key: ${path}:${wrong + 1} is not a plain public key`,
@@ -44,11 +48,11 @@ function keyText(value: string, base: PathBase): string {
   return text;
 }
 
-/** The caller's keys from `~/.ssh/id_*.pub` and the agent. Empty if there are none. Never rejects. */
+/** The caller's keys from `~/.ssh/id_*.pub` and the agent, as many as a VM takes. Empty if there are none. Never rejects. */
 export async function callerKeys(env: Readonly<Record<string, string | undefined>>): Promise<string[]> {
   const files = env['HOME'] === undefined ? '' : publicKeyFiles(join(env['HOME'], '.ssh'));
   const agent = env['SSH_AUTH_SOCK'] === undefined ? '' : await agentKeys(env);
-  return sshKeysIn(`${files}\n${agent}`);
+  return sshKeysIn(`${files}\n${agent}`).slice(0, SSH_KEYS_MAX);
 }
 
 function publicKeyFiles(directory: string): string {

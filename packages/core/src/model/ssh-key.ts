@@ -15,15 +15,22 @@ export function sshKeyIdentity(key: string): string | undefined {
   return type === undefined ? undefined : `${type} ${blob}`;
 }
 
+/** A line as specs have it, without tabs and with one space after the type. Undefined if it is no key, or has options. */
+export function parseSshKey(line: string): string | undefined {
+  const key = line
+    .trim()
+    .replaceAll('\t', ' ')
+    .replace(/^(\S+) +/, '$1 ');
+  return SSH_KEY.test(key) ? key : undefined;
+}
+
 /** The keys in a text, one per line, without duplicates. Other lines are ignored. */
-export function sshKeysIn(text: string, known: readonly string[] = []): string[] {
-  const keys = [...known];
-  for (const line of text.split('\n').map((one) => one.trim())) {
-    const identity = sshKeyIdentity(line);
-    if (identity === undefined || keys.some((key) => sshKeyIdentity(key) === identity)) continue;
-    if (keys.length < SSH_KEYS_MAX) keys.push(line);
+export function sshKeysIn(text: string): string[] {
+  const keys = new Map<string | undefined, string>();
+  for (const key of text.split('\n').flatMap((line) => parseSshKey(line) ?? [])) {
+    if (!keys.has(sshKeyIdentity(key))) keys.set(sshKeyIdentity(key), key);
   }
-  return keys;
+  return [...keys.values()];
 }
 
 /** Whose keys may log in: their comments, else how many there are. */

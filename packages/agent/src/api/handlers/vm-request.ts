@@ -14,6 +14,7 @@ import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
 import { isFenced, type VmSpec } from '@n3x/core/model/vm';
 import { invalid } from '../calls/problems.ts';
+import { damagedKeys } from './damaged-keys.ts';
 import { checkCatalogue } from './images.ts';
 import { maxLossNotes } from './max-loss.ts';
 
@@ -41,6 +42,7 @@ export function checkVmRequest(
     if (wrong !== null) issues.push({ path, steps: [path], message: wrong });
   }
   issues.push(...keysInModules(request.spec));
+  if (!isRestored) issues.push(...damagedKeys(request.spec, before));
   if (issues.length > 0) throw invalid(issues);
   if (isRestored) return;
   for (const { ref } of newUses(before ? specImages(before) : [], specImages(request.spec))) checkCatalogue(ref);

@@ -106,6 +106,14 @@ t.test('who may log in', async (t) => {
   });
   writeFileSync(join(directory, 'team'), `# ours\n\n${KEY}\r\nfrom="192.0.2.1" ${OTHER}\n`);
   t.match(await wrong('team'), { code: 2, stderr: /team:4 is not a plain public key/ });
+  writeFileSync(join(directory, 'team'), `${KEY.replaceAll(' ', '\t')}\n${OTHER.replace(' ', '  ')}\n`);
+  t.same(await keys(['--ssh-key', 'team']), [KEY, OTHER], 'sshd takes tabs and several spaces');
+  const many = Array.from({ length: 33 }, (_, at) => `ssh-ed25519 ${String(at).padEnd(68, 'A')}`);
+  writeFileSync(join(directory, 'team'), many.join('\n'));
+  t.match(await wrong('team'), { code: 2, stderr: /--ssh-key.*at most 32/ });
+  writeFileSync(join(directory, 'team'), '---- BEGIN SSH2 PUBLIC KEY ----\n');
+  t.match(await wrong('team'), { code: 2, stderr: /ssh-keygen -i -f/ });
+  t.match(await wrong('/dev/zero'), { code: 2, stderr: /larger than 1 MiB/ });
   t.match(await wrong('.ssh'), { code: 2, stderr: /--ssh-key: cannot read/ });
 });
 

@@ -1,0 +1,38 @@
+/** Finds ssh keys that have lost a part, as in a paste. sshd would skip them, and their owner would be locked out. */
+import { keysOf, keysWithout } from '@n3x/core/model/guest-keys';
+import type { Issue } from '@n3x/core/model/issues';
+import type { VmSpec } from '@n3x/core/model/vm';
+
+const LENGTH_BYTES = 4;
+
+/** A key is a list of strings, each after its length (RFC 4251, section 5). Undefined if the last one is cut off. */
+function stringsOf(blob: Buffer): Buffer[] | undefined {
+  const strings: Buffer[] = [];
+  let at = 0;
+  while (at + LENGTH_BYTES <= blob.length) {
+    const end = at + LENGTH_BYTES + blob.readUInt32BE(at);
+    strings.push(blob.subarray(at + LENGTH_BYTES, end));
+    at = end;
+  }
+  return at === blob.length ? strings : undefined;
+}
+
+function isWhole(key: string): boolean {
+  const [type = '', text = ''] = key.split(' ');
+  const strings = text.length % 4 === 0 ? stringsOf(Buffer.from(text, 'base64')) : undefined;
+  // After the type, Ed25519 has one value and the others have two. A security key adds its application.
+  const count = (type.includes('ed25519') ? 2 : 3) + (type.startsWith('sk-') ? 1 : 0);
+  return strings?.length === count && strings[0]?.toString() === type;
+}
+
+/** The damaged keys of a spec, unless the VM has had them `before`. */
+export function damagedKeys(spec: VmSpec, before: VmSpec | undefined): Issue[] {
+  const added = keysWithout(keysOf(spec), before === undefined ? [] : keysOf(before));
+  return added
+    .filter((key) => !isWhole(key))
+    .map((key) => ({
+      path: '',
+      steps: [],
+      message: `the ssh key that ends in "${key.slice(-24)}" is cut off or damaged: copy the whole line of its .pub file`,
+    }));
+}
