@@ -29,6 +29,6 @@ await t.test('the machine for Windows boots from SATA, with Hyper-V and a TPM', 
   const guest = await bare.boot('windows', runnerOf(machineOf('windows', { boot, hasTap: true })));
   t.equal(await guest.ask(HYPERVISOR), 'Microsoft Hv');
   t.equal(await guest.ask('cat /sys/class/tpm/tpm0/tpm_version_major'), '2');
-  t.match(await guest.ask('lspci'), /8086:10d3/, 'the card is an e1000e');
+  t.match(await guest.ask('cut -f 2 /proc/bus/pci/devices'), /^808610d3$/m, 'the card is an e1000e');
   t.notMatch(guest.output, /qemu-system/, 'QEMU has no warning');
 });
