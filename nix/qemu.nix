@@ -14,12 +14,14 @@ let
   firmware = pkgs.runCommand "n3x-firmware" { preferLocalBuild = true; } ''
     mkdir -p $out/bin $out/share/OVMF
     cd $out/share/OVMF
-    ln -s ${qemu}/share/qemu/edk2-x86_64-code.fd OVMF_CODE_4M.fd
+    ln -s ${cfg.qemu.uefiFirmware} OVMF_CODE_4M.fd
     ln -s ${qemu}/share/qemu/edk2-i386-vars.fd OVMF_VARS_4M.fd
-    ln -s ${pkgs.OVMFFull.firmware} OVMF_CODE_4M.secboot.fd
+    ln -s ${cfg.qemu.secureFirmware} OVMF_CODE_4M.secboot.fd
     ln -s ${pkgs.OVMFFull.variablesMs} OVMF_VARS_4M.ms.fd
     # The variables of existing VMs fit only this size.
     [ "$(stat -L -c %s OVMF_VARS* | sort -u)" = 540672 ]
+    [ "$(stat -L -c %s OVMF_CODE* | sort -u)" = 3653632 ] ||
+      { echo "services.n3x.qemu: a firmware must be the code of an OVMF for a flash of 4 MiB" >&2; exit 1; }
   '';
 in
 {
@@ -30,6 +32,18 @@ in
       default = pkgs.qemu_kvm;
       defaultText = lib.literalExpression "pkgs.qemu_kvm";
       description = "The QEMU of VMs that boot their own system. A VM gets a new one at its next start.";
+    };
+    uefiFirmware = lib.mkOption {
+      type = lib.types.path;
+      default = "${qemu}/share/qemu/edk2-x86_64-code.fd";
+      defaultText = lib.literalMD "the OVMF of `services.n3x.qemu.package`";
+      description = "The code of OVMF for `--firmware uefi`, for a flash of 4 MiB. A VM gets a new one at its next start.";
+    };
+    secureFirmware = lib.mkOption {
+      type = lib.types.path;
+      default = pkgs.OVMFFull.firmware;
+      defaultText = lib.literalExpression "pkgs.OVMFFull.firmware";
+      description = "The same for `--firmware secure`, with Secure Boot and SMM.";
     };
   };
 

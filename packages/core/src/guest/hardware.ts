@@ -15,6 +15,9 @@ export const RARE_CARD_FEATURES = {
   guest_uso4: '8.1',
   guest_uso6: '8.1',
   host_tunnel: '10.2',
+  host_tunnel_csum: '10.2',
+  guest_tunnel: '10.2',
+  guest_tunnel_csum: '10.2',
 } as const;
 
 /**
