@@ -1,6 +1,7 @@
 /** What a request needs: one action for its route, and more for everything that its command does. */
 import type { Access } from '../api/route.ts';
 import { type OperationId, ROUTES } from '../api/routes.ts';
+import { pastedWord } from '../base/shell-word.ts';
 import { type Item, type Step, stepsOf } from '../machine/collection/commands.ts';
 import { findDeclarable } from '../machine/collection/members.ts';
 import { commandsOf } from '../machine/collection/volumes.ts';
@@ -128,9 +129,7 @@ function downloadNeeds(state: ClusterState, name: string, source: ImageSource): 
   const url = shownUrl(source.url);
   // A source has more trust, and was the only approval before command format 7.
   if (images.includes(url) || sources.includes(withoutLogin(source.url))) return [];
-  // A member chooses the URL, and an admin pastes this into a shell.
-  const word = `'${url.replaceAll("'", "'\\''")}'`;
-  const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --image ${word}\``;
+  const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --image ${pastedWord(url)}\``;
   return [{ action: PRIVILEGED, project, name, because }];
 }
 

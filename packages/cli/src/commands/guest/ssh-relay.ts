@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { shellWord } from './shell-text.ts';
+import { shellWord } from '@n3x/core/base/shell-word';
 
 /** The program of the ProxyCommand: connects its standard streams to a socket. */
 const JOIN = [

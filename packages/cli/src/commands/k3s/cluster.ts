@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { shellWord } from '@n3x/core/base/shell-word';
 import { z } from 'zod';
 import { nameInProject } from '../../arguments/project-name.ts';
 import { Deadline } from '../../client/deadline.ts';
@@ -16,7 +17,6 @@ import { startProgress } from '../../wait/progress.ts';
 import { stateText } from '../../wait/vm-verdict.ts';
 import { openLogin, UNATTENDED } from '../guest/login.ts';
 import { finished, SSH_FAILED, start } from '../guest/programs.ts';
-import { shellWord } from '../guest/shell-text.ts';
 import { clusterName, namesOf, ROLES, type Role, setOf } from './parts.ts';
 
 /** Time in ms for a verb, unless `--timeout` names one. Each VM may have to be built, and they start one by one. */

@@ -1,4 +1,6 @@
 /** Why the value of a field needs the role `privileged`. Each reason is one sentence. */
+
+import { pastedWord } from '../../base/shell-word.ts';
 import { DEFAULT_READINESS, type Probe } from '../health.ts';
 import type { VmSpec } from '../vm.ts';
 import type { Forward, GuestModule, Interface } from '../vm-source.ts';
@@ -8,7 +10,7 @@ function* ofFlake(ref: string, attribute: string | undefined, { project, approve
   const exact = attribute === undefined ? ref : `${ref}#${attribute}`;
   // Only the whole text counts. A longer reference can name a commit of a fork, or another server.
   if (approved?.sources.some((one) => one === ref || one === exact) === true) return;
-  yield `Or an admin approves its flake: \`n3xctl project set ${project} --source ${exact}\``;
+  yield `Or an admin approves its flake: \`n3xctl project set ${project} --source ${pastedWord(exact)}\``;
 }
 
 /** For the flake that defines a guest. */
