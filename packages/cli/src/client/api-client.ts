@@ -39,6 +39,8 @@ const SERVER_MS = [100, 600_000] as const;
 const SHORT_ATTEMPTS = 2;
 /** Default time limit in ms for connecting a stream, and for waiting while n3xd is busy. */
 const STREAM_MS = 15_000;
+/** Default time in ms until a stream opens. n3xd may have to wait for a quorum, or reach another host. */
+const OPEN_MS = 12_000;
 const PAUSE_LEAST_MS = 50;
 const PAUSE_MOST_MS = 1_000;
 
@@ -69,8 +71,8 @@ export interface StreamOptions {
   readonly params?: Readonly<Record<string, string>>;
   readonly query?: QueryValues;
   readonly signal: AbortSignal;
-  /** How long, in ms, a socket may take until the stream opens. */
-  readonly openMs: number;
+  /** How long, in ms, a socket may take until the stream opens. Without it, the last host to try has until `--timeout`. */
+  readonly openMs?: number;
 }
 
 /** Settings of a client. */
@@ -276,7 +278,7 @@ export class ApiClient {
   async stream(operation: ClientOperation, options: StreamOptions): Promise<HttpAnswer> {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, options.query);
-    const headers = this.#headers(options.openMs);
+    const headers = this.#headers(options.openMs ?? OPEN_MS);
     return this.#first(options, (connection, signal) => this.#exchange(connection, { method, path, headers, signal }));
   }
 
@@ -288,7 +290,7 @@ export class ApiClient {
   ): Promise<Extract<UpgradeAnswer, { upgraded: true }>> {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, options.query);
-    const headers = this.#headers(options.openMs);
+    const headers = this.#headers(options.openMs ?? OPEN_MS);
     return this.#first(options, async (connection, signal) => {
       const answer = await upgrade(connection, protocol, { method, path, headers, signal });
       if (answer.upgraded) return answer;
@@ -307,7 +309,9 @@ export class ApiClient {
     for (let tried = 0; tried < dialer.count && !signal.aborted; ) {
       try {
         const connection = await within(limitMs, signal, (limit) => dialer.connect(limit, false));
-        const opened = await within(openMs, signal, (limit) => open(connection, limit));
+        const isPatient = tried === dialer.count - 1 && this.#options.timeoutMs !== undefined;
+        const usualMs = isPatient ? Math.max(OPEN_MS, deadline.remainingMs()) : OPEN_MS;
+        const opened = await within(openMs ?? usualMs, signal, (limit) => open(connection, limit));
         this.#reached = true;
         return opened;
       } catch (error) {

@@ -6,8 +6,6 @@ import { throwIfRevoked } from '../client/revocation.ts';
 import { readOnlyError } from './rules.ts';
 import { viewOnly } from './view-only.ts';
 
-const OPEN_MS = 12_000;
-
 function withoutInput(operation: Bridged): Filter {
   if (operation === 'openVmScreen') return viewOnly();
   if (operation === 'openVmConsole') return () => Buffer.alloc(0);
@@ -22,7 +20,7 @@ export async function openFarEnd(
 ): Promise<FarEnd> {
   const { answer, access } = ROUTES[operation];
   const filter = readOnly ? withoutInput(operation) : undefined;
-  const options = { params: { name }, signal, openMs: OPEN_MS };
+  const options = { params: { name }, signal };
   const { stream, headers } = await client.upgrade(operation, answer.protocol, options);
   const explainEnd = () => throwIfRevoked(client, { action: `${access.resource}.${access.verb}`, name });
   return { output: stream, input: stream, headers, filter, explainEnd };

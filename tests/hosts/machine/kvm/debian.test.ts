@@ -19,14 +19,19 @@ await t.test('from `vm create --image` to `vm ssh`', { timeout }, async (t) => {
   await must(['qemu-img', 'convert', ...packed, disk, image], { timeoutMs: COMMAND_MS });
   await cluster.form();
   const host = cluster.lab.host('n1');
+  const setWeight = (weight: number) =>
+    host.must(['systemctl', 'set-property', '--runtime', 'n3xd.service', `CPUWeight=${weight}`], {
+      timeoutMs: COMMAND_MS,
+    });
   // With UEFI, it would not get KVM's interrupt controller here.
   const machine = `--image ${image} --firmware bios --disk 2G --memory 512M --net home`;
   await cluster.ctl(`vm create db ${machine} --ssh-key ${cluster.key}.pub --ready tcp:22 --ready-timeout 30m`);
   await cluster.shows('vm show db', /Runs with:/);
   // Otherwise the emulated n3xd takes half of the only processor while the guest boots. During the upload it needs
   // its full share, or its pool misses its time limit.
-  await host.must(['systemctl', 'set-property', '--runtime', 'n3xd.service', 'CPUWeight=20']);
+  await setWeight(20);
   await cluster.ctl('vm start db --wait');
+  await setWeight(100);
   const questions =
     'hostname; dmesg | grep Hypervisor; cat /etc/debian_version; df -h --output=size /; ip -4 -brief address';
   const answers = await cluster.ctl(`vm ssh db -i ${cluster.key} -- ${questions}`);

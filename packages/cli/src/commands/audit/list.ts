@@ -15,8 +15,7 @@ import { CommandFailure } from '../../output/error-report.ts';
 /** How many lines are shown without `--lines`, and at most. */
 const LINES = 100;
 const LINES_MAX = 5_000;
-/** Time limits in ms: until the stream opens, and between two signs of life. */
-const OPEN_MS = 10_000;
+/** Time limit in ms between two signs of life. */
 const SILENCE_MS = 25_000;
 
 /** Flags of `audit`. */
@@ -74,7 +73,7 @@ export async function list(context: Context, _args: readonly string[], options: 
   const limit = context.timeoutMs === undefined ? undefined : context.requestDeadline().signal();
   const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
   try {
-    const { body } = await context.client.stream('getAudit', { query, signal, openMs: OPEN_MS });
+    const { body } = await context.client.stream('getAudit', { query, signal });
     await print(context, readLines(body, SILENCE_MS), options.follow === true);
   } catch (error) {
     if (limit?.signal.aborted === true) {
@@ -83,9 +82,7 @@ export async function list(context: Context, _args: readonly string[], options: 
     // n3xd cuts the stream of a caller who has lost the right. Another request gets the reason.
     if (error instanceof ConnectionError && error.connected && !signal.aborted) {
       const { follow: _, ...filter } = query;
-      (
-        await context.client.stream('getLocalAudit', { query: { ...filter, limit: 0 }, signal, openMs: OPEN_MS })
-      ).body.destroy();
+      (await context.client.stream('getLocalAudit', { query: { ...filter, limit: 0 }, signal })).body.destroy();
     }
     throw error;
   } finally {

@@ -25,8 +25,8 @@ import { ByteReader } from '../import/byte-reader.ts';
 import { type Flags, newVmOf } from './flags.ts';
 import { waitForJob } from './jobs.ts';
 
-/** Time limits in ms: until a stream opens, and for cancelling a job. */
-const [OPEN_MS, CANCEL_MS] = [12_000, 3_000];
+/** Time limit in ms for cancelling a job. */
+const CANCEL_MS = 3_000;
 
 /** Runs the transfer of a job. If that fails here, it cancels the job, which would otherwise wait for a minute. */
 async function carrying<T>(context: Context, job: JobView, transfer: () => Promise<T>): Promise<T> {
@@ -61,7 +61,6 @@ async function download(
     const { body } = await client.stream('getVmExport', {
       params: { name: started.job.name },
       signal: terminal.interrupted,
-      openMs: OPEN_MS,
     });
     try {
       for await (const chunk of body) {
@@ -173,7 +172,6 @@ export async function importVm(context: Context, [file = '']: readonly string[],
     const { stream: opened } = await client.upgrade('openVmImport', IMPORT_UPGRADE, {
       params,
       signal,
-      openMs: OPEN_MS,
     });
     async function* whole(): AsyncGenerator<Uint8Array> {
       let bytes = 0;

@@ -14,8 +14,6 @@ import type { Context } from '../../context.ts';
 import { formatAge, formatTime } from '../../output/age.ts';
 import { renderFields } from '../../output/table.ts';
 
-/** How long, in ms, a socket may take until the backup begins: it waits for a quorum first. */
-const OPEN_MS = 12_000;
 /** How long, in ms, a backup may take when `--timeout` does not say. */
 const BACKUP_MS = 600_000;
 
@@ -92,7 +90,7 @@ export async function receive(
   let bytes = 0;
   try {
     const { client, consistency } = context;
-    const answer = await client.stream('getBackup', { query: { ...consistency, ...query }, signal, openMs: OPEN_MS });
+    const answer = await client.stream('getBackup', { query: { ...consistency, ...query }, signal });
     try {
       for await (const chunk of answer.body) {
         reader.push(chunk);

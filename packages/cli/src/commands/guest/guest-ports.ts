@@ -81,7 +81,7 @@ export class GuestPorts {
   #tunnel(port: number, deadline: Deadline): Promise<Duplex> {
     const open = async (): Promise<Duplex> => {
       if (deadline.remainingMs() <= 0) throw new N3xError(ERROR_CODES.timeout, 'too many connections are waiting');
-      const options = { params: { name: this.#name }, query: { port }, signal: this.#closed.signal, openMs: OPEN_MS };
+      const options = { params: { name: this.#name }, query: { port }, signal: this.#closed.signal };
       return (await this.#context.client.upgrade('openVmTunnel', TUNNEL_UPGRADE, options)).stream;
     };
     const before = this.#opening.length < OPENING_MAX ? undefined : this.#opening.shift();

@@ -156,7 +156,7 @@ async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<
     let why: string;
     let lacksVsock = false;
     try {
-      const options = { params: { name }, query: { port: 22 }, signal: interrupted, openMs: OPEN_MS };
+      const options = { params: { name }, query: { port: 22 }, signal: interrupted };
       const { stream, headers } = await context.client.upgrade('openVmTunnel', TUNNEL_UPGRADE, options);
       if (await speaks(stream)) return { stream, startedAt: String(headers[GUEST_STARTED_HEADER]) };
       stream.destroy();

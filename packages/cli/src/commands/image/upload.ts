@@ -14,8 +14,8 @@ import { formatBytes } from '../../output/memory.ts';
 import { discardImage, waitUntilReady } from '../../wait/image-wait.ts';
 import { startProgress } from '../../wait/progress.ts';
 
-/** In ms: the time limit until the stream opens, and the time between two lines of progress. */
-const [OPEN_MS, PROGRESS_MS] = [12_000, 200];
+/** Time in ms between two lines of progress. */
+const PROGRESS_MS = 200;
 const PIECE_BYTES = 1_048_576;
 
 /** An upload. */
@@ -90,7 +90,7 @@ async function upload(
     progress.update(`upload of ${name}: ${formatBytes(bytes)}${totalBytes ? ` of ${formatBytes(totalBytes)}` : ''}`);
   };
   try {
-    const { stream } = await client.upgrade('openImageUpload', UPLOAD_UPGRADE, { params, signal, openMs: OPEN_MS });
+    const { stream } = await client.upgrade('openImageUpload', UPLOAD_UPGRADE, { params, signal });
     const stop = (): void => void stream.destroy();
     signal.addEventListener('abort', stop);
     await send(stream, pieces, tell).finally(stop);

@@ -9,8 +9,8 @@ import { ControlFilter } from '../../output/control-filter.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 
 const LINES_MAX = 100_000;
-/** How long, in ms, a socket may take to open the log: it may have to reach another host. */
-const OPEN_MS = 12_000;
+/** Time limit in ms for a read of the rollout. */
+const READ_MS = 12_000;
 const PAUSE_MS = 1_000;
 /** Lines of the journal begin with their time. Those before are the output of Nix. */
 const TIMED = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) /;
@@ -100,7 +100,7 @@ class LogReader {
   async #isOver(): Promise<boolean> {
     const { name, host } = this.#params;
     try {
-      const read = { deadline: this.#context.deadline(OPEN_MS), query: { consistency: 'stale' as const } };
+      const read = { deadline: this.#context.deadline(READ_MS), query: { consistency: 'stale' as const } };
       const { hosts, state } = await this.#context.call('getRollout', { ...read, params: { name } });
       return (state === 'done' || state === 'aborted') && hosts.some((one) => one.host === host && !one.reachable);
     } catch (error) {
@@ -111,7 +111,9 @@ class LogReader {
 
   async #read(lines: number, follow: boolean): Promise<void> {
     const answer = await this.#context.client.stream('getRolloutLog', {
-      ...{ params: this.#params, query: { lines, follow }, signal: this.#signal, openMs: OPEN_MS },
+      params: this.#params,
+      query: { lines, follow },
+      signal: this.#signal,
     });
     if (this.#isLost) this.#context.note('n3xctl: connected again');
     this.#isLost = false;

@@ -13,7 +13,6 @@ import { printable } from '../../output/table.ts';
 import { isFinal } from '../guest/guest-ports.ts';
 import { untilStopped } from '../until-stopped.ts';
 
-const OPEN_MS = 12_000;
 const VIEWERS_MAX = 16;
 /** The limit of macOS. Linux allows 107, and some versions of Node silently cut a longer path. */
 const PATH_BYTES_MAX = 103;
@@ -41,7 +40,7 @@ async function serve(context: Context, name: string, viewer: Socket): Promise<vo
   const { signal } = gone;
   viewer.on('error', () => viewer.destroy()).once('close', () => gone.abort());
   try {
-    const options = { params: { name }, signal, openMs: OPEN_MS };
+    const options = { params: { name }, signal };
     const { stream, headers } = await context.client.upgrade('openVmScreen', SCREEN_UPGRADE, options);
     const others = headers[CONSOLE_OTHERS_HEADER];
     if (others !== undefined) context.tell(`you share this screen with: ${printable(String(others))}`);

@@ -9,7 +9,6 @@ import { printable } from '../../output/table.ts';
 
 /** Ctrl-], which detaches. */
 const ESCAPE = 0x1d;
-const OPEN_MS = 12_000;
 
 type End = 'detached' | 'closed' | 'interrupted' | 'timedOut';
 
@@ -21,7 +20,7 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
   const { stdin, interrupted } = context.terminal;
   const limit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
   const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
-  const options = { params: { name }, signal, openMs: OPEN_MS };
+  const options = { params: { name }, signal };
   const opened = await context.client.upgrade('openVmConsole', CONSOLE_UPGRADE, options);
   const readOnly = opened.headers[CONSOLE_INPUT_HEADER] === 'none';
   if (!context.quiet) {

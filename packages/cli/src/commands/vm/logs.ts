@@ -9,8 +9,6 @@ import { CommandFailure } from '../../output/error-report.ts';
 import { FOLLOW_PATIENCE_MS } from '../events.ts';
 
 const LINES_MAX = 100_000;
-/** How long, in ms, a socket may take to open the log: it may have to reach the host of the VM. */
-const OPEN_MS = 12_000;
 const PAUSE_MS = 500;
 
 /** Flags of `vm logs`. */
@@ -138,7 +136,6 @@ class LogReader {
       params: { name: this.#name },
       query: { ...this.#query, lines },
       signal: this.#signal,
-      openMs: OPEN_MS,
     });
     opened();
     const { stdout } = this.#context.terminal;

@@ -4,7 +4,6 @@ import { throwIfRevoked } from '../../client/revocation.ts';
 import type { Context } from '../../context.ts';
 
 const SSH_PORT = '22';
-const OPEN_MS = 12_000;
 
 /**
  * `vm tunnel NAME [PORT]`: standard input and output are a connection to a TCP port of the guest, as ssh wants it of a
@@ -16,7 +15,6 @@ export async function tunnel(context: Context, [name = '', port = SSH_PORT]: rea
     params: { name },
     query: { port: parsePort('port', port) },
     signal: interrupted,
-    openMs: OPEN_MS,
   });
   await new Promise<void>((resolve) => {
     stream.on('error', () => stream.destroy());
