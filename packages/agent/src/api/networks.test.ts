@@ -33,7 +33,10 @@ t.test('a network is made, seen, used, changed and deleted', async (t) => {
   });
   await call(socket, 'DELETE', '/v1/vms/web');
   t.match((await call(socket, 'GET', '/v1/networks/lan')).json, {
-    ...{ uses: 0, held: 1, free: { ipv4: 4 }, users: { length: 0 } },
+    uses: 0,
+    held: 1,
+    free: { ipv4: 4 },
+    users: { length: 0 },
     releasedAddresses: [{ address: '10.0.0.2', vm: 'web', held: true }],
   });
   t.match(await call(socket, 'POST', '/v1/networks/lan/settings', { holdSeconds: 0 }), {

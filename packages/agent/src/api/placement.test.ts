@@ -70,7 +70,11 @@ t.test('an explanation as of the decision stays what it was', async (t) => {
   t.match(await explain('decision'), {
     status: 200,
     json: {
-      ...{ asOf: 'decision', host: 'n2', choice: 'n2', hosts: { length: 0 }, decision: { maker: 'user', by: null } },
+      asOf: 'decision',
+      host: 'n2',
+      choice: 'n2',
+      hosts: { length: 0 },
+      decision: { maker: 'user', by: null },
       summary: "was placed on n2 at a user's request: other hosts were not considered",
     },
   });

@@ -124,7 +124,8 @@ t.test('hosts that fill up in the same pass count as ruled out once that was met
   t.match(last, { decision: { excluded: [{ rule: 'vcpu', hosts: 19 }], others: 0 }, hosts: [{ fits: true }] });
   t.match(then(cluster, 'v29'), {
     ...{ choice: null, host: null, summary: /^was given no host: needs 6 vcpu; n1 has .* To make it fit:/ },
-    ...{ hosts: { length: 0 }, decision: { excluded: [{ rule: 'vcpu', hosts: 20 }], others: 0 } },
+    hosts: { length: 0 },
+    decision: { excluded: [{ rule: 'vcpu', hosts: 20 }], others: 0 },
   });
   t.end();
 });
@@ -149,7 +150,9 @@ t.test('what was decided by others says so', (t) => {
   cluster.apply({ type: 'vmPlace', name: 'hand', host: 'n2' });
   const named = ': other hosts were not considered';
   t.match(then(cluster, 'hand'), {
-    ...{ summary: `was placed on n2 at a user's request${named}`, choice: 'n2', hosts: { length: 0 } },
+    summary: `was placed on n2 at a user's request${named}`,
+    choice: 'n2',
+    hosts: { length: 0 },
     decision: { maker: 'user', by: null, from: null, considered: 0 },
   });
   const { uid, assignment } = vmOf(cluster, 'hand');
@@ -169,7 +172,9 @@ t.test('without a record it says that there is none', (t) => {
   const cluster = fleet(2);
   cluster.create('new');
   t.match(then(cluster, 'new'), {
-    ...{ decision: null, hosts: { length: 0 }, choice: null },
+    decision: null,
+    hosts: { length: 0 },
+    choice: null,
     summary: 'has not been placed yet. `n3xctl vm explain new` shows the current view',
   });
   cluster.assign('new', 2);

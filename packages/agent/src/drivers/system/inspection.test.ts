@@ -34,7 +34,9 @@ t.test('the running system is compared with a flake, and generations with each o
   const found = await inspection.compare({ flake: host.flake('kernel') }, signal);
   t.match(found, {
     ...{ from: { path: host.path('old') }, to: { path: host.path('kernel') } },
-    ...{ reboot: ['kernel parameters'], units: { length: 0 }, packages: ['nginx 1.3 → 1.6'] },
+    reboot: ['kernel parameters'],
+    units: { length: 0 },
+    packages: ['nginx 1.3 → 1.6'],
   });
   t.notOk(await exists(join(host.places.directory, 'comparison')), 'the store may give it up again');
   t.match(await inspection.compare({ from: 2, to: 1 }, signal), {
