@@ -62,7 +62,8 @@ t.test('sockets get a separate short directory if the path of the clone is long'
 
 t.test('pools in a directory of the user are removed, and nothing else there', async (t) => {
   const clone = t.testdir({ disk: { precious: 'x' } });
-  const [disk, file] = [join(clone, 'disk'), join(clone, '.n3x', 'run.json')];
+  const disk = join(clone, 'disk');
+  const file = join(clone, '.n3x', 'run.json');
   const killed = (more = {}) =>
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), startTicks: 'never', ...more }));
   await t.rejects(takePlace(clone, join(clone, 'dsik')), { message: /--pool: cannot write to .*dsik/ });

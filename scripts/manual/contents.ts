@@ -28,9 +28,13 @@ function entryOf(parent: string, item: readonly Token[]): Omit<Entry, 'part' | '
 
 /** The pages that begin the list items of `path`, in order. A listed `README.md` lists more pages, which follow it. */
 export function entriesOf(read: (path: string) => string, path = CONTENTS): Entry[] {
-  let [part, group] = ['', ''];
+  let part = '';
+  let group = '';
   return blocksOf(read(path)).flatMap((block) => {
-    if (block.type === 'heading' && block.depth === 2) [part, group] = [block.text, ''];
+    if (block.type === 'heading' && block.depth === 2) {
+      part = block.text;
+      group = '';
+    }
     if (block.type === 'heading' && block.depth === 3) group = block.text;
     if (block.type !== 'list') return [];
     return block.items.flatMap(({ tokens }) => {

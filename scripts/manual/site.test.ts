@@ -94,7 +94,8 @@ t.test('links stay within the site, and equal headings get their own anchors', a
 });
 
 t.test('plain text fits a terminal, and keeps code as it is', async (t) => {
-  const [words, long] = ['word '.repeat(15).trim(), 'x'.repeat(90)];
+  const words = 'word '.repeat(15).trim();
+  const long = 'x'.repeat(90);
   const table = '| a | b | c |\n|---|---|---|\n| `1` | 2 | |';
   t.equal(
     page(`# T\n1. ${words} and more\n   - ${long} y\n\n${table}\n\n\`\`\`\n${long}  z\n\`\`\`\n`).sections[0]?.text,

@@ -48,7 +48,8 @@ export function siteOf(read: (path: string) => Buffer, version: string): Map<str
 /** Writes `packages/cli/dist/manual` in the repository at `root`, unless that was built from the same files. */
 export async function buildManual(root: string): Promise<void> {
   const site = join(root, 'packages/cli/dist/manual');
-  const [stamp, digest] = [join(site, '.digest'), digestOf(root)];
+  const stamp = join(site, '.digest');
+  const digest = digestOf(root);
   if (!existsSync(stamp) || readFileSync(stamp, 'utf8') !== digest) {
     const read = (path: string) => readFileSync(join(root, path));
     const files = siteOf(read, JSON.parse(read('package.json').toString()).version);

@@ -72,7 +72,8 @@ export async function runAlone(file: string, options: AloneOptions): Promise<Fil
   signal?.addEventListener('abort', abort);
 
   const lines: string[] = [];
-  let [errors, times] = ['', ''];
+  let errors = '';
+  let times = '';
   child.stdio[4]?.on('data', (part: Buffer) => (times += part.toString()));
   createInterface({ input: stdout }).on('line', (line) => lines.push(line));
   stderr.on('data', (part: Buffer) => (errors = `${errors}${part}`.slice(-20_000)));

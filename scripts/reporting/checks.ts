@@ -30,7 +30,8 @@ export async function runCheck(name: string, command: readonly string[], env: No
     env,
     stdio: ['ignore', 'pipe', 'pipe', 'ignore', 'pipe'],
   });
-  let [text, times] = ['', ''];
+  let text = '';
+  let times = '';
   for (const stream of [child.stdout, child.stderr]) stream?.on('data', (part: Buffer) => (text += part.toString()));
   child.stdio[4]?.on('data', (part: Buffer) => (times += part.toString()));
   const passed = await new Promise<number>((done) => {

@@ -58,7 +58,9 @@ export function countTests(lines: readonly string[], isOk: boolean): Counts {
       if (line === yamlEnd) yamlEnd = undefined;
       continue;
     }
-    const [yaml, plan, point] = [YAML_START.exec(line), PLAN.exec(line), POINT.exec(line)];
+    const yaml = YAML_START.exec(line);
+    const plan = PLAN.exec(line);
+    const point = POINT.exec(line);
     if (yaml !== null) yamlEnd = `${yaml[1]}...`;
     // Only its plan tells a test without assertions from an assertion.
     if (plan !== null) levelAt(Math.floor((plan[1] ?? '').length / INDENT));

@@ -32,10 +32,8 @@ function readImports(): Import[] {
 
 /** The two neighbours that an import connects: folders, or the files that lie directly in their common folder. */
 function neighbours([from, to]: Import): Import {
-  const [a, b] = [
-    [...from.split('/').slice(0, -1), '*'],
-    [...to.split('/').slice(0, -1), '*'],
-  ];
+  const a = [...from.split('/').slice(0, -1), '*'];
+  const b = [...to.split('/').slice(0, -1), '*'];
   const depth = a.findIndex((name, at) => name !== b[at]) + 1;
   return [a.slice(0, depth).join('/'), b.slice(0, depth).join('/')];
 }

@@ -17,16 +17,22 @@ const run = promisify(execFile);
 const LISTS: readonly { readonly file: string; readonly to: string; readonly add: string; readonly from: string }[] = [
   {
     file: 'packages/core/src/model/object-kinds.ts',
-    ...{ to: '  lock: named(', add: '  gadget: named(gadgetSchema),\n', from: './gadget.ts' },
+    to: '  lock: named(',
+    add: '  gadget: named(gadgetSchema),\n',
+    from: './gadget.ts',
   },
   { file: 'packages/core/src/machine/kinds.ts', to: 'LOCK,', add: 'GADGET, ', from: './gadget/kind.ts' },
   {
     file: 'packages/core/src/api/routes.ts',
-    ...{ to: '  ...LOCK_ROUTES,', add: '  ...GADGET_ROUTES,\n', from: './gadget-routes.ts' },
+    to: '  ...LOCK_ROUTES,',
+    add: '  ...GADGET_ROUTES,\n',
+    from: './gadget-routes.ts',
   },
   {
     file: 'packages/agent/src/api/router.ts',
-    ...{ to: '  ...LOCK_HANDLERS,', add: '  ...GADGET_HANDLERS,\n', from: './handlers/gadgets.ts' },
+    to: '  ...LOCK_HANDLERS,',
+    add: '  ...GADGET_HANDLERS,\n',
+    from: './handlers/gadgets.ts',
   },
   { file: 'packages/cli/src/commands/tree.ts', to: 'addLocks,', add: 'addGadgets, ', from: './gadget/tree.ts' },
 ];

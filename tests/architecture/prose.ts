@@ -82,7 +82,8 @@ export function sourcePassages(source: string): Passage[] {
   };
 
   while (at < source.length) {
-    const [begin, start] = [line, at];
+    const begin = line;
+    const start = at;
     const token = take(TOKEN)[0];
     const open = templates.at(-1);
     if (/^\s/.test(token)) continue;

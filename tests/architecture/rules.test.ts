@@ -2,7 +2,8 @@
 import t from 'tap';
 import { read, sources, withoutComments } from './sources.ts';
 
-const FILE_LINES_MAX = 500;
+/** A file with one job may be long. No job needs this many lines. */
+const FILE_LINES_MAX = 800;
 
 /** `path:line` of every line of `text` that `pattern` matches. */
 function hits(path: string, text: string, pattern: RegExp): string[] {

@@ -9,8 +9,15 @@ const CLI = new URL('../../packages/cli/src/', import.meta.url);
 async function loadedWith(path: string): Promise<ReadonlyMap<string, string>> {
   const entry = fileURLToPath(new URL(path, CLI));
   const { metafile } = await build({
-    ...{ entryPoints: [entry], bundle: true, splitting: true, outdir: 'unused', platform: 'node', format: 'esm' },
-    ...{ metafile: true, write: false, logLevel: 'silent' },
+    entryPoints: [entry],
+    bundle: true,
+    splitting: true,
+    outdir: 'unused',
+    platform: 'node',
+    format: 'esm',
+    metafile: true,
+    write: false,
+    logLevel: 'silent',
   });
   const first = Object.keys(metafile.inputs).find((input) => entry.endsWith(input.replace(/^(\.\.\/)*/, '')));
   const from = new Map([[first ?? path, '']]);

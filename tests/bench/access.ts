@@ -132,7 +132,8 @@ async function requests(cluster: Cluster): Promise<Figure[]> {
   const root = { open: () => Http1Connection.open(host.socket) };
   const tls = () =>
     Http1Connection.over(connect({ host: '127.0.0.1', port, rejectUnauthorized: false }).setNoDelay(), 'secureConnect');
-  const [invitation, login] = [newKey(), newKey()];
+  const invitation = newKey();
+  const login = newKey();
   await clients(root, 1, async (send) => {
     for (const name of PROJECTS) await send('POST', '/v1/projects', { name });
     await send('POST', '/v1/vms', { name: 'p0.web', power: 'stopped', spec: { source: { kind: 'inline' } } });

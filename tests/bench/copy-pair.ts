@@ -64,7 +64,10 @@ async function side(id: number) {
   const { log } = NO_JOURNAL;
   const node = await PeerNode.start({ identity: await createIdentity(), listen: ['/ip4/127.0.0.1/tcp/0'], log });
   const transport = new Libp2pTransport({
-    ...{ node, clusterId: '0'.repeat(32), hostId: id, log },
+    node,
+    clusterId: '0'.repeat(32),
+    hostId: id,
+    log,
     onMessage: () => undefined,
     onPeer: () => undefined,
   });
@@ -78,7 +81,10 @@ async function serve(pool: string): Promise<void> {
   const here = await side(1);
   const store = storeIn(pool);
   const server = new VolumeServer({
-    ...{ store, snapshots: new SnapshotStore(store), pace: new Pace(0), journal: NO_JOURNAL },
+    store,
+    snapshots: new SnapshotStore(store),
+    pace: new Pace(0),
+    journal: NO_JOURNAL,
     mayServe: () => ({ ok: true, volume: VOLUME }),
     maySendSnapshot: () => undefined,
   });

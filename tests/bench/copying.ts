@@ -48,7 +48,8 @@ function ping(duplex: Duplex): { end(): Promise<number[]> } {
 
 /** An rsync daemon on loopback that offers one file. It does not encrypt. */
 export async function rsyncDaemon(directory: string, image: string): Promise<{ url: string } & Disposable> {
-  const [port, config] = [await testPort(), join(directory, 'rsyncd.conf')];
+  const port = await testPort();
+  const config = join(directory, 'rsyncd.conf');
   const owner = `uid = ${process.getuid?.()}\ngid = ${process.getgid?.()}`;
   await writeFile(config, `use chroot = no\nreverse lookup = no\n${owner}\n[pool]\npath = ${dirname(image)}\n`);
   const options = ['--daemon', '--no-detach', '--address=127.0.0.1', `--port=${port}`, `--config=${config}`];
@@ -60,7 +61,8 @@ export async function rsyncDaemon(directory: string, image: string): Promise<{ u
 
 async function measure(directory: string, mib: number): Promise<Figure[]> {
   const image = await fillVolume(storeIn(join(directory, 'source')), mib);
-  const [store, plain] = [storeIn(join(directory, 'target')), join(directory, 'plain')];
+  const store = storeIn(join(directory, 'target'));
+  const plain = join(directory, 'plain');
   await using pair = await copyPair(join(directory, 'source'));
   using rsync = await rsyncDaemon(directory, image);
   const echo = await pair.openEcho();
@@ -83,7 +85,8 @@ async function measure(directory: string, mib: number): Promise<Figure[]> {
     const peer = await timed(() => tool('rsync', '--whole-file', '--fsync', rsync.url, plain));
     let used: number[] = [];
     const ours = await timed(async () => {
-      const [before, busy] = [cpuMs(), ping(echo)];
+      const before = cpuMs();
+      const busy = ping(echo);
       await copy(pair.source)();
       used = cpuMs().map((ms, at) => ((ms - (before[at] ?? 0)) / 1_000) * (1_024 / mib));
       void busy.end().then((times) => during.push(...times));

@@ -64,7 +64,8 @@ export async function benchCreate(cluster: Cluster): Promise<Figure[]> {
     if (i > 0) builds.push(performance.now() - buildStart);
     await host.json(['vm', 'delete', 'bench', '--wait', '--timeout', '60s']);
   }
-  const [whole, alone] = [median(toExec), median(builds)];
+  const whole = median(toExec);
+  const alone = median(builds);
   return [
     { name: 'vm create to the start of its process, median', value: round(whole, 0), unit: 'ms' },
     { name: 'nix build of the same, cached, median', value: round(alone, 0), unit: 'ms' },

@@ -73,7 +73,10 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     log,
   });
   const transport = new Libp2pTransport({
-    ...{ node, clusterId, hostId, log },
+    node,
+    clusterId,
+    hostId,
+    log,
     onMessage: (from, message, peerId) => handle({ type: 'received', from, peerId, message }),
     onPeer: (id, connected) => handle({ type: 'peer', id, connected }),
   });
@@ -87,7 +90,10 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
   const loop: HostLoop = new HostLoop(
     { ...DEFAULT_LOOP_OPTIONS, tickMs: TICK_MS, hostId, bootId: `boot${hostId}`, bootstrapPeers: [] },
     {
-      ...{ ...IDLE_PORTS, transport, fence: { arm }, random: new SeededRandom(hostId) },
+      ...IDLE_PORTS,
+      transport,
+      fence: { arm },
+      random: new SeededRandom(hostId),
       system: timedSystem((input) => void systemsStart.promise.then(() => later(input)), setTimeout, buildMs(hostId)),
       storage: { write: ({ token }) => later({ type: 'stored', token, outcome: { ok: true } }) },
     },

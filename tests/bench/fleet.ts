@@ -36,7 +36,9 @@ const settleMs = (hosts: number): number => 20_000 + hosts * 105;
 const IDLE_MS = 15_000;
 const LIMIT_MS = 120_000;
 const ROLLOUT: Command = {
-  ...{ type: 'rolloutCreate', name: 'all', plan: false },
+  type: 'rolloutCreate',
+  name: 'all',
+  plan: false,
   spec: sampleRolloutSpec({ canary: 1, maxUnavailable: 4 }),
 };
 const BURST_MS = 20_000;
@@ -58,7 +60,8 @@ async function addAgents(cluster: Cluster, count: number, command?: Command): Pr
   const agents: FleetOrder['agents'][number][] = [];
   for (let number = 0; number < count; number++) {
     sample.join(`a${number}`, { settings: { role: 'agent' } });
-    const [host, identity] = [state.hostByName(`a${number}`), await createIdentity()];
+    const host = state.hostByName(`a${number}`);
+    const identity = await createIdentity();
     if (host === undefined) throw new Error(`agent ${number} was refused`);
     state.put({ ...host, peerId: identity.peerId, reachable: true });
     agents.push({ hostId: host.id, key: identityToBytes(identity) });
@@ -196,7 +199,8 @@ export function benchFleet(): Promise<Figure[]> {
 async function rollOut({ cluster, add, lapsesDuring }: Fleet): Promise<void> {
   const leader = await cluster.leader();
   const lapses = await lapsesDuring(async () => {
-    const [beganMs, cpuMs] = [performance.now(), processCpuMs(leader.pid)];
+    const beganMs = performance.now();
+    const cpuMs = processCpuMs(leader.pid);
     const { steps } = await until('the rollout has ended', ROLLOUT_MS, async () => {
       await pause(10_000);
       const rollout = await leader.json<RolloutView>(['rollout', 'status', 'all']);

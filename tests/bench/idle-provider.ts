@@ -7,7 +7,9 @@ import { getSchema } from '@n3x/cli/tofu/provider';
 const nothing = () => ({});
 const SCHEMA = getSchema();
 const METHODS: Record<string, Method> = {
-  ...{ ValidateProviderConfig: nothing, ConfigureProvider: nothing, ValidateResourceConfig: nothing },
+  ValidateProviderConfig: nothing,
+  ConfigureProvider: nothing,
+  ValidateResourceConfig: nothing,
   GetProviderSchema: () => SCHEMA,
   // Both answer with the state that tofu has proposed.
   PlanResourceChange: (request) => ({ 1: request.bytes(3) }),

@@ -18,7 +18,9 @@ import { median, round } from './statistics.ts';
 const CLONES = 'clones';
 /** The size of the large image, in times of its data. */
 const LARGE = 20;
-const [ROUNDS, LOOK_MS, COPY_MS] = [3, 50, 600_000];
+const ROUNDS = 3;
+const LOOK_MS = 50;
+const COPY_MS = 600_000;
 
 async function residentMib(pid: number | undefined): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
@@ -58,7 +60,8 @@ async function uploads(one: Host, two: Host, file: string, mib: number): Promise
     await copySeconds(two, name);
     return most;
   };
-  const [small, packed] = [`${file}.small`, `${file}.zst`];
+  const small = `${file}.small`;
+  const packed = `${file}.zst`;
   await writeFile(small, Buffer.alloc(MIB, 1));
   const usual = { n3xd: await residentMib(one.pid), n3xctl: (await add('small', small)).n3xctl };
   // Zeros travel like all other bytes, and need no room.
@@ -69,7 +72,9 @@ async function uploads(one: Host, two: Host, file: string, mib: number): Promise
   const unpacking = await add('packed', packed);
   const more = (program: keyof typeof usual, most: typeof usual, during: string): Figure => ({
     name: `more memory of ${program} during an upload of ${during}`,
-    ...{ value: round(most[program] - usual[program]), unit: 'MiB', aim: 'under 50' },
+    value: round(most[program] - usual[program]),
+    unit: 'MiB',
+    aim: 'under 50',
   });
   return [
     more('n3xd', large, formatSizeMib(LARGE * mib)),
@@ -93,7 +98,8 @@ async function starts(host: Host, image: string, mib: number): Promise<Figure> {
 /** The programs take turns, on the same file system. */
 async function copies(one: Host, two: Host, file: string, mib: number): Promise<Figure[]> {
   using daemon = await rsyncDaemon(one.directory, file);
-  const [shell, plain] = [await sshPipe(one.directory), join(two.directory, 'plain')];
+  const shell = await sshPipe(one.directory);
+  const plain = join(two.directory, 'plain');
   const rsync = async (...from: string[]): Promise<number> => {
     await rm(plain, { force: true });
     return await seconds(() => tool('rsync', '--whole-file', '--fsync', ...from, plain));
@@ -125,7 +131,8 @@ async function copies(one: Host, two: Host, file: string, mib: number): Promise<
 export async function benchImages(): Promise<Figure[]> {
   const mib = benchMib(512);
   const cluster = await Cluster.create(2);
-  const [one, two] = [cluster.host(0), cluster.host(1)];
+  const one = cluster.host(0);
+  const two = cluster.host(1);
   // The volumes of deleted VMs stay, and count with their whole size.
   const disk = await loopDisk('xfs', (ROUNDS + 1) * LARGE * mib + 10_240);
   try {

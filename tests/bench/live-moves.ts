@@ -21,7 +21,8 @@ import type { Figure } from './figure.ts';
 import { eventMs } from './pauses.ts';
 import { median, round } from './statistics.ts';
 
-const [ROUNDS, DATA_MIB] = [3, 512];
+const ROUNDS = 3;
+const DATA_MIB = 512;
 /** MiB per second: in effect no limit, and what a link of 1 Gbit/s carries. */
 const LIMITS = { 'without a limit': 1_048_576, 'limited to 112 MiB/s': 112 };
 
@@ -38,14 +39,16 @@ async function watchIn(directory: string): Promise<Qmp> {
 async function timed(from: string, to: string, move: () => Promise<unknown>): Promise<Times> {
   const source = await watchIn(from);
   const [target] = await Promise.all([watchIn(to), move()]);
-  const [beganMs, stoppedMs] = [await eventMs(source, 'JOB_STATUS_CHANGE'), await eventMs(source, 'STOP')];
+  const beganMs = await eventMs(source, 'JOB_STATUS_CHANGE');
+  const stoppedMs = await eventMs(source, 'STOP');
   const resumedMs = await eventMs(target, 'RESUME');
   for (const watch of [source, target]) watch.close();
   return { wholeMs: resumedMs - beganMs, pauseMs: resumedMs - stoppedMs };
 }
 
 async function migrate(source: Qmp, target: Qmp, speed: number): Promise<void> {
-  const [disks, uri] = [{ host: '127.0.0.1', port: String(await testPort()) }, `tcp:127.0.0.1:${await testPort()}`];
+  const disks = { host: '127.0.0.1', port: String(await testPort()) };
+  const uri = `tcp:127.0.0.1:${await testPort()}`;
   const [drive] = await drivesOf(target, [{ name: 'bulk' }]);
   if (drive === undefined) throw new Error('the guest has no drive');
   await enableCapabilities(target, 'late-block-activate');
@@ -85,7 +88,8 @@ export async function benchLiveMoves(): Promise<Figure[]> {
   try {
     await cluster.form();
     await cluster.takesVms();
-    const [module, first] = [join(cluster.directory, 'watch.nix'), cluster.host(0)];
+    const module = join(cluster.directory, 'watch.nix');
+    const first = cluster.host(0);
     await writeFile(module, '{ microvm.qemu.extraArgs = [ "-qmp" "unix:watch.sock,server=on,wait=off" ]; }');
     await ok(
       first,
@@ -94,10 +98,8 @@ export async function benchLiveMoves(): Promise<Figure[]> {
     const { hostName } = await first.json<{ hostName: string }>(['vm', 'show', 'db']);
     let at = cluster.hosts.findIndex(({ name }) => name === hostName);
     const home = () => join(cluster.host(at % 3).stateDirectory, 'db');
-    const [runner, words] = [
-      await readlink(join(home(), 'current')),
-      await readFile(join(home(), START_ARGUMENTS), 'utf8'),
-    ];
+    const runner = await readlink(join(home(), 'current'));
+    const words = await readFile(join(home(), START_ARGUMENTS), 'utf8');
     const data = randomBytes(DATA_MIB * MIB);
     // The guest does not mount this volume.
     await writeFile(join(home(), 'bulk.img'), data, { flag: 'r+' });
@@ -117,24 +119,24 @@ export async function benchLiveMoves(): Promise<Figure[]> {
     let source = await start(false);
     const figures: Figure[] = [];
     for (const [how, limit] of Object.entries(LIMITS)) {
-      const [ours, theirs]: [Times[], Times[]] = [[], []];
+      const ours: Times[] = [];
+      const theirs: Times[] = [];
       for (let turn = 0; turn < ROUNDS; turn += 1) {
         const target = await start(true);
         await tool('sync');
         theirs.push(await timed(source.cwd, target.cwd, () => migrate(source.qemu, target.qemu, limit * MIB)));
         source.end();
         source = target;
-        const [from, { name }] = [home(), cluster.host(++at % 3)];
+        const from = home();
+        const { name } = cluster.host(++at % 3);
         await tool('sync');
         ours.push(
           await timed(from, home(), () => ok(first, `vm migrate db --live --to ${name} --bandwidth ${limit}M --wait`)),
         );
       }
       const of = (all: readonly Times[], what: keyof Times) => median(all.map((one) => one[what]));
-      const [longerMs, ratio] = [
-        of(ours, 'pauseMs') - of(theirs, 'pauseMs'),
-        of(theirs, 'wholeMs') / of(ours, 'wholeMs'),
-      ];
+      const longerMs = of(ours, 'pauseMs') - of(theirs, 'pauseMs');
+      const ratio = of(theirs, 'wholeMs') / of(ours, 'wholeMs');
       figures.push(
         { name: `transfer, ${how}`, value: round(of(ours, 'wholeMs') / 1000), unit: 's' },
         { name: `speed relative to direct QEMUs, ${how}`, value: round(ratio, 2), unit: '', aim: '0.8 or more' },

@@ -31,14 +31,17 @@ function cpuMs(): number {
 }
 
 async function longestTurnMs(work: () => Promise<unknown>): Promise<number> {
-  let [isDone, longest, last] = [false, 0, cpuMs()];
+  let isDone = false;
+  let longest = 0;
+  let last = cpuMs();
   const done = work().finally(() => {
     isDone = true;
   });
   while (!isDone) {
     await nextTurn();
     const now = cpuMs();
-    [longest, last] = [Math.max(longest, now - last), now];
+    longest = Math.max(longest, now - last);
+    last = now;
   }
   await done;
   return longest;
@@ -50,7 +53,8 @@ async function measure(
   work: () => Promise<unknown>,
   before: () => Promise<unknown>,
 ): Promise<[Figure, ...Figure[]]> {
-  const [totals, turns]: [number[], number[]] = [[], []];
+  const totals: number[] = [];
+  const turns: number[] = [];
   for (let number = -5; number < ROUNDS; number++) {
     await before();
     const began = cpuMs();
@@ -77,7 +81,10 @@ function peerOf(text: string): Registry {
       return { value, labels: Object.fromEntries([...series.matchAll(/(\w+)="(.*?)"/g)].map((one) => one.slice(1))) };
     });
     new Gauge({
-      ...{ name, help: name, labelNames: Object.keys(rows[0]?.labels), registers: [registry] },
+      name,
+      help: name,
+      labelNames: Object.keys(rows[0]?.labels),
+      registers: [registry],
       collect() {
         this.reset();
         for (const { labels, value } of rows) this.set(labels, value);

@@ -23,7 +23,8 @@ export async function benchNames(): Promise<Figure[]> {
     };
     await ctl('network create lan --ipv4 10.7.0.0/24 --vxlan auto');
     await known('n1');
-    const [commandMs, nameMs]: [number[], number[]] = [[], []];
+    const commandMs: number[] = [];
+    const nameMs: number[] = [];
     for (let number = 0; number < ROUNDS; number++) {
       const began = performance.now();
       // A name does not wait for its guest.

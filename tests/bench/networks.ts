@@ -26,8 +26,15 @@ const MTU = 1_430;
 const LOOK_MS = 10_000;
 
 const LAN: HostNetwork = {
-  ...{ name: 'lan', createdIndex: 1, carrier: { kind: 'vxlan', id: 42 } as const, mtu: MTU, dns: [] },
-  ...{ subnets: ['10.7.0.0/24'], own: [], gateways: ['10.7.0.1/24'], guests: [] },
+  name: 'lan',
+  createdIndex: 1,
+  carrier: { kind: 'vxlan', id: 42 } as const,
+  mtu: MTU,
+  dns: [],
+  subnets: ['10.7.0.0/24'],
+  own: [],
+  gateways: ['10.7.0.1/24'],
+  guests: [],
 };
 
 /** Megabits per second from one guest to another. */
@@ -77,7 +84,10 @@ async function stopAll(): Promise<void> {
 
 /** Speed of n3x' links, and of the same made by hand. */
 async function speeds(): Promise<Figure[]> {
-  const [one, two, three, four] = [await started(1), await started(2), await started(3), await started(4)];
+  const one = await started(1);
+  const two = await started(2);
+  const three = await started(3);
+  const four = await started(4);
   const pairs = [];
   for (const [here, there] of [
     [one, two],
@@ -94,8 +104,11 @@ async function speeds(): Promise<Figure[]> {
   const [ours, theirs] = pairs;
   if (ours === undefined || theirs === undefined) throw new Error('there are no guests');
   const of = (host: TestHost, peer: TestHost, guests: readonly TestGuest[]): HostNetworks => ({
-    ...{ networks: [{ ...LAN, guests: guests.map(({ link }) => link) }], local: host.address, peers: [peer.address] },
-    ...{ ports: [], names: [] },
+    networks: [{ ...LAN, guests: guests.map(({ link }) => link) }],
+    local: host.address,
+    peers: [peer.address],
+    ports: [],
+    names: [],
   });
   one.keep(of(one, two, ours.slice(0, 2)));
   two.keep(of(two, one, ours.slice(2)));
@@ -136,21 +149,23 @@ async function scale(): Promise<Figure[]> {
   const host = await started(1);
   const allowed = (network: number) =>
     Array.from({ length: RULES / NETWORKS }, (_, rule) => ({
-      ...{ from: [`10.${network}.0.${rule + 10}`], to: [`10.${network}.0.${rule + 30}`] },
+      from: [`10.${network}.0.${rule + 10}`],
+      to: [`10.${network}.0.${rule + 30}`],
       ports: [{ protocol: 'tcp', first: 80 + rule, last: 80 + rule } as const],
     }));
   const networks = Array.from({ length: NETWORKS }, (_, at): HostNetwork => {
     const number = at + 1;
     return {
-      ...{
-        name: `net${number}`,
-        createdIndex: number,
-        carrier: { kind: 'vxlan', id: number } as const,
-        mtu: MTU,
-        dns: [],
-        guests: [],
-      },
-      ...{ subnets: [`10.${number}.0.0/24`], own: [], gateways: [`10.${number}.0.1/24`], allowed: allowed(number) },
+      name: `net${number}`,
+      createdIndex: number,
+      carrier: { kind: 'vxlan', id: number } as const,
+      mtu: MTU,
+      dns: [],
+      guests: [],
+      subnets: [`10.${number}.0.0/24`],
+      own: [],
+      gateways: [`10.${number}.0.1/24`],
+      allowed: allowed(number),
     };
   });
   const wanted = { networks, local: host.address, peers: ['192.0.2.2'], ports: [], names: [] };

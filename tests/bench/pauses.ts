@@ -20,7 +20,8 @@ export async function eventMs(watch: Qmp, name: string): Promise<number> {
 
 /** Runs the measurement in a loop file. Needs root. */
 export async function benchPauses(): Promise<Figure[]> {
-  const [disk, cluster] = [await loopDisk('ext4', 2_048), await Cluster.create(1)];
+  const disk = await loopDisk('ext4', 2_048);
+  const cluster = await Cluster.create(1);
   let watch: Qmp | undefined;
   try {
     const host = cluster.host(0);

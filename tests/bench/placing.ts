@@ -116,7 +116,9 @@ export async function benchPlacing(): Promise<Figure[]> {
     const follower = cluster.hosts.find((host) => host !== leader) ?? leader;
     const sockets = cluster.hosts.map(({ socket }) => socket);
     await prepareN3x(leader.socket);
-    const [writes, created, placed]: [number[], number[], number[]] = [[], [], []];
+    const writes: number[] = [];
+    const created: number[] = [];
+    const placed: number[] = [];
     for (let i = 0; i < ROUNDS; i++) {
       const adapter = n3xAdapter(sockets);
       writes.push(await send(VMS, (number) => adapter.put(number, `w${i}-${number}`)));

@@ -25,11 +25,13 @@ async function change(image: string, bytes: number, pieceBytes: number): Promise
 async function measure(path: string, mib: number): Promise<Figure[]> {
   const store = storeIn(join(path, 'source'));
   const image = await fillVolume(store, mib);
-  const [theirs, ours] = [new SnapshotStore(store), new SnapshotStore(storeIn(join(path, 'target')))];
+  const theirs = new SnapshotStore(store);
+  const ours = new SnapshotStore(storeIn(join(path, 'target')));
   await using pair = await copyPair(join(path, 'source'));
   let last = 0;
   const replicate = async (isForMove = false): Promise<number> => {
-    const [base, id] = [{ snapshot: `s${last}`, uid: VOLUME.uid }, `s${++last}`];
+    const base = { snapshot: `s${last}`, uid: VOLUME.uid };
+    const id = `s${++last}`;
     await theirs.make(id, [VOLUME], async (images) => {
       const from = await store.directory(VOLUME);
       await store.driver(VOLUME.pool).snapshot(images.map(({ directory }) => ({ from, to: directory })));
@@ -44,7 +46,8 @@ async function measure(path: string, mib: number): Promise<Figure[]> {
   const figures: Figure[] = [{ name: `full copy of ${mib} MiB`, value: round(full, 2), unit: 's' }];
   for (const kib of PIECES_KIB) {
     await change(image, mib * MIB, kib * 1_024);
-    const [name, took] = [`1 % changed in pieces of ${kib} KiB`, await replicate()];
+    const name = `1 % changed in pieces of ${kib} KiB`;
+    const took = await replicate();
     figures.push({ name, value: round(took, 2), unit: 's' });
     figures.push({ name: `${name}, times faster`, value: round(full / took), unit: '', aim: '20 or more' });
   }

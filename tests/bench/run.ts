@@ -116,7 +116,8 @@ async function measureAndRecord(part: Part): Promise<Figure[]> {
   const commit = git('rev-parse', '--short=8', 'HEAD');
   const before = await restingLoad();
   if (before > LOAD_MAX) refuse(`the load before ${part} is ${before}, above ${LOAD_MAX}: stop other programs`);
-  const [others, began] = [processes(), performance.now()];
+  const others = processes();
+  const began = performance.now();
   const figures = await measure(part);
   const seconds = Math.ceil((performance.now() - began) / 1_000);
   const load = Math.max(before, foreignLoad(others, processes(), seconds), await restingLoad());

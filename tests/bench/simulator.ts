@@ -38,7 +38,8 @@ interface Run {
 }
 
 function run(seed: number, durationMs: number, onSecond?: (atMs: number) => void): Run {
-  const [profile, workload] = [PROFILES[PROFILE], WORKLOADS[WORKLOAD]];
+  const profile = PROFILES[PROFILE];
+  const workload = WORKLOADS[WORKLOAD];
   if (profile === undefined || workload === undefined) throw new Error(`no ${PROFILE} or ${WORKLOAD}`);
   const cpu = process.cpuUsage();
   const start = performance.now();

@@ -18,7 +18,8 @@ const BOOT_MS = 300_000;
 async function byFragments(path: string, type: string, fragments: number): Promise<Figure[]> {
   const driver = storeIn(path).driver('default');
   const folder = await mkdtemp(join(path, 'images-'));
-  const [from, to] = [join(folder, 'volume'), join(folder, 'snapshot')];
+  const from = join(folder, 'volume');
+  const to = join(folder, 'snapshot');
   for (const directory of [from, to]) await mkdir(directory);
   await driver.create(from, fragments * 8_192);
   {
@@ -27,7 +28,8 @@ async function byFragments(path: string, type: string, fragments: number): Promi
     for (let at = 0; at < fragments; at += 1) await file.write(block, 0, block.length, at * 8_192);
     await file.sync();
   }
-  const [ours, theirs]: [number[], number[]] = [[], []];
+  const ours: number[] = [];
+  const theirs: number[] = [];
   const copy = join(to, IMAGE_FILE);
   const timed = async (work: () => Promise<unknown>): Promise<number> => {
     await driver.remove(to);
@@ -50,7 +52,8 @@ async function byFragments(path: string, type: string, fragments: number): Promi
 
 /** The longest time in ms between two answers of a guest's web server while `work` runs. */
 async function longestSilence(port: number, work: Promise<unknown>): Promise<number> {
-  let [isOver, longest] = [false, 0];
+  let isOver = false;
+  let longest = 0;
   const over = work.finally(() => (isOver = true));
   do {
     longest = Math.max(longest, await seconds(async () => (await fetch(`http://127.0.0.1:${port}/`)).text()));
@@ -63,7 +66,8 @@ async function longestSilence(port: number, work: Promise<unknown>): Promise<num
 async function pauses(path: string): Promise<Figure[]> {
   const cluster = await Cluster.create(1);
   try {
-    const [host, port] = [cluster.host(0), await testPort()];
+    const host = cluster.host(0);
+    const port = await testPort();
     await host.configure(`[[pools]]\nname = "default"\npath = "${path}"\nreserve = "1M"\n`);
     await cluster.form();
     const volumes = ['one', 'two'].flatMap((name) => ['--volume', `name=${name},size=64M,mount=/${name}`]);
@@ -71,7 +75,8 @@ async function pauses(path: string): Promise<Figure[]> {
     await host.json(['vm', 'create', 'db', ...guest, ...volumes, '--wait', '--timeout', '300s'], {
       timeoutMs: BOOT_MS,
     });
-    const [without, during]: [number[], number[]] = [[], []];
+    const without: number[] = [];
+    const during: number[] = [];
     for (let turn = 0; turn < ROUNDS; turn += 1) {
       const began = performance.now();
       during.push(await longestSilence(port, host.json(['vm', 'snapshot', 'db', `try-${turn}`, '--all-volumes'])));

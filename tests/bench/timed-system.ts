@@ -5,7 +5,8 @@ import type { ObservedChange, ObservedSystem, SystemAction, SystemPort } from '@
 
 const ACTION_MS = 500;
 const WATCH_MS = 60_000;
-const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
+const OLD = sampleSystem('old');
+const NEW = sampleSystem('new');
 const PASSED = { ok: true, message: '' };
 
 function after(system: ObservedSystem, action: SystemAction): ObservedSystem {

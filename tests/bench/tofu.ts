@@ -8,7 +8,8 @@ import type { Figure } from './figure.ts';
 import { IDLE_PROGRAM, idleProvider } from './idle-provider.ts';
 import { median, round } from './statistics.ts';
 
-const [ROUNDS, VMS] = [3, 100];
+const ROUNDS = 3;
+const VMS = 100;
 /** The bundle itself, as in an installed n3xctl. In a clone, the usual program first looks for newer sources. */
 const BUNDLE = join(import.meta.dirname, '../../packages/cli/dist/n3xctl.mjs');
 

@@ -7,7 +7,9 @@ import type { Figure } from './figure.ts';
 import { processCpuMs } from './process-cpu.ts';
 import { median, round } from './statistics.ts';
 
-const [CLIENTS, WRITES, ROUNDS] = [16, 2000, 5];
+const CLIENTS = 16;
+const WRITES = 2000;
+const ROUNDS = 5;
 /** Two on the host that answers, and three on each host. */
 const SPANS_PER_WRITE = 11;
 
@@ -38,7 +40,8 @@ function residentMib(cluster: Cluster): number {
 
 /** The cost of traces, with a collector that answers and with a silent one. */
 export async function benchTraces(): Promise<Figure[]> {
-  const [working, silent] = [await testCollector(), await testCollector()];
+  const working = await testCollector();
+  const silent = await testCollector();
   silent.answer = () => undefined;
   const sides: { name: string; cluster: Cluster; costs: number[] }[] = [];
   try {

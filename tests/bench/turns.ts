@@ -49,7 +49,8 @@ function pathOf({ path }: Route): string | undefined {
 
 /** The longest wait, in ms, for an answer on `connection` while `work` lasts. */
 async function longestWait(connection: Http1Connection, work: Promise<unknown>): Promise<number> {
-  let [isOver, longestMs] = [false, 0];
+  let isOver = false;
+  let longestMs = 0;
   const over = work.finally(() => {
     isOver = true;
   });

@@ -22,7 +22,8 @@ const REPRODUCIBLE = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner'
 
 const commit = commitArgument();
 const scratch = mkdtempSync(join(tmpdir(), 'n3x-programs-'));
-const [source, out] = [join(scratch, 'source'), join(scratch, 'out')];
+const source = join(scratch, 'source');
+const out = join(scratch, 'out');
 
 /** Licences of the packages with a module in the bundle. */
 function licences(modules: readonly string[]): string {
@@ -48,9 +49,18 @@ try {
     entryPoints: { n3xd: 'packages/agent/src/main.ts', n3xctl: 'packages/cli/src/main.ts' },
     outdir: out,
     outExtension: { '.js': '.mjs' },
-    ...{ bundle: true, splitting: true, platform: 'node', format: 'esm', target: 'node24' },
-    ...{ external: EXTERNAL, banner: { js: BANNER }, minify: true, keepNames: true, legalComments: 'none' },
-    ...{ metafile: true, logLevel: 'warning' },
+    bundle: true,
+    splitting: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node24',
+    external: EXTERNAL,
+    banner: { js: BANNER },
+    minify: true,
+    keepNames: true,
+    legalComments: 'none',
+    metafile: true,
+    logLevel: 'warning',
   });
   // Modules look for their scripts and Nix files in their own folder.
   for (const script of globSync('packages/{agent,cli}/src/**/*.{sh,nix}', { cwd: source })) {

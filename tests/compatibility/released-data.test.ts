@@ -16,7 +16,8 @@ const BOOT_MS = 150_000;
 
 const cluster = await Cluster.create(2);
 t.teardown(() => cluster.destroy());
-const [host, bare] = [cluster.host(0), cluster.host(1)];
+const host = cluster.host(0);
+const bare = cluster.host(1);
 
 async function names(asked: Host, kind: string): Promise<string[]> {
   const items = await asked.items<{ name: string }>([kind, 'list']);

@@ -33,13 +33,15 @@ async function leaderOf(t: Test, release: Release) {
   const cluster = await Cluster.create(2);
   t.teardown(() => cluster.destroy());
   const { n3xd } = await ReleasedBuild.unpack(release, cluster.directory);
-  const [first, second] = [cluster.host(0), cluster.host(1)];
+  const first = cluster.host(0);
+  const second = cluster.host(1);
   for (const host of cluster.hosts) host.program = n3xd;
   await Promise.all([first.start(), second.start()]);
   await first.json(['cluster', 'init']);
   await second.json(['cluster', 'join', await first.token()]);
   await first.kill('SIGKILL');
-  const [identity, { peerId, clusterId }] = [await identityOf(first), await identityOf(second)];
+  const identity = await identityOf(first);
+  const { peerId, clusterId } = await identityOf(second);
   const leader = await loopbackMember(1, {
     clusterId,
     node: { identity, listen: [`/ip4/127.0.0.1/tcp/${first.port}`] },
@@ -69,7 +71,8 @@ for (const release of ['66b8f75', 'b6bebde5'] as const) {
     /** Delivers only the newest message of the sender, so the one before it is lost. */
     const deliver = async (nowMs: number) => {
       sender.tick(nowMs);
-      const [chunk, count] = [sent.at(-1), acks().length];
+      const chunk = sent.at(-1);
+      const count = acks().length;
       stream.send(encodeFrames([PONG, PONG]));
       if (chunk !== undefined) leader.transport.send(2, chunk);
       await until('it has answered', () => acks().length > count || stream.status !== 'open');

@@ -9,7 +9,8 @@ export async function storedHosts(t: Test, build: string, clusterId: string) {
   const file = (name: string) => join(import.meta.dirname, build, name);
   const cluster = await Cluster.create(2);
   t.teardown(() => cluster.destroy());
-  const [old, bare] = [cluster.host(0), cluster.host(1)];
+  const old = cluster.host(0);
+  const bare = cluster.host(1);
   execFileSync('tar', ['-xzf', file('host.tgz'), '-C', old.directory]);
   const restore = (...flags: string[]) =>
     n3xd(['restore', file('backup.n3x'), '--config', bare.config, '--yes', '--cluster-id', clusterId, ...flags]);

@@ -10,7 +10,8 @@ const BOOT_MS = 150_000;
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2] = [cluster.host(0), cluster.host(1)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
 const ref = await cluster.helloFlake();
 const flake = `${ref}#hello`;
 

@@ -7,7 +7,8 @@ import { Cluster } from './cluster.ts';
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2] = [cluster.host(0), cluster.host(1)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
 const cwd = cluster.directory;
 const ctl = (line: string, host = n1) => runCli(['--socket', host.socket, ...line.split(' ')], { cwd });
 const write = (name: string, text: string | Buffer) => writeFile(join(cwd, name), text);

@@ -11,7 +11,9 @@ import t from 'tap';
 import { Cluster, type Host, n3xd, run, until } from './cluster.ts';
 
 const cluster = await Cluster.create(3);
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 const disk = join(n2.dataDirectory, 'audit');
 await mkdir(disk, { recursive: true });
 const mounted = await run('mount', ['-t', 'tmpfs', '-o', 'size=2m,mode=700', 'none', disk]);
@@ -76,7 +78,8 @@ function verify(): Promise<{ code: number; stdout: string }> {
 await t.test('a change, a refusal and a backup have one line each, also when retried or forwarded', async (t) => {
   for (const host of cluster.hosts) await host.configure('[raft]\nsnapshot_entries = 100\nkeep_entries = 60');
   await cluster.form();
-  const [admin, viewer] = [await createKey('admin'), await createKey('viewer')];
+  const admin = await createKey('admin');
+  const viewer = await createKey('viewer');
   for (const host of [n2, n3]) await create(host, 'shop', admin.headers);
   await send(n3, 'DELETE /v1/projects/shop', viewer.headers);
   await send(n1, 'DELETE /v1/projects/none', admin.headers);
@@ -127,7 +130,8 @@ await t.test('an owner reads the lines of the project from all hosts, and nothin
   await createVm('team.former', rival.headers);
   await n1.ok(['project', 'delete', 'team']);
   await n1.ok(['project', 'create', 'team']);
-  const [owner, member] = [await createKey('owner', 'team'), await createKey('member', 'team')];
+  const owner = await createKey('owner', 'team');
+  const member = await createKey('member', 'team');
   await createVm('team.web', member.headers);
   await createVm('rival.web', rival.headers);
   await send(n3, 'DELETE /v1/vms/team.web', rival.headers);

@@ -5,17 +5,21 @@ import t from 'tap';
 import { consoleOf, ctl, flipByte, GUEST_FLAGS, items, keyFile, ok, packsOf, SLOW_MS } from './backup-tools.ts';
 import { Cluster, until } from './cluster.ts';
 
-const [old, fresh] = [await Cluster.create(1), await Cluster.create(1)];
+const old = await Cluster.create(1);
+const fresh = await Cluster.create(1);
 t.teardown(() => Promise.all([old.destroy(), fresh.destroy()]));
 await Promise.all([old.form(), fresh.form()]);
-const [first, second] = [old.host(0), fresh.host(0)];
+const first = old.host(0);
+const second = fresh.host(0);
 const key = await keyFile(fresh.directory);
-const [repository, file] = [join(fresh.directory, 'repository'), join(fresh.directory, 'db.tar')];
+const repository = join(fresh.directory, 'repository');
+const file = join(fresh.directory, 'db.tar');
 const target = `backup target create vault ${repository} --key-file ${key}`;
 
 const onlyVm = (name: string): Promise<unknown> =>
   until(`only ${name} is left`, SLOW_MS, async () => {
-    const [vms, volumes] = [await items(second, 'vm list'), await items(second, 'volume list')];
+    const vms = await items(second, 'vm list');
+    const volumes = await items(second, 'volume list');
     return vms.length === 1 && volumes.length === 1 && vms[0]?.['name'] === name;
   });
 

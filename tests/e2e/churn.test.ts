@@ -7,7 +7,8 @@ import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
 /** What has to have happened before it ends: this many acknowledged operations, through this many kills. */
-const [OPERATIONS, KILLS] = [200, 5];
+const OPERATIONS = 200;
+const KILLS = 5;
 const SEED = Number(process.env['N3X_SEED'] ?? 1);
 /** Exit codes that a request may fail with when hosts come and go: no quorum, timed out, cannot reach n3xd. */
 const EXPECTED_FAILURES = new Set([5, 6, 8]);

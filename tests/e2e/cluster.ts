@@ -224,10 +224,15 @@ format = "json"
 
   /** Runs n3xctl within this process, for frequent calls on a busy machine. */
   async call(args: readonly string[], options: { timeoutMs?: number } = {}): Promise<Run> {
-    const [stdout, stderr] = [new PassThrough(), new PassThrough()];
+    const stdout = new PassThrough();
+    const stderr = new PassThrough();
     const said = Promise.all([text(stdout), text(stderr)]);
     const code = await runCli(['--socket', this.socket, ...args], {
-      ...{ stdout, stderr, stdin: new PassThrough(), env: process.env, cwd: process.cwd() },
+      stdout,
+      stderr,
+      stdin: new PassThrough(),
+      env: process.env,
+      cwd: process.cwd(),
       startedAtMs: performance.now(),
       interrupted: AbortSignal.timeout(options.timeoutMs ?? 60_000),
     });

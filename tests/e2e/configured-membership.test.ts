@@ -7,7 +7,9 @@ import { Cluster, type Host, until } from './cluster.ts';
 const WAIT_MS = 90_000;
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 const others = JSON.stringify([n1, n2, n3].map(({ port }) => `/ip4/127.0.0.1/tcp/${port}`));
 const tokenFile = (host: Host) => join(host.directory, 'token');
 

@@ -14,7 +14,8 @@ const WAIT_MS = 150_000;
 t.setTimeout(600_000);
 const cluster = await Cluster.create(0);
 t.teardown(() => cluster.destroy());
-const [first, second] = [await cluster.add('aldebaran'), await cluster.add('betelgeuse')];
+const first = await cluster.add('aldebaran');
+const second = await cluster.add('betelgeuse');
 const file = (name: string) => join(cluster.directory, name);
 const ctl = <T>(line: string, ...more: string[]) =>
   first.json<T>([...line.split(' '), ...more], { timeoutMs: WAIT_MS });
@@ -92,7 +93,9 @@ await t.test('before a join, doctor says whether a token would work, and leaves 
   const token = plant('join token', (await ctl<{ token: string }>('token create')).token);
   const namesake = await cluster.add(first.name);
   t.match(await doctor(namesake, ['--token', token], 'host-name', 'socket'), {
-    ...{ code: '1', socket: /^bad: n3xd does not run/, 'host-name': /^bad: the cluster has a host aldebaran already/ },
+    code: '1',
+    socket: /^bad: n3xd does not run/,
+    'host-name': /^bad: the cluster has a host aldebaran already/,
   });
   await t.rejects(stat(namesake.dataDirectory), 'doctor creates nothing');
   const revoked = await ctl<{ token: string; id: string }>('token create');

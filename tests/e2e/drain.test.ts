@@ -13,7 +13,9 @@ const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
 for (const host of cluster.hosts) await host.configure('[capacity]\nvcpu = 8\nmemory = "2G"\n');
 await cluster.form();
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 
 const create = (name: string, ...flags: string[]): string[] => [
   'vm',

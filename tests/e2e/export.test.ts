@@ -13,8 +13,10 @@ await t.test('an export, applied to an empty cluster, gives the same export', as
   const server = createServer((_, response) => response.end(Buffer.alloc(1_048_576, 1))).listen(0, '127.0.0.1');
   t.teardown(() => Promise.all([first.destroy(), second.destroy(), server.close()]));
   await once(server, 'listening');
-  const [one, two] = [first.host(0), second.host(0)];
-  const [repository, file] = [join(one.directory, 'repository'), join(one.directory, 'cluster.yaml')];
+  const one = first.host(0);
+  const two = second.host(0);
+  const repository = join(one.directory, 'repository');
+  const file = join(one.directory, 'cluster.yaml');
   const key = await keyFile(one.directory);
   for (const line of [
     `image create disk http://127.0.0.1:${Object(server.address()).port}/disk --raw`,

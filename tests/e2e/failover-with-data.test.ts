@@ -19,7 +19,8 @@ t.teardown(async () => {
   await cluster.destroy();
   for (const disk of disks.values()) await disk.remove();
 });
-const [n1, n2] = [cluster.host(0), cluster.host(1)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
 
 function ctl(line: string, host = n2): Promise<string> {
   return outputOf(`n3xctl ${line}`, host.call(line.split(' '), { timeoutMs: PATIENCE_MS }));

@@ -8,7 +8,9 @@ const MOVED_MS = 120_000;
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 
 /** Waits until the VM runs on one of the hosts; answers its pid. */
 function runningOn(name: string, hosts: readonly Host[]): Promise<number> {
@@ -39,7 +41,8 @@ await t.test('the daemon of a host is killed and not started again', async (t) =
   await n1.json(['host', 'cordon', 'n2']);
   await create('web');
   await create('db', '--failover', 'stay');
-  const [web, db] = [await runningOn('web', [n3]), await runningOn('db', [n3])];
+  const web = await runningOn('web', [n3]);
+  const db = await runningOn('db', [n3]);
   t.match((await n1.ctl(['vm', 'show', 'web'])).stdout, /Failover: +restart elsewhere\n/);
   t.match((await n1.ctl(['vm', 'show', 'db'])).stdout, /Failover: +stay: it waits for its host\n/);
   await n1.json(['host', 'uncordon', 'n1']);

@@ -5,7 +5,8 @@ import { testPort } from '@n3x/agent/transport/test-port';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 
-const [ONE, TWO] = ['c988d2509fdf5cdcbed39037c56406fb', '0b1a52c5e1b44b6f9d5f6b3b3f0f7a11'];
+const ONE = 'c988d2509fdf5cdcbed39037c56406fb';
+const TWO = '0b1a52c5e1b44b6f9d5f6b3b3f0f7a11';
 
 /** What Zincati reads of an answer: the status, and the reason of a refusal. */
 interface Answer {
@@ -38,7 +39,9 @@ t.test('one machine reboots at a time, whichever host it asks', { timeout: 400_0
   const cluster = await Cluster.create(3);
   t.teardown(() => cluster.destroy());
   const ports = [await testPort(), await testPort()] as const;
-  const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+  const n1 = cluster.host(0);
+  const n2 = cluster.host(1);
+  const n3 = cluster.host(2);
   await n1.configure(`[fleetlock]\nlisten = "127.0.0.1:${ports[0]}"\n`);
   await n2.configure(`[fleetlock]\nlisten = "127.0.0.1:${ports[1]}"\n`);
   await n1.start();

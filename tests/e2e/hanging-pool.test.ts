@@ -7,10 +7,8 @@ import { Cluster, until } from './cluster.ts';
 
 const WAIT_MS = 120_000;
 /** More snapshots than n3xd has threads for files. */
-const [VOLUMES, SNAPSHOTS] = [
-  ['a', 'b', 'c', 'd', 'e', 'f'],
-  ['one', 'two', 'three'],
-];
+const VOLUMES = ['a', 'b', 'c', 'd', 'e', 'f'];
+const SNAPSHOTS = ['one', 'two', 'three'];
 
 const disk = await loopDisk('xfs');
 const cluster = await Cluster.create(1);

@@ -12,7 +12,9 @@ const WAIT_MS = 120_000;
 
 const cluster = await Cluster.formed(1);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), await cluster.add('n2'), await cluster.add('n3')];
+const n1 = cluster.host(0);
+const n2 = await cluster.add('n2');
+const n3 = await cluster.add('n3');
 
 async function createKey(on: Host, name: string): Promise<void> {
   const body = { name, secretHash: randomBytes(32).toString('hex'), grant: { role: 'viewer' } };

@@ -21,9 +21,11 @@ const browser = await launch();
 t.teardown(() => browser.close());
 const cluster = await Cluster.create(2);
 t.teardown(() => cluster.destroy());
-const [n1, n2] = [cluster.host(0), cluster.host(1)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
 const ports = [await testPort(), await testPort()] as const;
-const [one, two] = [`https://127.0.0.1:${ports[0]}`, `https://127.0.0.1:${ports[1]}`];
+const one = `https://127.0.0.1:${ports[0]}`;
+const two = `https://127.0.0.1:${ports[1]}`;
 const errors: string[] = [];
 
 const ctl = <T>(line: string) => n1.json<T>(line.split(' '));
@@ -47,7 +49,8 @@ async function logIn(page: Page, url: string): Promise<void> {
   await press(page, 'Log in');
 }
 
-const [phone, other] = [await newPhone(), await newPhone()];
+const phone = await newPhone();
+const other = await newPhone();
 
 await t.test('wrong input makes no link', async (t) => {
   await cluster.form();
@@ -81,7 +84,8 @@ await t.test('a link survives a preview, and works once in the cluster', async (
   t.equal(phone.url(), `${one}/`);
   await logIn(other, stdout.replace(one, two));
   await sees(other, 'This link was used already');
-  const [brief, revoked] = [await link('ann --ttl 1s'), await link('ann')];
+  const brief = await link('ann --ttl 1s');
+  const revoked = await link('ann');
   await ctl(`key revoke ${revoked.url}`);
   await until('it expires', PATIENCE_MS, async () => Date.now() > brief.key.expiresAtMs);
   for (const [url, text] of [
@@ -115,7 +119,8 @@ await t.test('a page on another port of the address gets nothing', async (t) => 
 await t.test('an upload goes through both servers, and on to another host', async (t) => {
   const local = await visit(browser, n1.socket);
   t.teardown(local.close);
-  const [pieces, pattern] = [8, 'an image with some text'];
+  const pieces = 8;
+  const pattern = 'an image with some text';
   const piece = Buffer.alloc(2 ** 20, pattern);
   piece.fill(0, 0, 65_536).write('\x01CD001\x01', 32_768);
   const sha256 = createHash('sha256')

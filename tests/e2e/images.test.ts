@@ -47,7 +47,8 @@ t.teardown(async () => {
   server.close().closeAllConnections();
   await cluster.destroy();
 });
-const [one, two] = [cluster.host(0), cluster.host(1)];
+const one = cluster.host(0);
+const two = cluster.host(1);
 one.api = `listen = ["127.0.0.1:${await testPort()}"]`;
 await one.configure();
 await cluster.form();
@@ -86,7 +87,8 @@ t.test('one host downloads and resumes, and the other gets the image without its
 });
 
 t.test('an upload reaches another host, and volumes begin as their images', async (t) => {
-  const [variables, file] = [randomBytes(528 * 1024 + 1), join(one.directory, 'variables')];
+  const variables = randomBytes(528 * 1024 + 1);
+  const file = join(one.directory, 'variables');
   await writeFile(file, variables);
   t.match(await add('vars', file, '--raw', '--host', two.name), { content: { sha256: sha256(variables) } });
   const root = { name: 'root', sizeMib: 16, image: 'base' };
@@ -105,7 +107,8 @@ t.test('an upload reaches another host, and volumes begin as their images', asyn
 });
 
 t.test('uploads work over TLS and ssh, and a member needs an approval for a URL', async (t) => {
-  const [file, bytes] = [join(cluster.directory, 'random'), randomBytes(5 * MIB)];
+  const file = join(cluster.directory, 'random');
+  const bytes = randomBytes(5 * MIB);
   await writeFile(file, bytes);
   const env = { PATH: localSsh(cluster.directory).path, HOME: cluster.directory };
   const remote = (
@@ -114,7 +117,8 @@ t.test('uploads work over TLS and ssh, and a member needs an approval for a URL'
     stdin = new PassThrough(),
     interrupted = new AbortController().signal,
   ) => startCli(args, { env: { ...env, ...where }, stdin, interrupted, cwd: cluster.directory }).result;
-  const [tls, ssh] = [{ N3X_CONTEXT: 'lab' }, { N3X_URL: `ssh://n1${one.socket}` }];
+  const tls = { N3X_CONTEXT: 'lab' };
+  const ssh = { N3X_URL: `ssh://n1${one.socket}` };
   const invitation = await one.ok(['user', 'invite', 'dev', '--role', 'member', '--project', 'default']);
   t.match(await remote(tls, ['login', '-', '--name', 'lab'], new PassThrough().end(invitation)), { code: 0 });
   for (const where of [tls, ssh]) {
@@ -123,7 +127,8 @@ t.test('uploads work over TLS and ssh, and a member needs an approval for a URL'
     await one.json(['image', 'delete', 'sent']);
   }
   t.match((await remote(tls, ['image', 'add', 'bad', `${SERVER}/whole`])).stderr, /an admin approves its URL/);
-  const [stdin, stop] = [new PassThrough(), new AbortController()];
+  const stdin = new PassThrough();
+  const stop = new AbortController();
   const endless = remote(tls, ['image', 'add', 'endless', '-'], stdin, stop.signal);
   stdin.write(bytes);
   await until('the upload runs', WAIT_MS, async () => (await show('endless')).hosts[0]?.progress?.step === 'uploading');
@@ -147,7 +152,8 @@ t.test('a copy that was damaged on its disk is not passed on', async (t) => {
 });
 
 t.test('wrong input gets one line, and leaves no file', async (t) => {
-  const [file, other] = [join(one.directory, 'variables'), '0'.repeat(64)];
+  const file = join(one.directory, 'variables');
+  const other = '0'.repeat(64);
   const made = (name: string) => join(cluster.directory, name);
   const scripts = [
     `truncate -s 1M marker; ${NAMING.backing[0]}`,

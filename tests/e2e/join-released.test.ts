@@ -5,7 +5,8 @@ import { ReleasedBuild } from './released.ts';
 
 const cluster = await Cluster.create(2);
 t.teardown(() => cluster.destroy());
-const [old, fresh] = [cluster.host(0), cluster.host(1)];
+const old = cluster.host(0);
+const fresh = cluster.host(1);
 old.program = (await ReleasedBuild.unpack('66b8f75', cluster.directory)).n3xd;
 
 await t.test('the released build accepts what this one says about its host', async (t) => {

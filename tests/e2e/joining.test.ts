@@ -12,7 +12,9 @@ import { Cluster, type Host, until } from './cluster.ts';
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 
 const initialised = async (host: Host): Promise<boolean> =>
   (await host.ctl(['cluster', 'status', '--stale'])).code === 0;
@@ -80,7 +82,8 @@ await t.test('the host that made the token is down, another named one is up', as
 });
 
 await t.test('a join that is interrupted on either side leaves nothing half done and can be repeated', async (t) => {
-  const [n6, n7] = [await cluster.add('n6'), await cluster.add('n7')];
+  const n6 = await cluster.add('n6');
+  const n7 = await cluster.add('n7');
   await Promise.all([n6.start(), n7.start()]);
   // The token is n2's, so n2 is asked first; the one who is killed goes as soon as n2 has let the other in.
   for (const [host, victim] of [

@@ -34,7 +34,10 @@ async function inside(t: Test): Promise<void> {
       networks.push(network);
       await hostOn(cluster, network, `n${number}`, 'discovery = false', number === 4 ? 'agent' : 'server');
     }
-    const [one, two, three, four] = [cluster.host(0), cluster.host(1), cluster.host(2), cluster.host(3)];
+    const one = cluster.host(0);
+    const two = cluster.host(1);
+    const three = cluster.host(2);
+    const four = cluster.host(3);
     const move = (n: number, from: string, to: string) =>
       networks[n - 1]?.readdress('eth0', [`${from}/24`], [`${to}/24`]);
 
@@ -62,10 +65,13 @@ async function inside(t: Test): Promise<void> {
     async (t) => {
       const cluster = await Cluster.create(0);
       t.teardown(() => cluster.destroy());
-      const [one, two, late] = [await HostNetwork.create(t), await HostNetwork.create(t), await HostNetwork.create(t)];
+      const one = await HostNetwork.create(t);
+      const two = await HostNetwork.create(t);
+      const late = await HostNetwork.create(t);
       await one.plug('lan', 'eth0', ['192.0.2.1/24']);
       await two.plug('lan', 'eth0', ['192.0.2.2/24']);
-      const [a, b] = [await hostOn(cluster, one, 'n1'), await hostOn(cluster, two, 'n2')];
+      const a = await hostOn(cluster, one, 'n1');
+      const b = await hostOn(cluster, two, 'n2');
       await a.json(['cluster', 'init']);
       await b.json(['cluster', 'join', await a.token()]);
       await allAt(b, ['192.0.2.1', '192.0.2.2']);
@@ -86,12 +92,14 @@ async function inside(t: Test): Promise<void> {
   await t.test('hosts with IPv6 alone, and one with an interface that the other does not reach', async (t) => {
     const cluster = await Cluster.create(0);
     t.teardown(() => cluster.destroy());
-    const [both, single] = [await HostNetwork.create(t), await HostNetwork.create(t)];
+    const both = await HostNetwork.create(t);
+    const single = await HostNetwork.create(t);
     await both.plug('office', 'eth0', ['2001:db8:1::1/64', '10.1.0.1/24']);
     await both.ip('route', 'add', 'default', 'via', '10.1.0.254');
     await both.plug('lan', 'eth1', ['2001:db8:2::1/64']);
     await single.plug('lan', 'eth0', ['2001:db8:2::2/64']);
-    const [a, b] = [await hostOn(cluster, both, 'n1'), await hostOn(cluster, single, 'n2')];
+    const a = await hostOn(cluster, both, 'n1');
+    const b = await hostOn(cluster, single, 'n2');
     await a.json(['cluster', 'init']);
     await b.json(['cluster', 'join', await a.token()]);
     await until('both are reached', FOUND_MS, async () => (await b.hosts()).every(({ reachable }) => reachable));

@@ -9,7 +9,9 @@ const WAIT_MS = 120_000;
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, late] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const late = cluster.host(2);
 const released = await ReleasedBuild.unpack('b6bebde5', cluster.directory);
 for (const host of cluster.hosts) {
   host.program = released.n3xd;

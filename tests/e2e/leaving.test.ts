@@ -6,7 +6,9 @@ import { Cluster, type Host, until } from './cluster.ts';
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 
 const membership = async (asked: Host, name: string): Promise<string | undefined> =>
   (await asked.hosts()).find((host) => host.name === name)?.membership;

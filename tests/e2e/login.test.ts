@@ -22,7 +22,8 @@ process.env['XDG_STATE_HOME'] = directory;
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2] = [cluster.host(0), cluster.host(1)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
 const create = ['vm', 'create', 'web', '--memory', '160M', '--ssh-key', `${key}.pub`, '--host', 'n2'];
 const ssh = (...command: string[]) => n1.ctl(['vm', 'ssh', 'web', '-i', key, '--', ...command], PATIENT);
 

@@ -79,7 +79,8 @@ async function createVms(host: Host): Promise<void> {
 
 async function drill(t: Test): Promise<void> {
   await outputOf('ip link', run('ip', ['link', 'set', 'lo', 'up']));
-  const [lost, fresh] = [await Cluster.create(2), await Cluster.create(0)];
+  const lost = await Cluster.create(2);
+  const fresh = await Cluster.create(0);
   const disks = [await loopDisk('xfs', 1024), await loopDisk('xfs', 1024), await loopDisk('ext4')];
   t.teardown(async () => {
     await Promise.all([lost.destroy(), fresh.destroy()]);
@@ -97,7 +98,8 @@ async function drill(t: Test): Promise<void> {
   const spare = await fresh.add('spare', `${machine('1G')}\npools = [${pool('default', 2)}]`);
   const target = `backup target create offsite ${join(fresh.directory, 'repository')} --key-file ${await keyFile(fresh.directory)}`;
 
-  const [n1, n2] = [lost.host(0), lost.host(1)];
+  const n1 = lost.host(0);
+  const n2 = lost.host(1);
   await Promise.all([n1.start(), n2.start()]);
   await ok(n1, 'cluster init');
   await ok(n2, `cluster join ${await n1.token()}`);
@@ -146,7 +148,8 @@ async function drill(t: Test): Promise<void> {
     t.equal(digests.filter((one) => /^[0-9a-f]{32}$/.test(one)).length, FOLDERS[vm]?.length, vm);
     t.same(digests, before[vm]?.digests, `${vm} has its files`);
     for (const [at, count] of counts.entries()) {
-      const [low = Number.NaN, high = Number.NaN] = [before[vm]?.counts[at], after[vm]?.counts[at]];
+      const low = before[vm]?.counts[at] ?? Number.NaN;
+      const high = after[vm]?.counts[at] ?? Number.NaN;
       t.ok(low <= count && count <= high && low < high, `${vm} counted from ${low} to ${high}, and has ${count}`);
     }
   }

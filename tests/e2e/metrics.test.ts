@@ -14,9 +14,11 @@ t.setTimeout(400_000);
 
 const cluster = await Cluster.create(2);
 t.teardown(() => cluster.destroy());
-const [n1, n2] = [cluster.host(0), cluster.host(1)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
 const port = await testPort();
-const [tokenFile, textfile] = [join(cluster.directory, 'token'), join(cluster.directory, 'n3x.prom')];
+const tokenFile = join(cluster.directory, 'token');
+const textfile = join(cluster.directory, 'n3x.prom');
 const LISTEN = `[metrics]\nlisten = "127.0.0.1:${port}"\n`;
 
 /** The status and the body of an answer. */

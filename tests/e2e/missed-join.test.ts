@@ -8,7 +8,9 @@ const WAIT_MS = 120_000;
 await t.test('it is not told that it was removed, and keeps its copy of the cluster', async (t) => {
   const cluster = await Cluster.formed(3);
   t.teardown(() => cluster.destroy());
-  const [n1, n2, behind] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+  const n1 = cluster.host(0);
+  const n2 = cluster.host(1);
+  const behind = cluster.host(2);
   await behind.kill('SIGTERM');
   const added = await cluster.add('n4');
   await added.start();

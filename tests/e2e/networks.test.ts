@@ -31,7 +31,8 @@ async function inside(t: Test): Promise<void> {
   await writeFile('/proc/sys/net/ipv6/conf/all/forwarding', '1');
   const cluster = await Cluster.formed(3);
   t.teardown(() => cluster.destroy());
-  const [one, two] = [cluster.host(0), cluster.host(1)];
+  const one = cluster.host(0);
+  const two = cluster.host(1);
   const subnets = ['--ipv4', '10.77.0.0/29', '--gateway', '10.77.0.1', '--ipv6', 'fd77::/64'];
 
   t.equal((await one.ctl(['network', 'create', 'lan', ...subnets])).stdout, 'network lan: created\n');
@@ -54,7 +55,8 @@ async function inside(t: Test): Promise<void> {
     const [given] = (await two.vm(vm)).allocation.addresses ?? [];
     return { ipv4: given?.ipv4?.address ?? '', ipv6: given?.ipv6?.address ?? '' };
   };
-  const [a, b] = [await addresses('a'), await addresses('b')];
+  const a = await addresses('a');
+  const b = await addresses('b');
   t.same(
     [a, b],
     [
@@ -97,7 +99,9 @@ async function inside(t: Test): Promise<void> {
   const held = await create('g', 'tap,network=lan', '--no-start');
   t.match(held.stderr, /none left in 10\.77\.0\.0\/29, and 2 held after their release/);
   t.match(await two.json<NetworkDetail>(['network', 'show', 'lan']), {
-    ...{ uses: 4, held: 2, free: { ipv4: 0 } },
+    uses: 4,
+    held: 2,
+    free: { ipv4: 0 },
     users: [{ vm: 'b' }, { vm: 'd' }, { vm: 'e' }, { vm: 'f' }],
     releasedAddresses: [
       { address: a.ipv4, held: true },

@@ -38,7 +38,8 @@ const cluster = await Cluster.create(1);
 const nodes: PeerNode[] = [];
 t.teardown(() => Promise.all([cluster.destroy(), ...nodes.map((node) => node.stop())]));
 // No interface has this name, so nothing answers on a real network.
-const [n1, n2] = [cluster.host(0), await cluster.add('n2', '[netboot]\ninterface = "n3x-missing"\n')];
+const n1 = cluster.host(0);
+const n2 = await cluster.add('n2', '[netboot]\ninterface = "n3x-missing"\n');
 await cluster.form();
 const flake = join(cluster.directory, 'infra');
 await mkdir(flake);
@@ -68,7 +69,8 @@ async function machine(key = serverKey) {
   return { node, identity, link, once, report, code: codeOfKey(node.peerId), peerId: node.peerId };
 }
 
-const [real, twin] = [await machine(), await machine()];
+const real = await machine();
+const twin = await machine();
 await Promise.all([real.report(), twin.report()]);
 const beats = setInterval(() => void Promise.allSettled([real.once(), twin.once()]), 3_000).unref();
 t.teardown(() => clearInterval(beats));
@@ -134,7 +136,8 @@ await t.test('only the accepted key gets anything, and only until it is installe
 
   const index = async () => (await n2.json<{ index: number }>(['host', 'list'])).index;
   await until('n1 can read the secret', PATIENCE_MS, async () => (await ctl('secret get key')).code === 0);
-  const [before, answers] = [await index(), new Set<string>()];
+  const before = await index();
+  const answers = new Set<string>();
   for (let sent = 0; sent < 1_000; sent += 1) answers.add(JSON.stringify(await twin.report(wants)));
   t.same([[...answers], await index()], [['{}'], before], '1,000 false reports');
   const closure = async ({ link }: typeof real) =>

@@ -5,7 +5,9 @@ import { Cluster, until } from './cluster.ts';
 t.test('without a quorum', { timeout: 240_000 }, async (t) => {
   const cluster = await Cluster.formed(3);
   t.teardown(() => cluster.destroy());
-  const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+  const n1 = cluster.host(0);
+  const n2 = cluster.host(1);
+  const n3 = cluster.host(2);
   await n1.json(['vm', 'create', 'before', '--vcpu', '1', '--no-start']);
   await n2.kill('SIGKILL');
   await n3.kill('SIGKILL');

@@ -11,7 +11,9 @@ const DOWN_MS = 10_000;
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 
 function runningOn(name: string, hosts: readonly Host[]): Promise<number> {
   return until(`${name} runs on ${hosts.map((host) => host.name).join(' or ')}`, MOVED_MS, async () => {

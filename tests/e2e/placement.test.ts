@@ -7,7 +7,8 @@ import { Cluster, until } from './cluster.ts';
 t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
   const cluster = await Cluster.formed(3);
   t.teardown(() => cluster.destroy());
-  const [one, two] = [cluster.host(0), cluster.host(1)];
+  const one = cluster.host(0);
+  const two = cluster.host(1);
   // Who is where is asked here, not what runs: nobody waits for a guest to boot, or to shut down.
   const guest = ['--memory', '64M', '--ready', 'process', '--stop-timeout', '1s'];
   const create = (name: string, ...flags: string[]) => ['vm', 'create', name, ...guest, ...flags];

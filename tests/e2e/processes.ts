@@ -18,7 +18,8 @@ export async function processOf(pid: number): Promise<ProcessIdentity | undefine
     return undefined;
   }
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  const [state, startTicks] = [fields[0], fields[19]];
+  const state = fields[0];
+  const startTicks = fields[19];
   if (startTicks === undefined || state === 'Z' || state === 'X') return undefined;
   return { pid, startTicks };
 }

@@ -12,7 +12,9 @@ const BOOT_MS = 150_000;
 t.test('projects on three hosts', { timeout: 400_000 }, async (t) => {
   const cluster = await Cluster.formed(3);
   t.teardown(() => cluster.destroy());
-  const [one, two, three] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+  const one = cluster.host(0);
+  const two = cluster.host(1);
+  const three = cluster.host(2);
   const port = await testPort();
   const guest = ['--memory', '128M', '--net', 'user', '--host', 'n3', '--ready-timeout', '150s'];
 

@@ -11,7 +11,9 @@ import { Cluster, type Host, n3xd, until } from './cluster.ts';
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 const directory = cluster.directory;
 
 const named = async (asked: Host, name: string): Promise<HostView | undefined> =>
@@ -90,7 +92,8 @@ await t.test('two of three are gone: the survivor answers stale reads and says w
 let newId = '';
 await t.test('recovery on the survivor that knows most, and on no other', async (t) => {
   await n1.kill('SIGKILL');
-  const [r1, r2] = [join(directory, 'n1.json'), join(directory, 'n2.json')];
+  const r1 = join(directory, 'n1.json');
+  const r2 = join(directory, 'n2.json');
   const shown = await offline(n1, 'recover', 'inspect', '--output', r1);
   t.equal(shown.code, 0, shown.stderr);
   t.match(shown.stdout, /Host +n1 \(id 1\)\n +Cluster +n3x /);

@@ -18,7 +18,9 @@ t.teardown(() => {
   return cluster.destroy();
 });
 const { directory } = cluster;
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 
 /** A machine with its own home. It always names its cluster, so no other n3xd on this machine is asked. */
 function machine(name: string, variables: Record<string, string> = { N3X_CONTEXT: 'lab' }) {
@@ -40,7 +42,9 @@ function machine(name: string, variables: Record<string, string> = { N3X_CONTEXT
 }
 
 const root = machine('root', { N3X_SOCKET: n1.socket });
-const [ops, dev, other] = [machine('ops'), machine('dev'), machine('other')];
+const ops = machine('ops');
+const dev = machine('dev');
+const other = machine('other');
 const endpoints = async () => (await n2.json<Whoami>(['whoami'])).cluster.endpoints;
 
 await t.test('an invitation works once, and a failed attempt does not use it up', async (t) => {

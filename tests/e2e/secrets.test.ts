@@ -17,7 +17,9 @@ const MARK = randomBytes(12).toString('hex');
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 const file = (name: string): string => join(cluster.directory, name);
 const ctl = <T>(line: string, host = n1): Promise<T> => host.json<T>(line.split(' '), { timeoutMs: WAIT_MS });
 const shown = (host = n1) => ctl<SecretView>('secret show pw', host);
@@ -130,7 +132,8 @@ await t.test('a host gets a file, changes its key, and is removed', async (t) =>
 
 await t.test('recover keeps secrets; restore needs the recovery key', async (t) => {
   await Promise.all(cluster.hosts.map((host) => host.kill('SIGTERM')));
-  const [withKey, without] = [await cluster.add('n1'), await cluster.add('n1')];
+  const withKey = await cluster.add('n1');
+  const without = await cluster.add('n1');
   const restore = (host: Host, ...more: string[]) =>
     n3xd(['restore', file(`backup${backups}`), '--config', host.config, ...agreed, ...more]);
   t.match(await restore(withKey, '--recovery-key', file('guest.nix')), { stderr: /nothing was changed/ });

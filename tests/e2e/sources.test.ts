@@ -13,7 +13,8 @@ const GUEST = fileURLToPath(new URL('../../examples/tiny-guest', import.meta.url
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2] = [cluster.host(0), cluster.host(1)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
 const sourceOf = ({ name }: { name: string }) => join(cluster.directory, `source-of-${name}`);
 const change = (host: { name: string }) => appendFile(join(sourceOf(host), 'README.md'), `${sourceOf(host)}\n`);
 for (const host of cluster.hosts) {
@@ -46,7 +47,8 @@ await t.test('hosts with different sources build their first VMs from the same',
 });
 
 await t.test('one command moves the cluster on, and only a rebuild moves a VM', async (t) => {
-  const [before, { status }] = [await shared(), await n1.vm('web')];
+  const before = await shared();
+  const { status } = await n1.vm('web');
   await change(n2);
   const moved = await n2.call(['cluster', 'update-sources']);
   t.match(

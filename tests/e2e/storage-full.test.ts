@@ -10,7 +10,9 @@ import { Cluster, run, until } from './cluster.ts';
 const DISK_MIB = 48;
 
 const cluster = await Cluster.create(3);
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 const disk = n3.dataDirectory;
 await mkdir(disk, { recursive: true });
 const mounted = await run('mount', ['-t', 'tmpfs', '-o', `size=${DISK_MIB}m,mode=700`, 'none', disk]);

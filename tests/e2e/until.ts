@@ -4,7 +4,8 @@
  * Minimum and maximum time in ms between two checks. In between, the pause is as long as a check takes, which leaves
  * time for the awaited work.
  */
-const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [25, 500];
+const PAUSE_MIN_MS = 25;
+const PAUSE_MAX_MS = 500;
 /** The pause is also at least this part of the wait so far. So a long wait needs few checks, and ends only a little late. */
 const PAUSE_PART = 0.1;
 

@@ -21,7 +21,9 @@ type Verbs = (options: VerbsOptions) => Promise<readonly string[]>;
 export async function upgradeFrom(release: Release, verbs: { before?: Verbs; after: Verbs }): Promise<void> {
   const cluster = await Cluster.create(3);
   t.teardown(() => cluster.destroy());
-  const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+  const n1 = cluster.host(0);
+  const n2 = cluster.host(1);
+  const n3 = cluster.host(2);
   const released = await ReleasedBuild.unpack(release, cluster.directory);
   for (const host of cluster.hosts) host.program = released.n3xd;
 

@@ -9,7 +9,8 @@ const BOOT_MS = 150_000;
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [first, second] = [cluster.host(0), cluster.host(1)];
+const first = cluster.host(0);
+const second = cluster.host(1);
 
 const ok = (args: readonly string[]) => first.ok(args, { timeoutMs: BOOT_MS });
 

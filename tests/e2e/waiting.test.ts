@@ -6,7 +6,8 @@ import { Cluster } from './cluster.ts';
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
 await cluster.form();
-const [n1, n3] = [cluster.host(0), cluster.host(2)];
+const n1 = cluster.host(0);
+const n3 = cluster.host(2);
 
 await t.test('work is listed from its start until the wait for it ends', async (t) => {
   const follower = n1.session(['work', '--follow']);

@@ -17,7 +17,8 @@ t.teardown(() => browser.close());
 async function newcomer(t: Test, manner = {}) {
   const cluster = await Cluster.formed(1);
   t.teardown(() => cluster.destroy());
-  const [n1, { directory }] = [cluster.host(0), cluster];
+  const n1 = cluster.host(0);
+  const { directory } = cluster;
   return { n1, directory, me: await person(t, browser, n1.socket, directory, manner) };
 }
 

@@ -51,10 +51,8 @@ await t.test('10,000 VMs: few are drawn, and all can be reached', async (t) => {
   t.equal(await page.getByRole('table').getAttribute('aria-rowcount'), '10001');
   await page.evaluate('document.querySelector(".table").scrollTo(0, 36 * 5000)');
   await row('vm-5000');
-  const [head, first] = [
-    await page.locator('th').first().boundingBox(),
-    await page.locator('[aria-rowindex="5002"]').boundingBox(),
-  ];
+  const head = await page.locator('th').first().boundingBox();
+  const first = await page.locator('[aria-rowindex="5002"]').boundingBox();
   t.equal(first?.y, (head?.y ?? 0) + (head?.height ?? 0), 'the row is where the scroll bar says');
   await page.evaluate('document.querySelector(".table").scrollTo(0, 1e6)');
   await row('vm-9999');

@@ -7,7 +7,9 @@ import { Cluster, GUEST, type Host, n3xd, type Run, until } from './cluster.ts';
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 await Promise.all(cluster.hosts.map((host) => host.start()));
 await n1.json(['cluster', 'init']);
 const usedToken = await n1.token();

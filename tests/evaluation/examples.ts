@@ -61,11 +61,9 @@ function blockItem(name: string, text: string): Item {
   const isFlake = /^\s*(?:\{ )?outputs =/m.test(flake);
   const usesModule = isFlake ? /\bn3x\.nixosModules\b/.test(text) : !GUEST_OPTIONS.test(text) || /\bn3x\./.test(text);
   return {
-    ...{
-      name,
-      text,
-      sources: /nixosModules\.(?:installer|layout-)/.test(text) ? MACHINE_SOURCES : usesModule ? MODULE_SOURCES : [],
-    },
+    name,
+    text,
+    sources: /nixosModules\.(?:installer|layout-)/.test(text) ? MACHINE_SOURCES : usesModule ? MODULE_SOURCES : [],
     run: (nix) => (isFlake ? evaluateFlake(nix, flake) : evaluateModule(nix, text)),
   };
 }

@@ -57,7 +57,9 @@ export function hostItems(): Item[] {
   const common = { sources: MODULE_SOURCES };
   return [
     {
-      ...{ ...common, name: 'host/full/x86_64-linux', text: FULL },
+      ...common,
+      name: 'host/full/x86_64-linux',
+      text: FULL,
       expectedWarnings: [
         {
           pattern: /`boot\.zfs\.forceImportRoot` is using the default value/,
@@ -70,14 +72,18 @@ export function hostItems(): Item[] {
       },
     },
     {
-      ...{ ...common, name: 'host/bare/aarch64-linux', text: BARE },
+      ...common,
+      name: 'host/bare/aarch64-linux',
+      text: BARE,
       run: async (nix) => {
         const user = await evaluateSystem(nix, host(BARE), {}, '[ config.users.users.microvm.group ]');
         deepEqual(user, ['kvm'], 'the runners of microvm.nix need their user');
       },
     },
     {
-      ...{ ...common, name: 'host/firewalld/x86_64-linux', text: FIREWALLD },
+      ...common,
+      name: 'host/firewalld/x86_64-linux',
+      text: FIREWALLD,
       run: async (nix) => {
         const failed = 'map (one: one.message) (lib.filter (one: !one.assertion) config.assertions)';
         const messages = await nix.evaluate(`let inherit (${host(FIREWALLD)}) config; in ${failed}`);

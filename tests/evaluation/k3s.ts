@@ -83,7 +83,9 @@ export function k3sItems(): Item[] {
   );
   const hosts = (['simple', 'vlans', 'bonding-vlans'] as const).map(
     (profile): Item => ({
-      ...{ name: `k3s/host/${profile}`, sources, text: node(profile) },
+      name: `k3s/host/${profile}`,
+      sources,
+      text: node(profile),
       run: async (nix) => {
         const [role, , link] = PROFILES[profile];
         const more = `with config.networking.firewall; [ ${UNIT} interfaces.${link}.allowedUDPPorts allowedTCPPorts config.environment.etc."n3x/hooks/after".text ]`;
@@ -94,7 +96,8 @@ export function k3sItems(): Item[] {
     }),
   );
   const wrong: Item = {
-    ...{ name: 'k3s/host/wrong', sources },
+    name: 'k3s/host/wrong',
+    sources,
     run: async (nix) => {
       const system = host('k3s = { role = "server"; servers = [ "a" "b" ]; };', '{ services.k3s.clusterInit = true; }');
       const failed = await nix.evaluate(

@@ -28,7 +28,9 @@ const microvm = dirname(write('microvm/flake.nix', '{ outputs = _: { }; }'));
 write('nixpkgs/pkgs/top-level/all-packages.nix', '');
 write('microvm/nixos-modules/microvm/default.nix', '');
 const setup: Setup = {
-  ...{ program: 'nix-instantiate', directory, store: new Store(join(directory, 'store')) },
+  program: 'nix-instantiate',
+  directory,
+  store: new Store(join(directory, 'store')),
   flakes: { nixpkgs, microvm, n3x: microvm },
 };
 

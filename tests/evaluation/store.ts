@@ -31,8 +31,12 @@ export function parseDerivation(path: string, text: string): Derivation {
   });
   const [outputs, inputs, sources, , , args, env] = JSON.parse(json) as Fields;
   return {
-    ...{ path, sources, args, inputs: inputs.map(([input]) => input) },
-    ...{ outputs: Object.fromEntries(outputs), env: Object.fromEntries(env) },
+    path,
+    sources,
+    args,
+    inputs: inputs.map(([input]) => input),
+    outputs: Object.fromEntries(outputs),
+    env: Object.fromEntries(env),
   };
 }
 

@@ -104,7 +104,8 @@ const ROUNDS: readonly (readonly Fault[])[] = [
   ],
   [
     {
-      ...{ id: 'clone', status: 'bad' },
+      id: 'clone',
+      status: 'bad',
       cause: `ip address add 10.77.0.33/32 dev lo; cp -a /var/lib/n3x /var/lib/copy
         printf '%s\\n' 'data_dir = "/var/lib/copy"' 'api.socket = "/run/copy/s"' 'microvm.state_dir = "/var/lib/copy/vms"' 'listen.addresses = ["/ip4/10.77.0.33/tcp/7999"]' > /srv/copy.toml
         systemd-run -u copy /opt/n3x/bin/n3xd --config /srv/copy.toml`,

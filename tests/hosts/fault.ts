@@ -163,7 +163,10 @@ export function stageOf(lab: Lab, guests: Guests): Stage<Host, HostFault> {
   async function back(): Promise<string> {
     const lists = lab.hosts.map((host) => async () => (await host.ask<{ items: VmSeen[] }>('/v1/vms')).items);
     const last = await allWell({
-      ...{ vms: guests.names, watch: lab.watch, lists, hostOf: (seen) => seen.host },
+      vms: guests.names,
+      watch: lab.watch,
+      lists,
+      hostOf: (seen) => seen.host,
       cluster: () => lab.whatIsMissing(),
     });
     for (const [vm, digest] of guests.digests) {

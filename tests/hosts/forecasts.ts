@@ -34,7 +34,8 @@ async function round(lab: Lab, victim: Host, witness: Host, tally: Tally, say: S
   const before = await whenAllRun(lab);
   const ask = (...flags: string[]) =>
     witness.json<WhatifAnswer>(['whatif', 'host', victim.name, 'dies', ...flags], { timeoutMs: PATIENCE_MS });
-  const [full, quick] = [await ask(), await ask('--quick')];
+  const full = await ask();
+  const quick = await ask('--quick');
   const { leader } = await witness.ask<{ leader: { name: string } }>('/v1/cluster');
   say(
     `${victim.name}${leader.name === victim.name ? ', the leader,' : ''} dies. ${full.runs} runs say: ${full.summary}`,

@@ -35,7 +35,8 @@ await t.test('a stopped VM whose unit is started by hand is stopped again', asyn
 });
 
 await t.test('a VM whose process is killed starts again, and the other one stays', async (t) => {
-  const [[killed], other] = [lab.watch.running('web-1'), lab.watch.running('web-2')];
+  const [killed] = lab.watch.running('web-1');
+  const other = lab.watch.running('web-2');
   await n1.must(['/usr/bin/systemctl', 'kill', '--signal=SIGKILL', 'microvm@web-1.service']);
   await until('it runs again', WAIT_MS, async () => lab.watch.running('web-1').some(({ pid }) => pid !== killed?.pid));
   t.same(lab.watch.running('web-2'), other);

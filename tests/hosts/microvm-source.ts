@@ -82,7 +82,8 @@ export function differences(
 ): string[] {
   const found: string[] = [];
   for (const name of new Set([...Object.keys(ours), ...Object.keys(theirs)].filter((one) => one.includes('@')))) {
-    const [mine, real] = [settingsOf(ours[name] ?? ''), settingsOf(theirs[name] ?? '')];
+    const mine = settingsOf(ours[name] ?? '');
+    const real = settingsOf(theirs[name] ?? '');
     for (const one of mine) if (!real.includes(one)) found.push(`${name}: only ours has ${one}`);
     for (const one of real) if (!mine.includes(one)) found.push(`${name}: only microvm.nix's has ${one}`);
   }

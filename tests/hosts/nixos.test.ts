@@ -76,8 +76,11 @@ const wanted: Readonly<Record<string, Settings>> = {
       [`to-${i}`, after] as const,
     ]),
   ),
-  ...{ second: {}, web: web(1), hanging: { ...web(2), faults: ['hangs-before'] } },
-  ...{ trial: { kernel: '6.18.1' }, grub: { loader: 'grub' } },
+  second: {},
+  web: web(1),
+  hanging: { ...web(2), faults: ['hangs-before'] },
+  trial: { kernel: '6.18.1' },
+  grub: { loader: 'grub' },
 };
 
 /** Builds all of them in one go. Gives their store paths by their labels. */

@@ -54,7 +54,8 @@ for (const seconds of SECONDS) {
 
 await t.test('a guest that is frozen while it writes leaves its volume alone, and then writes on', async (t) => {
   await createVm(lab, 'log', { bytes: 1, writes: true, args: ['--failover', 'restart'] });
-  const [host, [before]] = [hostOf('log'), lab.watch.running('log')];
+  const host = hostOf('log');
+  const [before] = lab.watch.running('log');
   await until('it writes', WAIT_MS, async () => (await writtenBy(host, 'log')) > 0);
   await host.cable(false);
   await until('it is frozen', WAIT_MS, async () => lab.watch.running('log').length === 0);
@@ -107,7 +108,8 @@ await t.test('the only voter passes its vote on before it powers off', async (t)
   };
   await asked.must(['n3xctl', 'cluster', 'set', 'voters=1']);
   const [name = ''] = await until('one host votes', WAIT_MS, async () => (await voters()).length === 1 && voters());
-  const [voter, others] = [lab.host(name), lab.hosts.filter((host) => host.name !== name)];
+  const voter = lab.host(name);
+  const others = lab.hosts.filter((host) => host.name !== name);
   await voter.powerOff();
   for (const host of others) t.equal((await host.ctl(['cluster', 'set', 'voters=3'])).code, 0, 'there is a quorum');
   await voter.boot();

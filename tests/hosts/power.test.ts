@@ -9,7 +9,8 @@ const BOOT_ID = ['cat', '/proc/sys/kernel/random/boot_id'] as const;
 
 const lab = await Lab.start();
 t.teardown(() => lab.destroy());
-const [n1, n2] = [lab.host('n1'), lab.host('n2')];
+const n1 = lab.host('n1');
+const n2 = lab.host('n2');
 await lab.form();
 
 await t.test('a reboot returns when the host is back', async (t) => {

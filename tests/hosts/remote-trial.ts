@@ -26,7 +26,8 @@ function json(body: object): string[] {
  * of `server`. Returns the time from its request to the end of all streams, and what the user sees afterwards.
  */
 export async function remoteTrial(server: Host, { laptop, place, ca }: Way, name: string) {
-  const [invitation, key] = [newKey(), newKey()];
+  const invitation = newKey();
+  const key = newKey();
   const curl = ['curl', '-sSN', '--noproxy', '*', '--fail-with-body'] as const;
   const asRoot = (verb: string, body: object) =>
     server.must([...curl, '--unix-socket', '/run/n3x/n3xd.sock', `http://n3x/v1/users/${name}/${verb}`, ...json(body)]);

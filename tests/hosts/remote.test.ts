@@ -8,7 +8,8 @@ t.test('a user logs in, works with a VM, and is cut off', async (t) => {
   const configuration = 'api.listen = ["0.0.0.0:7443"]';
   const lab = await Lab.start({ hosts: 2, configuration });
   t.teardown(() => lab.destroy());
-  const [n1, laptop] = [lab.host('n1'), lab.host('n2')];
+  const n1 = lab.host('n1');
+  const laptop = lab.host('n2');
   await n1.answers();
   await n1.must(['n3xctl', 'cluster', 'init']);
   const { facts } = await n1.ask<{ facts: { api: Endpoint } }>('/v1/hosts/n1');

@@ -12,7 +12,8 @@ const lab = await Lab.start({ nixos: true });
 t.teardown(() => lab.destroy());
 await lab.form();
 const rollouts = new Rollouts(lab);
-const [n2, n3] = [lab.host('n2'), lab.host('n3')];
+const n2 = lab.host('n2');
+const n3 = lab.host('n3');
 
 const WEB = '[Service]\nExecStart=/usr/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n';
 

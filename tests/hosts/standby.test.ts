@@ -11,7 +11,8 @@ const ROOT = `/nix/var/nix/gcroots/microvm/.standby/${SLOW_VM}`;
 const lab = await Lab.start({ hosts: 3 });
 t.teardown(() => lab.destroy());
 await lab.form();
-const [n2, n3] = [lab.host('n2'), lab.host('n3')];
+const n2 = lab.host('n2');
+const n3 = lab.host('n3');
 // A busy machine must not end a lease.
 await ctl(n2, ['cluster', 'set', 'lease-ttl=30s']);
 const before = await createSlowVm(lab, 2);

@@ -8,7 +8,8 @@ const lab = await Lab.start({ nixos: true });
 t.teardown(() => lab.destroy());
 await lab.form();
 const rollouts = new Rollouts(lab);
-const [n2, n3] = [lab.host('n2'), lab.host('n3')];
+const n2 = lab.host('n2');
+const n3 = lab.host('n3');
 
 await t.test('a host returns from a kernel that panics', async (t) => {
   await rollouts.mustReturn(t, n2, 'dead', { kernel: '6.18.2', faults: ['no-boot'] });

@@ -9,7 +9,9 @@ t.setTimeout(30 * 60_000);
 const lab = await Lab.start({ hosts: 3 });
 t.teardown(() => lab.destroy());
 await lab.form();
-const [n1, n2, n3] = [lab.host('n1'), lab.host('n2'), lab.host('n3')];
+const n1 = lab.host('n1');
+const n2 = lab.host('n2');
+const n3 = lab.host('n3');
 // A busy machine must not end a lease.
 await ctl(n1, ['cluster', 'set', 'lease-ttl=20s']);
 for (const name of ['n2', 'n3']) await ctl(n1, ['host', 'set', name, '--role', 'agent']);

@@ -76,7 +76,8 @@ function check(
   if (best === undefined) return 'the best one is none of them';
   tally.compared++;
   for (const other of survivors) {
-    const [a, b] = [lie(reportOf(other)).last, assessment.best.last];
+    const a = lie(reportOf(other)).last;
+    const b = assessment.best.last;
     if (moreAdvanced(a, b)) return `${other.id} knows more than ${best.id}`;
     // Whatever a survivor knows to be committed, the best one has.
     const { hardState } = other.disk.initialState();

@@ -23,11 +23,21 @@ t.test('each host tells of itself, and only the leader of the cluster', async (t
   for (const name of ['a', 'b', 'c']) cluster.create(name);
   cluster.create('huge', { vcpu: 64 });
   cluster.run(20);
-  const [leader, follower] = [await figures('n1'), await figures('n2')];
+  const leader = await figures('n1');
+  const follower = await figures('n2');
   t.hasStrict(leader, {
-    ...{ raft_is_leader: 1, voters: 3, spare_voters: 1, hosts_uncovered: 0, 'hosts{state=ready}': 3 },
-    ...{ 'vms{phase=running}': 3, 'vms{phase=pending}': 1, 'vms{phase=lost}': 0, 'placements_total{result=placed}': 3 },
-    ...{ 'builds_total{result=ok}': 1, host_memory_allocated_bytes: 2 ** 27, 'raft_peer_lag_entries{peer=n2}': 0 },
+    raft_is_leader: 1,
+    voters: 3,
+    spare_voters: 1,
+    hosts_uncovered: 0,
+    'hosts{state=ready}': 3,
+    'vms{phase=running}': 3,
+    'vms{phase=pending}': 1,
+    'vms{phase=lost}': 0,
+    'placements_total{result=placed}': 3,
+    'builds_total{result=ok}': 1,
+    host_memory_allocated_bytes: 2 ** 27,
+    'raft_peer_lag_entries{peer=n2}': 0,
     'vm_up{project=default,vm=a}': 1,
     'vm_disk_bytes_total{project=default,vm=a,direction=write}': 2000,
     'vm_network_bytes_total{project=default,vm=a,direction=receive}': 3000,
@@ -94,9 +104,13 @@ t.test('a leader that is cut off loses its lease, and its successor counts the f
   t.hasStrict(cut, { host_vms_frozen: 1 });
   t.notOk('voters' in cut);
   t.hasStrict(await figures(cluster.world.leader?.name ?? ''), {
-    ...{ failovers_total: 1, spare_voters: 0, raft_leader_changes_total: 1 },
-    ...{ 'raft_peer_reachable{peer=n1}': 0, 'hosts{state=unreachable}': 1 },
-    ...{ 'raft_peer_behind{peer=n1,cause=disk}': 0, host_vms_frozen: 0 },
+    failovers_total: 1,
+    spare_voters: 0,
+    raft_leader_changes_total: 1,
+    'raft_peer_reachable{peer=n1}': 0,
+    'hosts{state=unreachable}': 1,
+    'raft_peer_behind{peer=n1,cause=disk}': 0,
+    host_vms_frozen: 0,
   });
 });
 

@@ -35,7 +35,8 @@ async function main(directory: string): Promise<void> {
   const flag = { type: 'boolean', default: false } as const;
   const options = { speed: { type: 'string', default: '10' }, inside: flag, 'only-data': flag } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  const [verb, speed] = [positionals.join(' '), Number(values.speed)];
+  const verb = positionals.join(' ');
+  const speed = Number(values.speed);
   if (!(speed >= 1 && speed <= 10)) throw new Error('--speed must be 1 to 10');
   need('promtool', 'prometheus');
   if (verb === 'quiet') await quiet(directory);

@@ -30,9 +30,18 @@ export class MeteredWorld {
   constructor(hosts: number) {
     const { links, disk: latency, driver } = PROFILES['calm'] ?? fail(new Error('there is no calm profile'));
     this.world = new World({
-      ...{ links, latency, driver, random: new SeededRandom(hosts), codec: 'reference', stateCodec: new SharedCodec() },
-      ...{ clusterId: '6'.repeat(32), cluster: { voters: 3, replaceAfterSeconds: 600 } },
-      ...{ observer: {}, onNetworkEvent: nothing, onViolation: fail, onRefused: (_host, error) => fail(error) },
+      links,
+      latency,
+      driver,
+      random: new SeededRandom(hosts),
+      codec: 'reference',
+      stateCodec: new SharedCodec(),
+      clusterId: '6'.repeat(32),
+      cluster: { voters: 3, replaceAfterSeconds: 600 },
+      observer: {},
+      onNetworkEvent: nothing,
+      onViolation: fail,
+      onRefused: (_host, error) => fail(error),
       loop: { compactAfterEntries: 1_000, keepEntries: 500, lagEntries: 2_000 },
       tampering: this.#metering(),
       snapshots: () => 'instant',

@@ -10,7 +10,9 @@ import { type AlertWatch, ctl, GUEST, PATIENCE_MS, say } from './trial-steps.ts'
 /** The pool that takes instant snapshots. Only n1 and n2 have it, so no other host can take over a replica. */
 export const DATA_POOL = 'instant';
 
-const [LATE, FAILING, BACKUPS] = ['N3xReplicaLate', 'N3xSnapshotsFailing', 'N3xBackupsFailing'];
+const LATE = 'N3xReplicaLate';
+const FAILING = 'N3xSnapshotsFailing';
+const BACKUPS = 'N3xBackupsFailing';
 
 /** Prints the lines in which the command of a runbook names the cause. Throws if it names none. */
 async function diagnose(host: Host, line: string, cause: RegExp): Promise<void> {
@@ -34,7 +36,8 @@ function fill(file: string): void {
 
 /** Runs this part. `dataPath` is the pool of n1. `speed` divides the times of the alerts. */
 export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath: string, speed: number): Promise<void> {
-  const [n1, n2] = [cluster.host(0), cluster.host(1)];
+  const n1 = cluster.host(0);
+  const n2 = cluster.host(1);
   say('a VM gets a replica and a snapshot every 5 s');
   const volume = `--volume name=data,size=16M,mount=/data,pool=${DATA_POOL}`;
   await ctl(n1, `vm create shop ${GUEST} ${volume} --prefer name=n1:1000 --wait`);

@@ -86,7 +86,9 @@ async function crashGuest(host: Host): Promise<void> {
 
 /** Returns the process that slows the disk of n4. */
 async function breakThings(cluster: Cluster): Promise<ChildProcess> {
-  const [n1, n3, n4] = [cluster.host(0), cluster.host(2), cluster.host(3)];
+  const n1 = cluster.host(0);
+  const n3 = cluster.host(2);
+  const n4 = cluster.host(3);
   say('a VM fits only on n4, one fits nowhere, and one fails to build');
   await ctl(n1, `vm create picky ${GUEST} --require name=n4`);
   await ctl(n1, 'vm create huge --vcpu 64 --no-ssh');
@@ -153,7 +155,8 @@ async function otherAlerts(cluster: Cluster, alerts: AlertWatch): Promise<void> 
 export async function trial(speed: number, onlyData: boolean): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const cluster = await Cluster.create(3);
-  const [tokenFile, token] = [join(cluster.directory, 'token'), randomUUID()];
+  const tokenFile = join(cluster.directory, 'token');
+  const token = randomUUID();
   // The guests and mounts end with the namespaces.
   stack.defer(async () => void (await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')))));
   await writeFile(tokenFile, token);

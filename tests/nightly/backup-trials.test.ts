@@ -13,7 +13,8 @@ function must(program: string, args: readonly string[], env: Record<string, stri
 
 const cluster = await Cluster.create(0);
 const { directory } = cluster;
-const [pool, repository] = [join(directory, 'xfs'), join(directory, 'repository')];
+const pool = join(directory, 'xfs');
+const repository = join(directory, 'repository');
 t.teardown(async () => {
   await run('umount', ['--lazy', pool]);
   await cluster.destroy();

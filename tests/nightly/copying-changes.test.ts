@@ -19,7 +19,8 @@ const MIB = 1_048_576;
 const disk = await loopDisk('xfs');
 const cluster = await Cluster.create(2);
 t.teardown(() => cluster.destroy().finally(() => disk.remove()));
-const [older, newer] = [cluster.host(0), cluster.host(1)];
+const older = cluster.host(0);
+const newer = cluster.host(1);
 const poolOf = (host: Host): string => join(disk.path, host.name);
 for (const host of cluster.hosts) {
   await host.configure(`[[pools]]\nname = "default"\npath = "${poolOf(host)}"\nreserve = "1M"\ncapacity = "200M"\n`);

@@ -13,7 +13,9 @@ const run = promisify(execFile);
 t.test('the programs work after npm has deleted its clone', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-git-'));
   t.teardown(() => rm(directory, { recursive: true }));
-  const [prefix, sources, env] = [join(directory, 'prefix'), await copySources(directory), usersEnvironment()];
+  const prefix = join(directory, 'prefix');
+  const sources = await copySources(directory);
+  const env = usersEnvironment();
   const commit = 'git init -q && git add -A && git -c user.name=test -c user.email=test@localhost commit -qm sources';
   await run('sh', ['-c', commit], { cwd: sources });
   const url = `git+file://${sources}`;

@@ -119,7 +119,9 @@ export class LoopFleet {
     const loop = new HostLoop(
       { ...DEFAULT_LOOP_OPTIONS, tickMs, hostId, bootId: 'boot', bootstrapPeers: [] },
       {
-        ...{ ...IDLE_PORTS, fence: { arm }, random: new SeededRandom(hostId) },
+        ...IDLE_PORTS,
+        fence: { arm },
+        random: new SeededRandom(hostId),
         transport: {
           send: (to, message) => {
             if (!this.cutOff.has(to) && !this.cutOff.has(hostId))

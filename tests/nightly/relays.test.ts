@@ -14,7 +14,8 @@ const released = await ReleasedBuild.unpack('b6bebde5', cluster.directory);
 for (const server of servers) server.program = released.n3xd;
 await cluster.form();
 const agents = await cluster.addAgents(14, released.n3xd);
-const [first, agent] = [cluster.host(0), cluster.host(3)];
+const first = cluster.host(0);
+const agent = cluster.host(3);
 
 const create = (on: Host, name: string) => on.call(['project', 'create', name]);
 const projects = async (on: Host) => (await on.items<{ name: string }>(['project', 'list'])).map(({ name }) => name);

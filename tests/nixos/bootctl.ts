@@ -11,13 +11,25 @@ function list(json: string): void {
   const all = entries();
   // Like systemd's, it calls the entry of the next boot the default.
   const once = all.find(({ id }) => id === readVariable('LoaderEntryOneShot'));
-  const [byDefault, selected] = [(once ?? defaultEntry(all))?.id, readVariable('LoaderEntrySelected')];
+  const byDefault = (once ?? defaultEntry(all))?.id;
+  const selected = readVariable('LoaderEntrySelected');
   const shown = ({ id, fields }: Entry): Record<string, unknown> => ({
-    ...{ type: 'type1', source: 'esp', id, path: `/boot/loader/entries/${id}`, root: '/boot' },
-    ...{ title: fields['title'], showTitle: `${fields['title']} (${fields['version']})`, sortKey: fields['sort-key'] },
-    ...{ version: fields['version'], machineId: fields['machine-id'], options: fields['options'] },
-    ...{ linux: fields['linux'], initrd: [fields['initrd']], isReported: true },
-    ...{ isDefault: id === byDefault, isSelected: id === selected },
+    type: 'type1',
+    source: 'esp',
+    id,
+    path: `/boot/loader/entries/${id}`,
+    root: '/boot',
+    title: fields['title'],
+    showTitle: `${fields['title']} (${fields['version']})`,
+    sortKey: fields['sort-key'],
+    version: fields['version'],
+    machineId: fields['machine-id'],
+    options: fields['options'],
+    linux: fields['linux'],
+    initrd: [fields['initrd']],
+    isReported: true,
+    isDefault: id === byDefault,
+    isSelected: id === selected,
   });
   if (json !== 'off') {
     console.log(JSON.stringify(all.map(shown), undefined, json === 'pretty' ? 8 : undefined));

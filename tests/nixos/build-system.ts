@@ -48,8 +48,13 @@ put(
   'boot.json',
   JSON.stringify({
     'org.nixos.bootspec.v1': {
-      ...{ init: `${out}/init`, initrd: parts['initrd'], kernel: parts['kernel'], kernelParams },
-      ...{ label: `NixOS ${label} (Linux ${settings.kernel})`, system: base.system, toplevel: out },
+      init: `${out}/init`,
+      initrd: parts['initrd'],
+      kernel: parts['kernel'],
+      kernelParams,
+      label: `NixOS ${label} (Linux ${settings.kernel})`,
+      system: base.system,
+      toplevel: out,
     },
     'org.nixos.specialisation.v1': {},
   }),

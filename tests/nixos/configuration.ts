@@ -42,7 +42,8 @@ export async function offered(name: string, base: string, hosts: Configurations)
  * builds that when it boots for the first time. `machine` says what a machine boots.
  */
 export async function makeNixos(root: string, name: string, machine?: MachineBoot): Promise<void> {
-  const [units, links]: [Record<string, string>, Record<string, string>] = [{}, {}];
+  const units: Record<string, string> = {};
+  const links: Record<string, string> = {};
   for (const entry of await readdir(join(root, UNITS), { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
     const unit = path.slice(join(root, UNITS).length + 1);
@@ -54,14 +55,13 @@ export async function makeNixos(root: string, name: string, machine?: MachineBoo
   const settings = join(root, 'etc/n3x/n3xd.toml');
   const base: Base = {
     system: process.arch === 'arm64' ? 'aarch64-linux' : 'x86_64-linux',
-    ...{ tools: `${PACKAGE}/lib/n3x/tests/nixos`, node: `${PACKAGE}/lib/node` },
-    ...{
-      units,
-      links,
-      etc: {
-        'n3x/n3xd.toml': (await readFile(settings, 'utf8')).replaceAll(`"${name}"`, '"@name@"'),
-        'systemd/system.conf': await readFile(join(root, 'etc/systemd/system.conf'), 'utf8'),
-      },
+    tools: `${PACKAGE}/lib/n3x/tests/nixos`,
+    node: `${PACKAGE}/lib/node`,
+    units,
+    links,
+    etc: {
+      'n3x/n3xd.toml': (await readFile(settings, 'utf8')).replaceAll(`"${name}"`, '"@name@"'),
+      'systemd/system.conf': await readFile(join(root, 'etc/systemd/system.conf'), 'utf8'),
     },
     ...(machine === undefined ? {} : { machine }),
   };

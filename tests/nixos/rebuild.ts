@@ -40,9 +40,18 @@ function parse() {
       args,
       allowPositionals: true,
       options: {
-        ...{ flake: value, 'profile-name': { ...value, short: 'p' }, rollback: flag, 'install-bootloader': flag },
-        ...{ verbose: { ...flag, short: 'v' }, quiet: flag, impure: flag, refresh: flag, 'show-trace': flag },
-        ...{ 'accept-flake-config': flag, 'no-write-lock-file': flag, 'print-build-logs': { ...flag, short: 'L' } },
+        flake: value,
+        'profile-name': { ...value, short: 'p' },
+        rollback: flag,
+        'install-bootloader': flag,
+        verbose: { ...flag, short: 'v' },
+        quiet: flag,
+        impure: flag,
+        refresh: flag,
+        'show-trace': flag,
+        'accept-flake-config': flag,
+        'no-write-lock-file': flag,
+        'print-build-logs': { ...flag, short: 'L' },
         ...(isNg
           ? { 'store-path': value, 'no-reexec': flag, diff: flag, json: flag, sudo: flag }
           : { fast: flag, 'no-build-nix': flag }),
@@ -99,13 +108,13 @@ function listGenerations(): void {
       const read = (file: string): string => readFileSync(`${link}/${file}`, 'utf8').trim();
       const kernel = (JSON.parse(read('lab.json')) as BuildSettings).kernel;
       return {
-        ...{
-          generation: Number(number),
-          date: `${date} ${time}`,
-          nixosVersion: read('nixos-version'),
-          kernelVersion: kernel,
-        },
-        ...{ configurationRevision: '', specialisations: [], current: link.endsWith(`/${current}`) },
+        generation: Number(number),
+        date: `${date} ${time}`,
+        nixosVersion: read('nixos-version'),
+        kernelVersion: kernel,
+        configurationRevision: '',
+        specialisations: [],
+        current: link.endsWith(`/${current}`),
       };
     })
     .reverse();

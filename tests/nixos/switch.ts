@@ -14,7 +14,8 @@ import { flag, isThere, readUnit } from './unit-file.ts';
 
 const CURRENT = '/run/current-system';
 /** Longest time to wait for units to settle after the last job, and the pause between two looks, in ms. */
-const [SETTLE_MS, LOOK_MS] = [90_000, 250];
+const SETTLE_MS = 90_000;
+const LOOK_MS = 250;
 /** The real program ends some fatal errors with whatever errno was last. This one looks like the code for failed units. */
 const EINTR = 4;
 
@@ -48,7 +49,8 @@ function run(program: string, ...args: string[]): number {
 /** Names of inhibitors that both systems have with different values. */
 function inhibitors(): string[] {
   const of = (path: string): Record<string, string> => JSON.parse(text(`${path}/switch-inhibitors`) || '{}');
-  const [running, next] = [of(CURRENT), of(system)];
+  const running = of(CURRENT);
+  const next = of(system);
   return Object.keys(next).filter((key) => key in running && running[key] !== next[key]);
 }
 

@@ -27,10 +27,13 @@ export function activeUnits(): Map<string, ActiveUnit> {
     const of = new Map(
       block.split('\n').map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
     );
-    const [id, state] = [of.get('Id'), of.get('ActiveState')];
+    const id = of.get('Id');
+    const state = of.get('ActiveState');
     if (id === undefined || state === undefined || state === 'inactive' || (of.get('Following') ?? '') !== '') continue;
     units.set(id, {
-      ...{ state, subState: of.get('SubState') ?? '', file: of.get('FragmentPath') ?? '' },
+      state,
+      subState: of.get('SubState') ?? '',
+      file: of.get('FragmentPath') ?? '',
       exitCode: Number(of.get('ExecMainStatus') ?? 0),
     });
   }

@@ -75,7 +75,8 @@ export function flag(unit: UnitFile, section: string, key: string, otherwise: bo
 function differences(before: UnitFile, after: UnitFile): string[] {
   const found: string[] = [];
   for (const section of new Set([...before.keys(), ...after.keys()])) {
-    const [old, next] = [before.get(section), after.get(section)];
+    const old = before.get(section);
+    const next = after.get(section);
     for (const key of new Set([...(old?.keys() ?? []), ...(next?.keys() ?? [])])) {
       const isSame = JSON.stringify(old?.get(key)) === JSON.stringify(next?.get(key));
       if (!isSame) found.push(`${section}.${key}`);

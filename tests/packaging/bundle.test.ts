@@ -52,7 +52,12 @@ t.test('n3xd starts without the server of the web page', async (t) => {
 async function bundled<Module>(path: string, instance = ''): Promise<Module> {
   const source = join(ROOT, 'packages/agent/src', path);
   const { outputFiles } = await build({
-    ...{ entryPoints: [source], bundle: true, write: false, platform: 'node', format: 'esm', plugins: [lean] },
+    entryPoints: [source],
+    bundle: true,
+    write: false,
+    platform: 'node',
+    format: 'esm',
+    plugins: [lean],
     banner: { js: `import { createRequire } from 'node:module'; const require = createRequire('${source}');` },
   });
   return await import(
@@ -72,13 +77,15 @@ for (const outcome of ['works', 'fails']) {
     const plain = Buffer.alloc(40, 1);
     const sealed = NOISE_CRYPTO.chaCha20Poly1305Encrypt(plain, ...rest).subarray();
     const engine = Reflect.get(globalThis, 'WebAssembly');
-    let [nowMs, loads] = [0, 0];
+    let nowMs = 0;
+    let loads = 0;
     const construct = (target: typeof Object, parts: unknown[]): object => {
       loads++;
       if (outcome === 'fails') throw new RangeError('out of memory');
       return Reflect.construct(target, parts);
     };
-    const [{ Instance }, { now }] = [engine, performance];
+    const { Instance } = engine;
+    const { now } = performance;
     engine.Instance = new Proxy(Instance, { construct });
     performance.now = () => nowMs;
     t.teardown(() => {

@@ -14,7 +14,8 @@ function outputs(script: string): string[] {
 
 t.test('optimized code survives the growth of a WebAssembly memory', async (t) => {
   const script = `
-    const [bytes, first] = [new Uint8Array(1), (list) => list[0]];
+    const bytes = new Uint8Array(1);
+const first = (list) => list[0];
     %PrepareFunctionForOptimization(first); first(bytes);
     %OptimizeFunctionOnNextCall(first); first(bytes);
     new WebAssembly.Memory({ initial: 1 }).grow(1);

@@ -4,8 +4,15 @@ import { holds } from './holds.ts';
 
 t.test('rights hold at the index of each change, and the races really happen', async (t) => {
   holds(t, 'access', ['flaky', 'clocks', 'lossy', 'default', 'constrained', 'disk', 'adversary', 'slow-disks'], {
-    ...{ permittedChanges: 200, outdatedPermits: 100, revokedInFlight: 50, checkedAgain: 50, refusedByHosts: 100 },
-    ...{ logins: 20, secondLogins: 20, escalationsRefused: 20, lastAdminsKept: 1 },
+    permittedChanges: 200,
+    outdatedPermits: 100,
+    revokedInFlight: 50,
+    checkedAgain: 50,
+    refusedByHosts: 100,
+    logins: 20,
+    secondLogins: 20,
+    escalationsRefused: 20,
+    lastAdminsKept: 1,
   });
 });
 

@@ -7,7 +7,8 @@ import t from 'tap';
 t.test('what was adopted runs on, and what was handed back is left alone', async (t) => {
   const workload = WORKLOADS['adoption'];
   if (workload === undefined) throw new Error('there is no such workload');
-  let [adoptions, releases] = [0, 0];
+  let adoptions = 0;
+  let releases = 0;
   for (const name of ['default', 'crashing', 'restarting']) {
     const profile = PROFILES[name];
     if (profile === undefined) throw new Error(`there is no profile ${name}`);

@@ -33,7 +33,8 @@ function traced(request: ReturnType<typeof requestOf>): { digest: string; lines:
 for (const run of RUNS) {
   t.test(`profile ${run[0]}, workload ${run[1]}`, async (t) => {
     const request = requestOf(7, run);
-    const [first, second] = [traced(request), traced(request)];
+    const first = traced(request);
+    const second = traced(request);
     t.ok(first.lines.length > 500, `${first.lines.length} lines`);
     const differs = first.lines.findIndex((line, at) => line !== second.lines[at]);
     t.equal(differs, -1, `line ${differs}: ${first.lines[differs]} / ${second.lines[differs]}`);

@@ -4,7 +4,8 @@ import { simulate } from '@n3x/sim/simulator';
 import { WORKLOADS } from '@n3x/sim/workloads/workloads';
 import t from 'tap';
 
-const [profile, workload] = [PROFILES['upgrade'], WORKLOADS['healing']];
+const profile = PROFILES['upgrade'];
+const workload = WORKLOADS['healing'];
 if (profile === undefined || workload === undefined) throw new Error('a profile or workload is missing');
 
 t.test('agents never replace failed voters', async (t) => {

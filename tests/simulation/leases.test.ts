@@ -4,7 +4,9 @@ import { simulate } from '@n3x/sim/simulator';
 import { WORKLOADS } from '@n3x/sim/workloads/workloads';
 import t from 'tap';
 
-const [leases, drifting, calm] = [PROFILES['leases'], PROFILES['leases-drift'], PROFILES['calm']];
+const leases = PROFILES['leases'];
+const drifting = PROFILES['leases-drift'];
+const calm = PROFILES['calm'];
 const workload = WORKLOADS['failover'];
 if (leases === undefined || drifting === undefined || calm === undefined || workload === undefined) {
   throw new Error('a profile or workload is missing');

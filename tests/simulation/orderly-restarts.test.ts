@@ -5,7 +5,9 @@ import { simulate } from '@n3x/sim/simulator';
 import { WORKLOADS } from '@n3x/sim/workloads/workloads';
 import t from 'tap';
 
-const [calm, restarting, workload] = [PROFILES['calm'], PROFILES['restarting'], WORKLOADS['failover']];
+const calm = PROFILES['calm'];
+const restarting = PROFILES['restarting'];
+const workload = WORKLOADS['failover'];
 if (calm === undefined || restarting === undefined || workload === undefined) {
   throw new Error('a profile or workload is missing');
 }

@@ -75,11 +75,20 @@ async function cluster(test: Test, hosts: number) {
     throw error;
   };
   const world = new World({
-    ...{ random: new SeededRandom(7), links: calm.links, latency: calm.disk, driver: calm.driver, codec: 'reference' },
+    random: new SeededRandom(7),
+    links: calm.links,
+    latency: calm.disk,
+    driver: calm.driver,
+    codec: 'reference',
     loop: { compactAfterEntries: 10_000, keepEntries: 5_000, lagEntries: 20_000 },
     cluster: { voters: 3, replaceAfterSeconds: 600 },
-    ...{ clusterId: '5'.repeat(32), stateCodec: new SharedCodec(), observer: {}, tampering: {} },
-    ...{ onNetworkEvent: () => undefined, onViolation: fail, onRefused: (_host, error) => fail(error) },
+    clusterId: '5'.repeat(32),
+    stateCodec: new SharedCodec(),
+    observer: {},
+    tampering: {},
+    onNetworkEvent: () => undefined,
+    onViolation: fail,
+    onRefused: (_host, error) => fail(error),
   });
   const first = world.found();
   const each = () => undefined;

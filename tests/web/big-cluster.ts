@@ -9,9 +9,21 @@ export const LISTED = { index: 100, stale: true };
 /** The VM with a number. */
 export function brief(number: number, change: Partial<VmBrief> = {}): VmBrief {
   return {
-    ...{ kind: 'vm', name: `vm-${number}`, uid: `u${number}`, project: 'default', phase: 'running', power: 'running' },
-    ...{ deleting: false, hostName: `n${1 + (number % 100)}`, reason: '', message: '', sinceMs: Date.now() },
-    ...{ vcpu: 1, memoryMib: 512, labels: {}, ...change },
+    kind: 'vm',
+    name: `vm-${number}`,
+    uid: `u${number}`,
+    project: 'default',
+    phase: 'running',
+    power: 'running',
+    deleting: false,
+    hostName: `n${1 + (number % 100)}`,
+    reason: '',
+    message: '',
+    sinceMs: Date.now(),
+    vcpu: 1,
+    memoryMib: 512,
+    labels: {},
+    ...change,
   };
 }
 

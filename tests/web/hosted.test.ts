@@ -72,7 +72,9 @@ t.test('a host serves the page', async (t) => {
   await t.test('nobody gains rights by inviting a device', async (t) => {
     const grant = { role: 'viewer', project: 'shop' } as const;
     const eve = lab.user('eve', grant);
-    const [used, unused, machine] = [newKey(), newKey(), newKey()];
+    const used = newKey();
+    const unused = newKey();
+    const machine = newKey();
     const invite = (ask: typeof lab.root, { secretHash } = newKey(), more = {}) =>
       ask('POST', '/v1/invitations', { secretHash, ...more });
     const login = (link: typeof used) => lab.bearer(link).ask('POST', '/v1/login', { secretHash: newKey().secretHash });

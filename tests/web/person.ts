@@ -74,7 +74,13 @@ export async function person(
     return (await dialog.getByRole('alert').allTextContents()).join();
   };
   return {
-    ...{ page, errors, press, sees, look, dryRun, attempt },
+    page,
+    errors,
+    press,
+    sees,
+    look,
+    dryRun,
+    attempt,
     follow: (name: string, within = '.menu') => use(page.locator(within).getByRole('link', { name }).first()),
     unfold: (name: string) => use(dialog.locator('summary', { hasText: name })),
     tick: (label: string) => use(field(label), 'Space'),

@@ -25,7 +25,8 @@ function changeOf(method: string | undefined, url: string, body: string): unknow
 export async function record(socket: string, socketPath: string, refuses: boolean): Promise<Recorder> {
   const changes: unknown[] = [];
   const server = createServer(async (asked, answer) => {
-    const [{ method, url: path = '', headers }, body] = [asked, await text(asked).catch(() => '')];
+    const { method, url: path = '', headers } = asked;
+    const body = await text(asked).catch(() => '');
     const change = changeOf(method, path, body);
     if (change) changes.push(change);
     if (change && refuses)

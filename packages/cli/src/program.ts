@@ -19,7 +19,8 @@ function formatHelp(command: Command, helper: Help): string {
   const groups = new Set(helper.visibleCommands(command).map((one) => one.helpGroup() || 'Commands:'));
   const listsCommands = (section: string) => groups.has(section.split('\n', 1)[0] ?? '');
   const firstList = sections.findIndex((section) => /^[^\n]*:\n/.test(section));
-  const [start, lists] = [sections.slice(0, firstList), sections.slice(firstList)];
+  const start = sections.slice(0, firstList);
+  const lists = sections.slice(firstList);
   const ordered = [...start, ...lists.filter(listsCommands), ...lists.filter((section) => !listsCommands(section))];
   return `${ordered.map((section) => section.trimEnd()).join('\n\n')}\n`;
 }

@@ -9,8 +9,21 @@ import { addressBytes, plainAddress } from './plain-address.ts';
 
 /** Tags of DER (X.690), and of the fields of a certificate. */
 const TAG = {
-  ...{ boolean: 0x01, integer: 0x02, bits: 0x03, octets: 0x04, oid: 0x06, text: 0x0c, sequence: 0x30, set: 0x31 },
-  ...{ utcTime: 0x17, time: 0x18, version: 0xa0, extensions: 0xa3, keyId: 0x80, dnsName: 0x82, ipAddress: 0x87 },
+  boolean: 0x01,
+  integer: 0x02,
+  bits: 0x03,
+  octets: 0x04,
+  oid: 0x06,
+  text: 0x0c,
+  sequence: 0x30,
+  set: 0x31,
+  utcTime: 0x17,
+  time: 0x18,
+  version: 0xa0,
+  extensions: 0xa3,
+  keyId: 0x80,
+  dnsName: 0x82,
+  ipAddress: 0x87,
 };
 /** Object identifiers, encoded. */
 const OID = {

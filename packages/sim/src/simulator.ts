@@ -176,10 +176,14 @@ class Run {
     });
     this.#world = new World({
       random: this.#random.fork('world'),
-      ...{ links: PROFILES['calm']?.links ?? profile.links, latency: profile.disk, driver: profile.driver },
+      links: PROFILES['calm']?.links ?? profile.links,
+      latency: profile.disk,
+      driver: profile.driver,
       loop: { ...this.#compaction, ...profile.loop, ...(options.workload.isLoaded && { loadPerTick: 0 }) },
       codec: profile.codec ?? 'reference',
-      ...{ cluster, clusterId: '5'.repeat(32), formats: profile.upgradesFrom ?? COMMAND_FORMATS },
+      cluster,
+      clusterId: '5'.repeat(32),
+      formats: profile.upgradesFrom ?? COMMAND_FORMATS,
       stateCodec: this.#stateCodec,
       snapshots: (host) => poolsOf(options.workload, seed, host),
       hasSources: options.workload.sources === true,
@@ -218,7 +222,9 @@ class Run {
       onRefused: (host, error) => this.#operators.refused(host, error),
     });
     this.#operators = new Operators({
-      ...{ world: this.#world, trace: this.#trace, history: this.#history },
+      world: this.#world,
+      trace: this.#trace,
+      history: this.#history,
       membershipChanges: options.workload.membership,
       state: () => this.#state,
     });
@@ -303,7 +309,10 @@ class Run {
     if (workload.networks === true) networks.start();
     this.#networks = workload.networks === true ? networks : undefined;
     const casualties = new Casualties({
-      ...{ world, random: this.#random.fork('casualties'), trace: this.#trace, state: () => this.#state },
+      world,
+      random: this.#random.fork('casualties'),
+      trace: this.#trace,
+      state: () => this.#state,
       mayLose: (host) => this.#operators.mayLose(host),
       join: () => this.#operators.join(),
     });
@@ -324,8 +333,11 @@ class Run {
     const adopters = new Adopters(world, this.#random.fork('adopters'), this.#trace, this.#leftAlone);
     if (workload.adoption === true) adopters.start();
     const reinstalls = new Reinstalls({
-      ...{ world, random: this.#random.fork('reinstalls'), trace: this.#trace },
-      ...{ operators: this.#operators, observer: this.#others },
+      world,
+      random: this.#random.fork('reinstalls'),
+      trace: this.#trace,
+      operators: this.#operators,
+      observer: this.#others,
     });
     if (workload.reinstalls === true) reinstalls.start();
     if (workload.access === true) {

@@ -42,7 +42,11 @@ function loadSearch(): Promise<ReturnType<typeof searchOf> | undefined> {
 }
 
 function offerSearch(): void {
-  const [form, input, box, status, list] = [find('form'), find('input'), find('div'), find('p'), find('ol')];
+  const form = find('form');
+  const input = find('input');
+  const box = find('div');
+  const status = find('p');
+  const list = find('ol');
   let loaded: ReturnType<typeof loadSearch> | undefined;
   const update = async (): Promise<void> => {
     loaded ??= loadSearch();

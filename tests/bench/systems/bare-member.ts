@@ -10,7 +10,8 @@ import { Libp2pTransport } from '@n3x/agent/transport/libp2p-transport';
 import { loopbackNode, TEST_CLUSTER } from '@n3x/agent/transport/test-loopback';
 import type { Entry } from '@n3x/core/raft/types';
 
-const [directory = '', id] = [process.argv[2], Number(process.argv[3])];
+const directory = process.argv[2] ?? '';
+const id = Number(process.argv[3]);
 const FOLLOWERS = [2, 3];
 /** As in n3xd. */
 const BATCHES_UNDER_WAY = 2;
@@ -33,7 +34,8 @@ function write(entries: readonly Entry[]): void {
 
 function propose(): void {
   if (waiting.length === 0 || underWay.length >= BATCHES_UNDER_WAY) return;
-  const [batch, after] = [waiting.splice(0), store.lastIndex];
+  const batch = waiting.splice(0);
+  const after = store.lastIndex;
   const entries = batch.map(({ data }, at): Entry => ({ type: 'normal', term: 1, index: after + at + 1, data }));
   underWay.push({ last: after + batch.length, responses: batch.map(({ response }) => response) });
   for (const to of FOLLOWERS) transport.send(to, { type: 'feed', term: 1, after, entries });
@@ -53,7 +55,10 @@ store.joinValues();
 const { node } = await loopbackNode();
 let peers = 0;
 const transport = new Libp2pTransport({
-  ...{ node, clusterId: TEST_CLUSTER, hostId: id, log: () => undefined },
+  node,
+  clusterId: TEST_CLUSTER,
+  hostId: id,
+  log: () => undefined,
   onMessage: (from, message) => {
     if (message.type === 'feed') write(message.entries);
     else if (message.type === 'follow') stored(from, message.applied);

@@ -10,7 +10,8 @@ const SOON_MS = 10_000;
 /** Duration of each lease renewal. */
 const LEASE_MS = 60_000;
 
-const [FIRST, SECOND] = ['aaaaaaaaaaaaaaaa', 'bbbbbbbbbbbbbbbb'];
+const FIRST = 'aaaaaaaaaaaaaaaa';
+const SECOND = 'bbbbbbbbbbbbbbbb';
 
 /** Runs the tests on hosts from `make`. */
 export function memberships(name: string, make: () => Promise<RealHost>): void {

@@ -10,8 +10,15 @@ import type { Test } from 'tap';
 
 /** The network of the suite. */
 export const LAN: HostNetwork = {
-  ...{ name: 'lan', createdIndex: 5, carrier: { kind: 'vxlan', id: 42 }, mtu: 1450 },
-  ...{ subnets: ['10.7.0.0/24'], own: ['10.7.0.101/24'], gateways: ['10.7.0.1/24'], guests: [], dns: [] },
+  name: 'lan',
+  createdIndex: 5,
+  carrier: { kind: 'vxlan', id: 42 },
+  mtu: 1450,
+  subnets: ['10.7.0.0/24'],
+  own: ['10.7.0.101/24'],
+  gateways: ['10.7.0.1/24'],
+  guests: [],
+  dns: [],
 };
 
 /** A host with two running guests. The second listens on ports 80 and 81. */

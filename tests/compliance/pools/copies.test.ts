@@ -9,7 +9,8 @@ import t from 'tap';
 import { type Attempt, CopyHosts, type CopyPool, VOLUME } from './copy-hosts.ts';
 import { loopDisk, tool } from './loop-disk.ts';
 
-const [KIB, MIB] = [1_024, 1_048_576];
+const KIB = 1_024;
+const MIB = 1_048_576;
 const RUNS = Number(process.env['N3X_COPY_RUNS'] ?? 3);
 const COPY = `.${VOLUME.uid}.copy`;
 const disks = {
@@ -73,7 +74,8 @@ for (const [from, to] of [
           else if (kind === 'hole') await punch(source, offset, within);
           else await source.write(offset, kind === 'write' ? randomBytes(within) : Buffer.alloc(within));
         }
-        const [id, isLast] = [`s${100 + index}`, index === rounds.length - 1];
+        const id = `s${100 + index}`;
+        const isLast = index === rounds.length - 1;
         if (!isLast) await source.take(id);
         const attempt = (options: Attempt) => (isLast ? hosts.copy(options) : hosts.fetch(id, options));
         for (const [cutAfter, older] of cuts) {
@@ -94,7 +96,8 @@ t.test('holes are neither read nor sent, and only changes follow', async (t) => 
   const hosts = await CopyHosts.start(t, XFS, XFS);
   const { source, target } = hosts;
   // Reading a terabyte would never end.
-  const [bytes, far] = [1_048_576 * MIB, 900_000 * MIB];
+  const bytes = 1_048_576 * MIB;
+  const far = 900_000 * MIB;
   await source.create(bytes);
   for (const offset of [0, far]) await source.write(offset, randomBytes(4 * MIB));
   await source.take('s1');

@@ -117,7 +117,12 @@ export class CopyHosts {
     this.source = source;
     this.target = target;
     this.server = new VolumeServer({
-      ...{ store: source.store, snapshots: source, pace: this.pace, journal: this.#journal, allowedMs: 0, idleMs },
+      store: source.store,
+      snapshots: source,
+      pace: this.pace,
+      journal: this.#journal,
+      allowedMs: 0,
+      idleMs,
       maySendSnapshot: () => this.refusal(),
       mayServe: () => {
         const message = this.refusal();
@@ -135,7 +140,8 @@ export class CopyHosts {
   ): Promise<CopyHosts> {
     const poolIn = async (path: string) => new CopyPool(await mkdtemp(join(path, 'n3x-pool-')));
     const hosts = new CopyHosts(await poolIn(from), await poolIn(to), idleMs);
-    const [far, near] = [await loopbackMember(1), await loopbackMember(2)];
+    const far = await loopbackMember(1);
+    const near = await loopbackMember(2);
     t.teardown(async () => {
       hosts.server.close();
       await stopAll(near, far);
@@ -154,12 +160,12 @@ export class CopyHosts {
     const base = attempt.base === undefined ? {} : { base: { snapshot: attempt.base, uid: VOLUME.uid } };
     this.lines.length = 0;
     await fetchSnapshot({
-      ...{ ...this.#link(attempt), images: this.target, journal: this.#journal },
+      ...this.#link(attempt),
+      images: this.target,
+      journal: this.#journal,
       pools: [{ name: 'default', path: this.target.path, reserveMib: attempt.reserveMib ?? 0 }],
-      ...{
-        action: { id, volumes: [{ ...VOLUME, ...base, promisedMib: attempt.promisedMib ?? 0 }] },
-        isForMove: attempt.isForMove === true,
-      },
+      action: { id, volumes: [{ ...VOLUME, ...base, promisedMib: attempt.promisedMib ?? 0 }] },
+      isForMove: attempt.isForMove === true,
     });
     return this.lines.find(({ event }) => event === 'copy.received')?.fields;
   }

@@ -24,7 +24,8 @@ for (const [type, can] of [
     t.equal((await driver().abilities()).backend, type);
     for (const { name, run } of poolChecks({ path, driver, can, knowsHoles: true })) await t.resolves(run(), name);
 
-    const [from, to] = [await mkdtemp(join(path, 'a')), await mkdtemp(join(path, 'b'))];
+    const from = await mkdtemp(join(path, 'a'));
+    const to = await mkdtemp(join(path, 'b'));
     await writeFile(join(from, IMAGE_FILE), randomBytes(MIB));
     await driver().snapshot([{ from, to }]);
     const same = async () => (await readFile(join(from, IMAGE_FILE))).equals(await readFile(join(to, IMAGE_FILE)));
@@ -49,7 +50,8 @@ t.test('XFS without reflinks is found by the trial', async (t) => {
 t.test('an image that is kept apart from its snapshot stays writable in a full pool', async (t) => {
   const { path, remove } = await loopDisk('xfs');
   t.teardown(remove);
-  const [from, to] = [await mkdtemp(join(path, 'a')), await mkdtemp(join(path, 'b'))];
+  const from = await mkdtemp(join(path, 'a'));
+  const to = await mkdtemp(join(path, 'b'));
   const data = Buffer.concat([randomBytes(MIB + 1)], 4 * MIB);
   await writeFile(join(from, IMAGE_FILE), data, { flush: true });
   await new DirectoryPool(path, exec).snapshot([{ from, to, isApart: true }]);

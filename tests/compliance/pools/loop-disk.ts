@@ -21,7 +21,8 @@ export interface LoopDisk {
 /** Makes and mounts a file system. XFS needs 300 MiB or more. `options` go to mkfs. */
 export async function loopDisk(type: 'btrfs' | 'xfs' | 'ext4', mib = 512, ...options: string[]): Promise<LoopDisk> {
   const root = await mkdtemp(join(tmpdir(), 'n3x-disk-'));
-  const [image, path] = [join(root, 'disk.img'), join(root, 'mnt')];
+  const image = join(root, 'disk.img');
+  const path = join(root, 'mnt');
   {
     await using file = await open(image, 'wx');
     await file.truncate(mib * 1_048_576);

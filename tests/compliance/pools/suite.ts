@@ -138,7 +138,9 @@ const CHECKS: Readonly<Record<string, (images: Images) => Promise<void>>> = {
   async 'a clone is writable, and independent of its snapshot'(images) {
     const image = await images.create();
     await images.write(image, 3 * MIB, MIB);
-    const [bytes, from, to] = [await images.read(image), await images.snapshot(image), await images.directory()];
+    const bytes = await images.read(image);
+    const from = await images.snapshot(image);
+    const to = await images.directory();
     await images.pool.clone({ from, to });
     await images.pool.clone({ from, to });
     await images.holds(to, bytes, 'the data of the snapshot');
@@ -152,14 +154,16 @@ const CHECKS: Readonly<Record<string, (images: Images) => Promise<void>>> = {
   async 'a sealed image is a snapshot, and can be the base of the next one'(images) {
     const from = await images.create();
     await images.write(from, MIB, MIB);
-    const [bytes, to] = [await images.read(from), await images.directory()];
+    const bytes = await images.read(from);
+    const to = await images.directory();
     await images.pool.seal(from);
     await images.pool.seal(from);
     await images.pool.clone({ from, to });
     await images.write(to, MIB + 4096, 4096);
     await images.pool.seal(to);
     await images.holds(from, bytes, 'the base is as before');
-    const [ranges, now] = [await images.pool.changes(from, to), await images.read(to)];
+    const ranges = await images.pool.changes(from, to);
+    const now = await images.read(to);
     if (ranges !== undefined) assert.ok(patched(bytes, now, ranges).equals(now), 'no change is missed');
   },
 
@@ -183,7 +187,8 @@ const CHECKS: Readonly<Record<string, (images: Images) => Promise<void>>> = {
   async 'changes name every difference, also after growth'(images) {
     const image = await images.create();
     await images.write(image, 0, 12 * MIB);
-    const [old, base] = [await images.read(image), await images.snapshot(image)];
+    const old = await images.read(image);
+    const base = await images.snapshot(image);
     await images.pool.grow(image, 2 * BYTES);
     for (const offset of [4095, 7 * MIB, 14 * MIB, BYTES + MIB]) await images.write(image, offset, 2);
     await images.write(image, 9 * MIB, Buffer.alloc(8192));
@@ -198,11 +203,14 @@ const CHECKS: Readonly<Record<string, (images: Images) => Promise<void>>> = {
   },
 
   async 'changes miss nothing when the base is of another image'(images) {
-    const [one, other] = [await images.create(), await images.create()];
+    const one = await images.create();
+    const other = await images.create();
     await images.write(one, 0, 2 * MIB);
     await images.write(other, MIB, 2 * MIB);
-    const [base, next] = [await images.snapshot(one), await images.snapshot(other)];
-    const [ranges, now] = [await images.pool.changes(base, next), await images.read(next)];
+    const base = await images.snapshot(one);
+    const next = await images.snapshot(other);
+    const ranges = await images.pool.changes(base, next);
+    const now = await images.read(next);
     if (ranges !== undefined) assert.ok(patched(await images.read(base), now, ranges).equals(now));
   },
 };

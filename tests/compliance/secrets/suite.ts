@@ -93,7 +93,8 @@ export function secretCompliance(create: (t: Test) => Promise<SecretMachine>): v
 
   t.test('keys outlive the machine, and an old one opens its secrets until it is dropped', async (t) => {
     const host = await withKey(t);
-    const [old, secret] = [host.key, await host.secret('pw')];
+    const old = host.key;
+    const secret = await host.secret('pw');
     await host.do({ type: 'addKey' });
     const newest = host.key;
     await host.restart('power');
@@ -122,7 +123,8 @@ export function secretCompliance(create: (t: Test) => Promise<SecretMachine>): v
   });
 
   t.test('a wrap opens one value for one reader, despite a damaged secret and an invalid recipient', async (t) => {
-    const [one, two] = [await withKey(t), await withKey(t)];
+    const one = await withKey(t);
+    const two = await withKey(t);
     const pw = await one.secret('pw', 7);
     const missing = [
       { hostId: 0, recipient: INVALID_RECIPIENT },

@@ -46,19 +46,29 @@ class RealHost implements PoolHost {
   #start() {
     const onDone = (token: number, outcome: VolumeOutcome) => this.#waiting.get(token)?.(outcome);
     const volumes = new VolumeDriver({
-      ...{ pools: [{ name: 'default', path: this.#path }], hostName: `n${this.id}`, journal, onDone },
+      pools: [{ name: 'default', path: this.#path }],
+      hostName: `n${this.id}`,
+      journal,
+      onDone,
       own: async () => undefined,
       onObserved: (found) => Object.assign(this.reported, found),
       source: (id) => ({ name: `n${id}`, open: () => this.#open() }),
     });
     const guests: Guests = { isRunning: async () => this.#guest !== undefined, hold: (_, work) => work(this.#guest) };
     const snapshots = new SnapshotDriver({
-      ...{ volumes: volumes.store, snapshots: volumes.snapshots, guests, journal, onDone },
+      volumes: volumes.store,
+      snapshots: volumes.snapshots,
+      guests,
+      journal,
+      onDone,
       fetch: (action, signal) => volumes.fetch(action, signal),
       onObserved: (snapshots) => Object.assign(this.reported, { snapshots }),
     });
     const server = new VolumeServer({
-      ...{ store: volumes.store, snapshots: volumes.snapshots, pace: new Pace(0), journal },
+      store: volumes.store,
+      snapshots: volumes.snapshots,
+      pace: new Pace(0),
+      journal,
       mayServe: (_reader, { uid }) => ({ ok: true, volume: volumeOf(uid) }),
       maySendSnapshot: () => undefined,
     });
@@ -139,8 +149,10 @@ class RealHost implements PoolHost {
 
 async function hostsOn(t: Test, disk: string, copies: boolean): Promise<PoolHosts> {
   const root = await mkdtemp(join(disk, 'hosts-'));
-  const [a, b] = [new RealHost(1, join(root, 'n1'), copies), new RealHost(2, join(root, 'n2'), copies)];
-  [a.other, b.other] = [b, a];
+  const a = new RealHost(1, join(root, 'n1'), copies);
+  const b = new RealHost(2, join(root, 'n2'), copies);
+  a.other = b;
+  b.other = a;
   t.teardown(async () => {
     await Promise.all([a.close(), b.close()]);
     await rm(root, { recursive: true });

@@ -21,7 +21,8 @@ const WAIT_MS = 120_000;
 const journal = { log: () => undefined, fatal: () => undefined };
 
 t.setTimeout(10 * 60_000);
-const [ext4, xfs] = [await loopDisk('ext4', 256, '-b', '4096', '-m', '0'), await loopDisk('xfs', 320)];
+const ext4 = await loopDisk('ext4', 256, '-b', '4096', '-m', '0');
+const xfs = await loopDisk('xfs', 320);
 t.teardown(() => Promise.all([ext4.remove(), xfs.remove()]));
 for (const { path } of [ext4, xfs]) await chmod(dirname(path), 0o755);
 
@@ -29,7 +30,8 @@ type Hook = (() => Promise<unknown>) | undefined;
 
 /** A host whose unprivileged QEMU has two volumes of 32 MiB. The second one is in `secondPool`. */
 async function hostOf(t: Test, secondPool = 'default') {
-  const [slow, fast] = [await mkdtemp(join(ext4.path, 'pool-')), await mkdtemp(join(xfs.path, 'pool-'))];
+  const slow = await mkdtemp(join(ext4.path, 'pool-'));
+  const fast = await mkdtemp(join(xfs.path, 'pool-'));
   for (const path of [slow, fast]) await chmod(path, 0o755);
   const waiting = new Map<number, (outcome: VolumeOutcome) => void>();
   const onDone = (token: number, outcome: VolumeOutcome) => waiting.get(token)?.(outcome);
@@ -38,7 +40,10 @@ async function hostOf(t: Test, secondPool = 'default') {
       { name: 'default', path: slow, reserveMib: 16 },
       { name: 'fast', path: fast },
     ],
-    ...{ hostName: 'n1', journal, onDone, onObserved: () => undefined },
+    hostName: 'n1',
+    journal,
+    onDone,
+    onObserved: () => undefined,
     own: (path) => chown(path, NOBODY, NOBODY),
     source: () => ({ name: 'n2', open: () => Promise.reject(new Error('nothing is fetched')) }),
   });
@@ -60,7 +65,11 @@ async function hostOf(t: Test, secondPool = 'default') {
   const room = pool.room.bind(pool);
   pool.room = () => fire('copying').then(room);
   const driver = new SnapshotDriver({
-    ...{ volumes: store, snapshots: volumes.snapshots, journal, onDone, onObserved: () => undefined },
+    volumes: store,
+    snapshots: volumes.snapshots,
+    journal,
+    onDone,
+    onObserved: () => undefined,
     guests: { isRunning: async () => true, hold: (_name, work) => fire('ready').then(() => work(guest)) },
     copying: async () => (guest.notes.has('copying') ? [guest] : []),
     fetch: () => Promise.reject(new Error('nothing is fetched')),
@@ -75,7 +84,14 @@ async function hostOf(t: Test, secondPool = 'default') {
       driver.perform(waiting.size - 1, action);
     });
   return {
-    ...{ guest, images, hooks, act, driver, store, both, path: slow },
+    guest,
+    images,
+    hooks,
+    act,
+    driver,
+    store,
+    both,
+    path: slow,
     take: (id = 's2') => act({ type: 'take', id, vm: 'db', volumes: both.map((one) => ({ ...one, writer: 0 })) }),
     copies: (id = 's2') => both.map(({ pool, uid }) => join(store.pool(pool), 'snapshots', id, uid, 'volume.img')),
     /** Takes all room of the pool but `leftMib`. */
@@ -108,7 +124,8 @@ for (const secondPool of ['default', 'fast']) {
     const before = await Promise.all(host.images.map((image) => readFile(image)));
     // Write number n goes to the drive n % 2. They are scattered, and not aligned with the blocks of the copy.
     const write = (n: number) => [n % 2, 8 * MIB + ((n * 7_919) % 2_000) * 5_120, 1_024, 1 + (n % 251)] as const;
-    let [written, isOver] = [0, false];
+    let written = 0;
+    let isOver = false;
     const writing = (async () => {
       while (!isOver) {
         // The monitor also writes while the machine is paused. A guest does not.
@@ -137,7 +154,8 @@ for (const secondPool of ['default', 'fast']) {
       'it has all writes before its last one, and nothing else',
     );
     for (const [at, path] of host.copies().entries()) {
-      const [copy, image] = [await stat(path), await stat(host.images[at] ?? '')];
+      const copy = await stat(path);
+      const image = await stat(host.images[at] ?? '');
       t.same([copy.mode & 0o777, copy.nlink], [0o440, 1]);
       if (at === 0) t.equal(copy.uid, 0, 'QEMU cannot open the copy again');
       t.ok(copy.blocks <= image.blocks + 64, 'it is sparse');

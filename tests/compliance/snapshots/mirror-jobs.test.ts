@@ -11,7 +11,8 @@ import { loopDisk } from '../pools/loop-disk.ts';
 const MIB = 1_048_576;
 /** The bitmaps of such a disk have their own pages. So QEMU crashes at once if it uses them after the job. */
 const DISK_BYTES = 4096 * MIB;
-const [WRITES, WRITE_BYTES] = [4, 32 * MIB];
+const WRITES = 4;
+const WRITE_BYTES = 32 * MIB;
 const WAIT_MS = 120_000;
 
 t.setTimeout(10 * 60_000);
@@ -26,7 +27,8 @@ async function sparse(path: string): Promise<string> {
 
 /** A guest with a job that copies its disk into `directory`. */
 async function copying(t: Test, directory: string) {
-  const [image, target] = [await sparse(join(await scratch(t), 'volume')), await sparse(join(directory, 'copy'))];
+  const image = await sparse(join(await scratch(t), 'volume'));
+  const target = await sparse(join(directory, 'copy'));
   const guest = await diskGuest([image], ['env', 'MALLOC_MMAP_THRESHOLD_=131072']);
   t.teardown(() => guest.end().then(() => rm(target, { force: true })));
   await startMirrors(guest, [{ name: 'data', image, offer: async (_, use) => void (await use(target)) }]);
@@ -35,7 +37,8 @@ async function copying(t: Test, directory: string) {
       JSON.stringify(await guest.ask('query-blockstats')).includes(`"wr_bytes":${WRITES * WRITE_BYTES}`),
     );
   return {
-    ...{ guest, allWritten },
+    guest,
+    allWritten,
     ready: () => until('the job is ready', WAIT_MS, () => mirrorsAreReady(guest, 1)),
     async beginWrites(): Promise<void> {
       const line = `qemu-io vd0 "aio_write -q -P 7 ${DISK_BYTES / 2} ${WRITE_BYTES}"`;

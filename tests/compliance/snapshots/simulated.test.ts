@@ -32,8 +32,14 @@ function hosts(seed: number, can: 'instant' | 'copy'): PoolHosts {
     volumes.isFlaky = false;
     let runs = false;
     const snapshots = new SimulatedSnapshots({
-      ...{ time, random, volumes, can, read },
-      ...{ wallMs: () => time.nowMs, runs: () => runs, happened: () => undefined },
+      time,
+      random,
+      volumes,
+      can,
+      read,
+      wallMs: () => time.nowMs,
+      runs: () => runs,
+      happened: () => undefined,
     });
     const reported: Reported = { volumes: [], copies: [], snapshots: [] };
     const outcomes = new Map<number, VolumeOutcome>();
@@ -53,7 +59,10 @@ function hosts(seed: number, can: 'instant' | 'copy'): PoolHosts {
       return outcomes.get(token) ?? Promise.reject(new Error('the action did not end'));
     };
     const host: PoolHost = {
-      ...{ id, reported, isReachable: true, copies: can === 'copy' },
+      id,
+      reported,
+      isReachable: true,
+      copies: can === 'copy',
       volume: (action) => act((token) => ports.volumes.perform(token, action)),
       snapshot: (action) => act((token) => ports.snapshots.perform(token, action)),
       write: async (volume, epoch) => {

@@ -2,7 +2,8 @@
 import type { Test } from 'tap';
 import { contentIn, filled, OK, type PoolHost, type PoolHosts, take, volumeOf } from './subject.ts';
 
-const [DATA, LOG] = [volumeOf('v1-0'), volumeOf('v1-1')];
+const DATA = volumeOf('v1-0');
+const LOG = volumeOf('v1-1');
 
 function whole({ reported }: PoolHost): string[] {
   return reported.snapshots.flatMap(({ id, isWhole }) => (isWhole ? id : [])).sort();
@@ -101,7 +102,8 @@ export async function snapshotCompliance(t: Test, make: (t: Test) => Promise<Poo
     await b.snapshot({ type: 'fetch', id: 's2', sourceId: a.id, volumes: [DATA] });
     await a.write(DATA, 1);
     const newer = await a.content(DATA);
-    const [next, base] = [volumeOf('v3-0', 6), { snapshot: 's2', uid: DATA.uid }];
+    const next = volumeOf('v3-0', 6);
+    const base = { snapshot: 's2', uid: DATA.uid };
     await b.volume({ type: 'restore', volume: next, from: base });
     await b.volume({ type: 'grow', volume: next });
     await b.write(next, 2);

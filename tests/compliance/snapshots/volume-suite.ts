@@ -26,7 +26,8 @@ export async function volumeCompliance(t: Test, make: (t: Test) => Promise<PoolH
   await t.test('a restored volume has its own data, and counts as never written', async (t) => {
     const [host] = await make(t);
     const data = await filled(host, DATA);
-    const [volume, other] = [volumeOf('v3-0'), volumeOf('v4-0')];
+    const volume = volumeOf('v3-0');
+    const other = volumeOf('v4-0');
     const from = { snapshot: 's2', uid: DATA.uid };
     t.match(await host.volume({ type: 'restore', volume, from }), { ok: false }, 'it needs its snapshot');
     t.equal(await host.content(volume), undefined);

@@ -21,7 +21,8 @@ async function levelPlace(joinsFrom: number): Promise<StorePlace> {
         stdio: ['ignore', 'pipe', 'inherit'],
       });
       const exited = once(child, 'exit');
-      let [written, completed] = [0, 0];
+      let written = 0;
+      let completed = 0;
       for await (const line of createInterface({ input: child.stdout })) {
         const [what, token] = line.split(' ');
         if (what === 'written') written = Number(token);

@@ -55,7 +55,8 @@ export function transportCompliance(name: string, make: () => Promise<TransportW
     });
   };
   const pair = async (world: TransportWorld): Promise<[TransportHost, TransportHost]> => {
-    const [a, b] = [await world.start(1), await world.start(2)];
+    const a = await world.start(1);
+    const b = await world.start(2);
     introduce(a, b);
     await world.until('both connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
     return [a, b];
@@ -73,7 +74,9 @@ export function transportCompliance(name: string, make: () => Promise<TransportW
   });
 
   scenario('a server answers an agent only while that one dials it', async (t, world) => {
-    const [server, agent, other] = [await world.start(1), await world.start(2), await world.start(3)];
+    const server = await world.start(1);
+    const agent = await world.start(2);
+    const other = await world.start(3);
     const dial = (host: TransportHost, ...only: NodeId[]) =>
       host.transport.setPeers([server.address, agent.address, other.address], {
         only: new Set(only),

@@ -18,7 +18,9 @@ interface Metadata {
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 const port = await testPort();
 /** What `web` is made with; it lives on n3, and most is asked of n1. */
 const web = (memory = '128M'): string[] => {

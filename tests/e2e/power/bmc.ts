@@ -28,7 +28,11 @@ chassis_control "sh chassis"
 user 2 true "n3x" "${password}" operator 10
 `,
     commands: 'mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 1 1 1 0x9f 1 1\nmc_enable 0x20\n',
-    ...{ chassis: CHASSIS, power: '1', boot: 'default', refused: '', orders: '' },
+    chassis: CHASSIS,
+    power: '1',
+    boot: 'default',
+    refused: '',
+    orders: '',
   };
   await mkdir(directory);
   for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text);

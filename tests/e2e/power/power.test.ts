@@ -20,7 +20,9 @@ const bmc = await startBmc(join(cluster.directory, 'bmc'), PASSWORD);
 t.teardown(() => bmc.stop());
 const card = createSocket('udp4').bind(0, '127.0.0.1').unref();
 await once(card, 'listening');
-const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
+const n1 = cluster.host(0);
+const n2 = cluster.host(1);
+const n3 = cluster.host(2);
 const IPMI = `--bmc 127.0.0.1 --port ${bmc.port} --user n3x --secret infra.bmc`;
 let printed = '';
 

@@ -35,7 +35,8 @@ export function testTarget(server: Server): void {
 
   withEachRestic('backups are stored, read, checked and deleted', async (t) => {
     const { restic, save, path, files } = await openVault(t, server);
-    const [old, kept] = [await save(2 * MIB), await save()];
+    const old = await save(2 * MIB);
+    const kept = await save();
     await forget(restic, [old]);
     t.match(await listStored(restic), { stored: { length: 1, 0: { id: kept } }, gap: undefined });
     t.match(await restic.file(kept, MANIFEST_FILE), /"name": ?"db"/);
@@ -65,8 +66,10 @@ export function testTarget(server: Server): void {
 
   withEachRestic('an unreadable snapshot is a gap, and damage is called damage', async (t) => {
     const { restic, start, save, path } = await openVault(t, server);
-    const [old, newest] = [await save(), await save(MIB)];
-    const [pack = '', file] = [(await packsOf(path))[0], join(path, 'snapshots', newest)];
+    const old = await save();
+    const newest = await save(MIB);
+    const pack = (await packsOf(path))[0] ?? '';
+    const file = join(path, 'snapshots', newest);
     for (const one of [pack, file]) await chmod(one, 0o600);
     await flipByte(pack);
     await t.rejects(checkRepository(restic, true), {
@@ -106,8 +109,10 @@ export function testTarget(server: Server): void {
         restic.host,
         new AbortController().signal,
       );
-    const [trusting, wary] = [client({ caFile: ca }), client({})];
-    const [id, sink] = [await save(1000, trusting), { piece: () => undefined }];
+    const trusting = client({ caFile: ca });
+    const wary = client({});
+    const id = await save(1000, trusting);
+    const sink = { piece: () => undefined };
     await readBackup(trusting, id, sink);
     const lock = `locks/${await writeLock(path, { hostname: 'other', pid: 1, time: new Date(), exclusive: false })}`;
     await t.rejects((await wary.files()).remove([lock]), { message: /is not trusted/ });
@@ -131,14 +136,16 @@ export function testDisk(server: Server): void {
   // The real deadlock needs a race: the uploaders end on the full disk while the last packs are flushed.
   root.test('a restic that hangs without a word is ended early only on a full disk', async (t) => {
     await replaceRestic(t, 'exec sleep 3600');
-    const [full, roomy] = [await openVault(t, server, { diskMib: 8 }), await openVault(t, server, { diskMib: 128 })];
+    const full = await openVault(t, server, { diskMib: 8 });
+    const roomy = await openVault(t, server, { diskMib: 128 });
     await t.rejects(full.start({ fullMs: 400 })().run(['backup']), { message: /is full/ });
     await t.rejects(roomy.start({ fullMs: 400, stallMs: 3000 })().run(['backup']), { message: /has moved for 3 s/ });
   });
 
   withEachRestic('a disk without a free byte is checked, and pruned', async (t) => {
     const { restic, save, path, files } = await openVault(t, server, { diskMib: 24 });
-    const [old, kept] = [await save(10 * MIB), await save()];
+    const old = await save(10 * MIB);
+    const kept = await save();
     await keepReserve(restic);
     await fillUp(path);
     await t.rejects(save(), { message: /is full/ });

@@ -17,7 +17,8 @@ const IMPATIENT = { lockWaitMs: 0 };
 async function duringBackup(t: Test) {
   const relay = await startRelay(t, server);
   const vault = await openVault(t, server, { port: relay.port });
-  const [arrived, released] = [Promise.withResolvers<void>(), Promise.withResolvers<undefined>()];
+  const arrived = Promise.withResolvers<void>();
+  const released = Promise.withResolvers<undefined>();
   relay.decide = (what) => {
     if (!what.startsWith('POST snapshots')) return undefined;
     arrived.resolve();
@@ -105,7 +106,8 @@ withEachRestic(
       await rm(join(path, 'locks', old));
       return undefined;
     };
-    const [first, host] = [id, start(IMPATIENT)];
+    const first = id;
+    const host = start(IMPATIENT);
     for (const _ of ['sees it', 'removes it']) {
       await t.rejects(save(1000, host()), {
         message: /^backup target vault is locked by a prune or check \(process 4000000/,

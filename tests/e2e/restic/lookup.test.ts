@@ -10,7 +10,8 @@ import { openVault } from './vault.ts';
 const server = await startServer(t, 'rest');
 
 t.test('silent targets keep no other from being listed', async (t) => {
-  const [lab, relay] = [await guarded(t), await startRelay(t, server)];
+  const lab = await guarded(t);
+  const relay = await startRelay(t, server);
   relay.decide = () => 'silent';
   const vault = await openVault(t, server);
   const id = await vault.save();
@@ -25,8 +26,10 @@ t.test('silent targets keep no other from being listed', async (t) => {
 });
 
 t.test('with an unreadable snapshot, a name is refused and an id is taken', async (t) => {
-  const [lab, vault] = [await guarded(t), await openVault(t, server)];
-  const [old, newest] = [await vault.save(), await vault.save()];
+  const lab = await guarded(t);
+  const vault = await openVault(t, server);
+  const old = await vault.save();
+  const newest = await vault.save();
   await chmod(join(vault.path, 'snapshots', newest), 0o600);
   await truncate(join(vault.path, 'snapshots', newest), 0);
   lab.must({ type: 'backupTargetAdd', ...vault.target });

@@ -22,7 +22,8 @@ async function behindRelay(t: Teardown) {
 
 withEachRestic('a list says what the server has refused, and a retry that works is no gap', async (t) => {
   const { start, save, meet } = await behindRelay(t);
-  const [old, newest] = [await save(), await save()];
+  const old = await save();
+  const newest = await save();
   meet(/^GET snapshots\/\w/, 503, 1);
   t.match(await listStored(start({}, 'n2')()), { stored: { length: 2 }, gap: undefined });
   meet(new RegExp(`^GET snapshots/${newest}`), 403);

@@ -41,7 +41,8 @@ async function store(folder: string, content: Buffer | string): Promise<string> 
 export async function createRepository(path: string): Promise<void> {
   for (const name of ['data', 'index', 'keys', 'locks', 'snapshots'])
     await mkdir(join(path, name), { recursive: true });
-  const [salt, cost] = [randomBytes(64), { N: 16, r: 1, p: 1 }];
+  const salt = randomBytes(64);
+  const cost = { N: 16, r: 1, p: 1 };
   const part = (from: number, to: number): string => MASTER.subarray(from, to).toString('base64');
   const data = seal(scryptSync(PASSWORD, salt, 64, cost), {
     encrypt: part(0, 32),

@@ -96,9 +96,11 @@ async function serve([program = '', ...args]: readonly string[], port: number): 
 
 /** Starts a server, which ends with the test. `more` are further flags for rclone. */
 export async function startServer(t: Teardown, kind: Kind, more: readonly string[] = []): Promise<Server> {
-  const [directory, port] = [await mkdtemp(join(tmpdir(), 'n3x-restic-')), await testPort()];
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-restic-'));
+  const port = await testPort();
   // Paths of repositories may have spaces.
-  const [served, credentialsFile] = [join(directory, 'all served'), join(directory, 'login')];
+  const served = join(directory, 'all served');
+  const credentialsFile = join(directory, 'login');
   await mkdir(join(served, 'bucket'), { recursive: true });
   await writeFile(
     credentialsFile,

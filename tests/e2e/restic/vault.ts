@@ -22,7 +22,8 @@ const RESTICS = restics();
 export function withEachRestic(name: string, test: (t: Test) => Promise<void>): void {
   for (const { path, version } of RESTICS) {
     root.test(`${version}: ${name}`, async (t) => {
-      const [bin, before] = [await scratch(t), process.env['PATH']];
+      const bin = await scratch(t);
+      const before = process.env['PATH'];
       await symlink(path, join(bin, 'restic'));
       process.env['PATH'] = `${bin}:${before}`;
       try {
@@ -36,7 +37,8 @@ export function withEachRestic(name: string, test: (t: Test) => Promise<void>): 
 
 /** Puts a script in the place of restic, for a failure that the real one shows only after a race. */
 export async function replaceRestic(t: Test, script: string): Promise<void> {
-  const [bin, before] = [await scratch(t), process.env['PATH']];
+  const bin = await scratch(t);
+  const before = process.env['PATH'];
   await writeFile(join(bin, 'restic'), `#!/bin/sh\nPATH='${before}'\n${script}\n`, { mode: 0o755 });
   process.env['PATH'] = `${bin}:${before}`;
   t.teardown(() => void Object.assign(process.env, { PATH: before }));
@@ -65,7 +67,8 @@ interface Options {
 /** Makes a repository. */
 export async function openVault(t: Teardown, server: Server, { port, diskMib, isNew }: Options = {}) {
   const name = randomUUID();
-  const [path, home] = [server.pathOf(name), join(server.directory, name)];
+  const path = server.pathOf(name);
+  const home = join(server.directory, name);
   for (const directory of [path, home]) await mkdir(directory);
   if (diskMib !== undefined) {
     await mount('-t', 'tmpfs', '-o', `size=${diskMib}M`, 'vault', path);
@@ -87,8 +90,15 @@ export async function openVault(t: Teardown, server: Server, { port, diskMib, is
     const mib = Math.ceil(bytes / MIB);
     const images = [await sampleImage(join(home, 'image'), mib, [{ offset: 0, data: randomBytes(bytes) }])];
     const { id } = await upload({
-      ...{ restic: by, stage: join(home, 'stage'), manifest: sampleManifest(mib), images, stepBytes },
-      ...{ facts: { cluster: 'c', schedule: null }, parent: undefined, source: undefined, count: () => undefined },
+      restic: by,
+      stage: join(home, 'stage'),
+      manifest: sampleManifest(mib),
+      images,
+      stepBytes,
+      facts: { cluster: 'c', schedule: null },
+      parent: undefined,
+      source: undefined,
+      count: () => undefined,
     });
     return id;
   };

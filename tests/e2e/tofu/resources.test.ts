@@ -72,10 +72,17 @@ await t.test('changes by hand are shown, and taken back', async (t) => {
 });
 
 await t.test('an import replaces nothing', async (t) => {
-  const [before, [volume]] = [await ctl('export'), await volumes()];
+  const before = await ctl('export');
+  const [volume] = await volumes();
   const ids = {
-    ...{ project: 'shop', network: 'lan', secret: 'shop.password', image: 'shop.base', volume: volume?.uid },
-    ...{ backup_schedule: 'shop.nightly', vm: 'shop.db', vm_set: 'shop.web' },
+    project: 'shop',
+    network: 'lan',
+    secret: 'shop.password',
+    image: 'shop.base',
+    volume: volume?.uid,
+    backup_schedule: 'shop.nightly',
+    vm: 'shop.db',
+    vm_set: 'shop.web',
   };
   await rm(join(tofu.directory, 'terraform.tfstate'));
   const blocks = Object.entries(ids).map(([type, id]) => `import {\n to = n3x_${type}.it\n id = "${id}"\n}\n`);

@@ -8,7 +8,9 @@ import { Rollouts } from '../rollout.ts';
 import { CLONE, guardedPod, HERE, STEP_MS, sh, startLab } from './scene.ts';
 
 const lab = await startLab(t);
-const [n1, n2, n3] = [lab.host('n1'), lab.host('n2'), lab.host('n3')];
+const n1 = lab.host('n1');
+const n2 = lab.host('n2');
+const n3 = lab.host('n3');
 const rollouts = new Rollouts(lab);
 const kubectl = (line: string) => sh(n1, `/srv/n3x-k3s kubectl ${line}`);
 const isCordoned = async () => (await kubectl('get node n2 -o jsonpath={.spec.unschedulable}')) === 'true';

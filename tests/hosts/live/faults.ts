@@ -24,10 +24,8 @@ const LASTS_MS = 6_000;
 
 /** The main process of a unit, as this machine numbers it. */
 async function outerPid(host: Host, unit: string): Promise<number> {
-  const [inner, namespace] = [
-    (await host.unit(unit, ['MainPID']))['MainPID'],
-    await host.must(['readlink', '/proc/1/ns/pid']),
-  ];
+  const inner = (await host.unit(unit, ['MainPID']))['MainPID'];
+  const namespace = await host.must(['readlink', '/proc/1/ns/pid']);
   for (const pid of await readdir('/proc')) {
     if ((await readlink(`/proc/${pid}/ns/pid`).catch(() => '')) !== namespace.trim()) continue;
     const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
@@ -57,7 +55,8 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
     source: lab.host((await scene.settled('db')).hostName ?? ''),
     target: lab.host(await scene.next('db')),
   };
-  const [source, daemon] = [await outerPid(hosts.source, 'microvm@db'), await outerPid(hosts[side], 'n3xd')];
+  const source = await outerPid(hosts.source, 'microvm@db');
+  const daemon = await outerPid(hosts[side], 'n3xd');
   await scene.ctl(`vm migrate db --live --to ${hosts.target.name} --bandwidth ${phase === 'disks' ? 4 : 16}M`);
   const copies = (part?: string) =>
     until(`db copies its ${part}`, PATIENCE_MS, async () => {
@@ -85,14 +84,18 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   const mended = (isLasting ? oneIsLeft.promise : sleep(LASTS_MS)).then<unknown>(() =>
     fault === 'cut' ? hosts[side].cable(true) : fault === 'freeze n3xd' && process.kill(daemon, 'SIGCONT'),
   );
-  let [hasTargetRun, hasRunTwice, ranAtMs, stoodMs] = [false, false, beganMs, 0];
+  let hasTargetRun = false;
+  let hasRunTwice = false;
+  let ranAtMs = beganMs;
+  let stoodMs = 0;
   const lives = (pid: number) =>
     readlink(`/proc/${pid}/cwd`).then(
       () => true,
       () => false,
     );
   await until('one QEMU is left', PATIENCE_MS, async () => {
-    const [there, here] = [await executes(qemus.target), await executes(source)];
+    const there = await executes(qemus.target);
+    const here = await executes(source);
     hasTargetRun ||= there;
     hasRunTwice ||= hasTargetRun && here;
     stoodMs = Math.max(stoodMs, performance.now() - ranAtMs);

@@ -28,7 +28,8 @@ await t.test('a guest sees the CPU that its user chose, and moves with it', asyn
 });
 
 await t.test('a second move is refused, and a cancelled one leaves the guest as it was', async (t) => {
-  const [{ status }, to] = [await scene.settled('db'), await scene.next('db')];
+  const { status } = await scene.settled('db');
+  const to = await scene.next('db');
   await ctl(`vm migrate db --to ${to} --bandwidth 1M`);
   await until('it copies', PATIENCE_MS, async () => /Move: +live, copies its/.test(await ctl('vm show db')));
   t.match((await tries(`vm migrate db --to ${to} --cold`)).stderr, `moves to ${to} already`);
@@ -51,7 +52,8 @@ for (const one of STRIKES) {
 await t.test('on a VXLAN, its name, its published port and its gateway follow', async (t) => {
   await ctl('network create lan --ipv4 10.7.0.0/24 --vxlan auto --wait');
   const { hostName } = await scene.create('web', '--net network=lan --publish 8080:80 --memory 128M');
-  const [from, to] = [lab.host(hostName ?? ''), lab.host(await scene.next('web'))];
+  const from = lab.host(hostName ?? '');
+  const to = lab.host(await scene.next('web'));
   const page = (asker: typeof to, place: string) =>
     until(`${place} answers`, PATIENCE_MS, () =>
       asker.must(['timeout', '3', 'busybox', 'wget', '-Y', 'off', '-qO-', `http://${place}/metadata.json`]),

@@ -15,7 +15,8 @@ await t.test('a rollout reboots all hosts, and the login to each guest stays ope
   const logins = [await scene.login('db'), await scene.login('own')];
   const boots = () => Promise.all(lab.hosts.map((host) => host.must(['cat', '/proc/sys/kernel/random/boot_id'])));
   const homes = async () => [(await scene.settled('db')).hostName, (await scene.settled('own')).hostName];
-  const [before, home] = [await boots(), await homes()];
+  const before = await boots();
+  const home = await homes();
   t.match(await ctl(`whatif host ${home[0]} drains`), /db .* moves live/);
   t.match(await ctl('rollout plan --reboot-only --name all --soak 1s'), /VMs that move live: +db, own/);
   await ctl('rollout start all');

@@ -28,7 +28,8 @@ export async function startScene(t: Test, nixos = false, release?: Release) {
   startRouter(lab);
   if (release !== undefined) await Promise.all(lab.hosts.map((host) => installRelease(host, release)));
   await lab.form();
-  const [first, key] = [lab.host('n1'), join(lab.place.directory, 'key')];
+  const first = lab.host('n1');
+  const key = join(lab.place.directory, 'key');
   await run(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', key]);
   await first.write({ 'srv/key.pub': await readFile(`${key}.pub`, 'utf8') });
   for (const host of lab.hosts) {

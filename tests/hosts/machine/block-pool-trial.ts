@@ -93,7 +93,8 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   },
 
   async trim() {
-    const [from, to] = [await filled(randomBytes(BYTES)), await directory()];
+    const from = await filled(randomBytes(BYTES));
+    const to = await directory();
     await pool.snapshot([{ from, to }]);
     // As after a crash during a read.
     if (!isZfs) await tool('dmsetup', 'message', 'lab--vg-vms-tpool', '0', 'reserve_metadata_snap');
@@ -115,7 +116,9 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
       if (/^(?:lvcreate|create|snapshot|clone)$/.test(call[1] ?? '')) throw new Error('died');
       return result;
     });
-    const [image, from, to] = [await directory(), await directory(), await directory()];
+    const image = await directory();
+    const from = await directory();
+    const to = await directory();
     await assert.rejects(dying.create(image, BYTES), /died/);
     await pool.create(image, BYTES);
     await assert.rejects(dying.snapshot([{ from: image, to: from }]), /died/);
@@ -138,7 +141,8 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
     assert.doesNotMatch(await tool('vgs'), /guest/);
     await write(from, 0, PARTITION_TABLE);
     await pool.seal(from);
-    const [events, to] = [spawn('udevadm', ['monitor', '--kernel', '--subsystem-match=block']), await directory()];
+    const events = spawn('udevadm', ['monitor', '--kernel', '--subsystem-match=block']);
+    const to = await directory();
     let heard = '';
     events.stdout.on('data', (text) => {
       heard += text;
@@ -155,7 +159,9 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   async full() {
     if (isZfs) await tool('zfs', 'create', '-o', 'volmode=dev', 'tank/small');
     else await tool('lvcreate', '--type', 'thin-pool', '--size', '32m', '--name', 'small', 'lab-vg');
-    const [small, from, to] = [driver(exec, 'small'), await directory(), await directory()];
+    const small = driver(exec, 'small');
+    const from = await directory();
+    const to = await directory();
     await small.create(from, 64 * MIB);
     await writeFile(await small.open(from), randomBytes((isZfs ? 4 : 31) * MIB), { flag: 'r+', flush: true });
     if (isZfs) {

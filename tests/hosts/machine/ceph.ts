@@ -24,14 +24,24 @@ export interface Ceph {
 /** Starts the cluster. It needs the Debian packages ceph-mon, ceph-mgr and ceph-osd. */
 export async function startCeph(lab: Lab): Promise<Ceph> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-ceph-'));
-  const [fsid, osdId] = [randomUUID(), randomUUID()];
+  const fsid = randomUUID();
+  const osdId = randomUUID();
   const auth = ['cluster', 'service', 'client'].map((who) => `auth_${who}_required = none\n`).join('');
   const clientConfig = `[global]\nfsid = ${fsid}\nmon_host = [v2:${LAB_ADDRESS}:3300,v1:${LAB_ADDRESS}:6789]\n${auth}`;
   const settings = {
-    ...{ public_addr: LAB_ADDRESS, run_dir: directory, crash_dir: directory, log_file: `${directory}/$name.log` },
-    ...{ mon_cluster_log_file: `${directory}/cluster.log`, mon_data: `${directory}/mon`, mgr_data: `${directory}/mgr` },
-    ...{ osd_data: `${directory}/osd`, osd_objectstore: 'memstore', osd_crush_chooseleaf_type: 0 },
-    ...{ osd_pool_default_size: 1, osd_pool_default_pg_autoscale_mode: 'off', mgr_initial_modules: '""' },
+    public_addr: LAB_ADDRESS,
+    run_dir: directory,
+    crash_dir: directory,
+    log_file: `${directory}/$name.log`,
+    mon_cluster_log_file: `${directory}/cluster.log`,
+    mon_data: `${directory}/mon`,
+    mgr_data: `${directory}/mgr`,
+    osd_data: `${directory}/osd`,
+    osd_objectstore: 'memstore',
+    osd_crush_chooseleaf_type: 0,
+    osd_pool_default_size: 1,
+    osd_pool_default_pg_autoscale_mode: 'off',
+    mgr_initial_modules: '""',
   };
   const config = join(directory, 'ceph.conf');
   const lines = Object.entries(settings).map(([key, value]) => `${key} = ${value}\n`);

@@ -13,7 +13,8 @@ import { must } from '../run-command.ts';
 const LIMIT_MS = 1_800_000;
 t.setTimeout(2 * LIMIT_MS);
 const home = await mkdtemp(join(tmpdir(), 'n3x-devices-'));
-const [cwd, sources] = [join(home, 'trial'), join(import.meta.dirname, 'devices')];
+const cwd = join(home, 'trial');
+const sources = join(import.meta.dirname, 'devices');
 // One file loads much faster there than many sources.
 await build({
   entryPoints: [join(sources, 'trial.ts')],

@@ -84,7 +84,10 @@ const REQUEST_MAGIC = 0x25609513;
 const SIMPLE_REPLY_MAGIC = 0x67446698;
 const HAS_FLAGS_FLUSH_FUA = 1 | 4 | 8;
 const FUA = 1;
-const [READ, WRITE, DISCONNECT, FLUSH] = [0, 1, 2, 3];
+const READ = 0;
+const WRITE = 1;
+const DISCONNECT = 2;
+const FLUSH = 3;
 const INVALID = 22;
 
 /** Reads exact numbers of bytes from a socket, whatever pieces they come in. */
@@ -140,8 +143,10 @@ export async function serve(disk: Disk, socket: Socket): Promise<boolean> {
   for (;;) {
     const request = await take(28);
     if (request === undefined || request.readUInt32BE(0) !== REQUEST_MAGIC) return false;
-    const [flags, type] = [request.readUInt16BE(4), request.readUInt16BE(6)];
-    const [offset, length] = [Number(request.readBigUInt64BE(16)), request.readUInt32BE(24)];
+    const flags = request.readUInt16BE(4);
+    const type = request.readUInt16BE(6);
+    const offset = Number(request.readBigUInt64BE(16));
+    const length = request.readUInt32BE(24);
     const reply = Buffer.alloc(16);
     reply.writeUInt32BE(SIMPLE_REPLY_MAGIC);
     request.copy(reply, 8, 8, 16);

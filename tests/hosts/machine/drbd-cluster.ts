@@ -75,7 +75,8 @@ async function writtenKib(host: Host): Promise<number> {
 
 /** The first handshake of an emulated n3xd may take too long, so a join is repeated. */
 async function form(lab: Lab): Promise<void> {
-  const [first, ...others] = [lab.host('n1'), lab.host('n2'), lab.host('n3')];
+  const first = lab.host('n1');
+  const others = [lab.host('n2'), lab.host('n3')];
   await Promise.all(lab.hosts.map((host) => host.answers()));
   await ctl(first, 'cluster init');
   for (const host of others) {
@@ -86,7 +87,8 @@ async function form(lab: Lab): Promise<void> {
 }
 
 async function trial(lab: Lab): Promise<void> {
-  const [n1, n2] = [lab.host('n1'), lab.host('n2')];
+  const n1 = lab.host('n1');
+  const n2 = lab.host('n2');
   await form(lab);
   const volume = '--volume name=data,size=16M,mount=/data,pool=safe';
   const guest = '--memory 128M --no-ssh --module /srv/writer.nix --ready-timeout 30m';

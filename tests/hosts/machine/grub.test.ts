@@ -15,7 +15,8 @@ import { must, run } from '../run-command.ts';
 import { bootFirmware, makeKernel, NEW_VARIABLES } from './boot.ts';
 
 const BOOT_MS = 600_000;
-const [SIZE, START] = [128, 1];
+const SIZE = 128;
+const START = 1;
 const MODULES = ['part_gpt', 'fat', 'normal', 'configfile', 'search', 'search_fs_uuid', 'linux', 'loadenv', 'test'];
 const INIT = `#!/bin/busybox sh
 busybox mount -t devtmpfs dev /dev

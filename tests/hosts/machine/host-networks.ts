@@ -153,9 +153,11 @@ async function move(from: Host, to: Host, over: 'cluster' | 'storage', logged: R
   const kib = async (link: string) => Number(await to.read(`sys/class/net/${link}/statistics/rx_bytes`)) >> 10;
   const other = over === 'cluster' ? 'storage' : 'cluster';
   const digest = await shell(from, `sha256sum <${IMAGE}`);
-  const [overBefore, otherBefore] = [await kib(over), await kib(other)];
+  const overBefore = await kib(over);
+  const otherBefore = await kib(other);
   await shell(from, `n3xctl volume move ${(await volumeOf(from)).uid} --to ${to.name} --wait --timeout 300s`);
-  const [most, rest] = [(await kib(over)) - overBefore, (await kib(other)) - otherBefore];
+  const most = (await kib(over)) - overBefore;
+  const rest = (await kib(other)) - otherBefore;
   const line = await shell(to, `journalctl -u n3xd -o cat | grep 'transport.storage.*Used' | tail -n 1`);
   const result = `${most} KiB over ${over}, ${rest} KiB over ${other}\n  ${line}`;
   assert(most >= DATA_KIB && rest < DATA_KIB / 4 && logged.test(line), result);

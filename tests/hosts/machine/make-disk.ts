@@ -15,7 +15,8 @@ const MIB = 2 ** 20;
 /** Size of the disk in MiB. It takes only the space that is written. */
 const DISK = 8192;
 /** Begin and size of the EFI system partition, in MiB. Each kernel version takes 17. */
-const [ESP_START, ESP_SIZE] = [1, 512];
+const ESP_START = 1;
+const ESP_SIZE = 512;
 /** Where the root begins, in bytes. */
 export const ROOT_START = (ESP_START + ESP_SIZE) * MIB;
 const INSTALL_MS = 300_000;

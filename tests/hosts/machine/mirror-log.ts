@@ -16,7 +16,8 @@ import type { VmVolume } from '@n3x/core/model/volume';
 import { schedule } from '@n3x/core/scheduler/schedule';
 
 /** Name of the only VM, and of the mirrored pool. */
-export const [VM, POOL] = ['db', 'safe'] as const;
+export const VM = 'db';
+export const POOL = 'safe';
 
 /** Hosts n1, n2 and n3 at 10.77.0.1 and on. The first `withPool` have the mirrored pool. A VM waits for one of them. */
 export function mirrorSample(engine: MirrorEngine, withPool: number): SampleCluster {

@@ -15,7 +15,10 @@ const exec: Exec = (argv, options) => run(argv, { ...options, timeoutMs: 6 * opt
 
 const driver = new MirrorDriver({
   pools: [JSON.parse(process.argv[2] ?? '')],
-  ...{ exec, marks: new PoolMarks('/var/lib/n3x-marks'), storage: null, own: () => Promise.resolve() },
+  exec,
+  marks: new PoolMarks('/var/lib/n3x-marks'),
+  storage: null,
+  own: () => Promise.resolve(),
   journal: { log, fatal: () => process.exit(1) },
   onDone: (token, outcome) => say({ type: 'done', token, outcome }),
   onObserved: (found) => say({ type: 'observed', found }),

@@ -27,8 +27,14 @@ export interface Plan {
 
 /** The sections of networkd's files, by their options in NixOS. */
 const SECTIONS: Readonly<Record<string, string>> = {
-  ...{ matchConfig: 'Match', linkConfig: 'Link', networkConfig: 'Network', dhcpV4Config: 'DHCPv4' },
-  ...{ netdevConfig: 'NetDev', bondConfig: 'Bond', bridgeConfig: 'Bridge', vlanConfig: 'VLAN' },
+  matchConfig: 'Match',
+  linkConfig: 'Link',
+  networkConfig: 'Network',
+  dhcpV4Config: 'DHCPv4',
+  netdevConfig: 'NetDev',
+  bondConfig: 'Bond',
+  bridgeConfig: 'Bridge',
+  vlanConfig: 'VLAN',
 };
 
 /** A plan for each host, from one run of Nix. */

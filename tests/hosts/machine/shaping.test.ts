@@ -18,7 +18,10 @@ import { must } from '../run-command.ts';
 const timeout = 1_800_000;
 t.setTimeout(timeout);
 /** The stranger is on the same link as the peer, and is no host. */
-const [PEER, PEER6, STRANGER, BRIDGED] = ['192.0.2.2', 'fd00::2', '192.0.2.9', '198.51.100.2'];
+const PEER = '192.0.2.2';
+const PEER6 = 'fd00::2';
+const STRANGER = '192.0.2.9';
+const BRIDGED = '198.51.100.2';
 const EDGE: LinkFigures = {
   ...builtInFigures('constrained'),
   latency: { minMs: 90, maxMs: 110, slowPermille: 0, slowMs: 110 },
@@ -82,7 +85,8 @@ await sh(`ip netns add far; ip link set lo up; ip link add br0 up type bridge
   ip address add fd00::1/64 dev wan nodad; ip -n far address add ${PEER6}/64 dev wan nodad
   tc qdisc add dev wan root handle 5: tbf rate 500mbit burst 1m latency 50ms; tc qdisc add dev wan ingress
   for port in 22 80; do ip netns exec far nc -ll -p $port -e echo hello >/dev/null 2>&1 & done; sleep 3`);
-const [allQueues, ofAdmin] = [await sh('tc qdisc'), await sh('tc qdisc show dev wan')];
+const allQueues = await sh('tc qdisc');
+const ofAdmin = await sh('tc qdisc show dev wan');
 
 await t.test('both directions get the figures, and the queues of the admin stay', { timeout }, async (t) => {
   t.equal(await begin(7, EDGE), 7);

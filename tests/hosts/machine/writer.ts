@@ -22,7 +22,10 @@ function change(key: string, value: string): Promise<boolean> {
   return new Promise((resolve) => {
     const sent = request(
       {
-        ...{ agent, socketPath: '/run/n3x/n3xd.sock', method: 'POST', path: `/v1/hosts/${host}/annotations` },
+        agent,
+        socketPath: '/run/n3x/n3xd.sock',
+        method: 'POST',
+        path: `/v1/hosts/${host}/annotations`,
         headers: { 'content-type': 'application/json', 'n3x-timeout-ms': String(TIMEOUT_MS) },
         signal: AbortSignal.timeout(TIMEOUT_MS),
       },

@@ -9,8 +9,15 @@ import { inOwnNetwork, switched, type TestGuest, TestHost } from './test-host.ts
 const PATIENCE_MS = 30_000;
 
 const LAN = {
-  ...{ name: 'lan', createdIndex: 5, carrier: { kind: 'vxlan', id: 42 } as const, mtu: 1450 },
-  ...{ subnets: ['10.7.0.0/24'], own: [], gateways: ['10.7.0.1/24'], guests: [], dns: [] },
+  name: 'lan',
+  createdIndex: 5,
+  carrier: { kind: 'vxlan', id: 42 } as const,
+  mtu: 1450,
+  subnets: ['10.7.0.0/24'],
+  own: [],
+  gateways: ['10.7.0.1/24'],
+  guests: [],
+  dns: [],
 };
 /** The hosts' own addresses. */
 const OWN = [['10.7.0.101/24'], ['10.7.0.102/24']] as const;
@@ -19,8 +26,15 @@ const NAMES = [
   { name: 'b.lan', addresses: ['10.7.0.3'] },
 ];
 const OTHER: HostNetwork = {
-  ...{ name: 'other', createdIndex: 6, carrier: { kind: 'vxlan', id: 43 } as const, mtu: 1450 },
-  ...{ subnets: ['10.8.0.0/24'], own: [], gateways: ['10.8.0.1/24'], guests: [], dns: [] },
+  name: 'other',
+  createdIndex: 6,
+  carrier: { kind: 'vxlan', id: 43 } as const,
+  mtu: 1450,
+  subnets: ['10.8.0.0/24'],
+  own: [],
+  gateways: ['10.8.0.1/24'],
+  guests: [],
+  dns: [],
 };
 
 /** What a host must have, except for its peers. */
@@ -49,7 +63,8 @@ async function lease(guest: TestGuest): Promise<string> {
 }
 
 async function inside(t: Test): Promise<void> {
-  const [one, two] = [await TestHost.start(1), await TestHost.start(2)];
+  const one = await TestHost.start(1);
+  const two = await TestHost.start(2);
   t.teardown(() => Promise.all([one, two].map((host) => host.stop())));
   const a = await one.guest(2, ['10.7.0.2'], '10.7.0.1');
   const b = await two.guest(3, ['10.7.0.3'], '10.7.0.1');
@@ -117,7 +132,8 @@ async function inside(t: Test): Promise<void> {
     const macOf = async (guest: typeof a) =>
       /lladdr (\S+)/.exec(await guest.must('ip', 'neigh', 'show', '10.7.0.1'))?.[1];
     await b.reaches('10.7.0.1');
-    const [first, second] = [await macOf(a), await macOf(b)];
+    const first = await macOf(a);
+    const second = await macOf(b);
     t.match(first, /^02:6e:33:/);
     t.match(second, /^02:6e:33:/);
     t.not(first, second);
@@ -129,7 +145,8 @@ async function inside(t: Test): Promise<void> {
     t.notMatch(await lookUp('c.lan.n3x.internal'), /10\.7\.0\.[2-9]/);
     one.keep({
       ...of(one, [{ ...LAN, own: OWN[0], guests: [a.link] }]),
-      ...{ peers: [two.address], names: [...NAMES, { name: 'c.lan', addresses: ['10.7.0.4'] }] },
+      peers: [two.address],
+      names: [...NAMES, { name: 'c.lan', addresses: ['10.7.0.4'] }],
     });
     await until('it knows a new one', PATIENCE_MS, async () => /10\.7\.0\.4/.test(await lookUp('c.lan.n3x.internal')));
   });
@@ -207,7 +224,8 @@ async function inside(t: Test): Promise<void> {
     await t.test(`${what} comes back when somebody removes it`, async (t) => {
       await one.must(...argv);
       await until(`${what} is back`, PATIENCE_MS, async () => {
-        const [links, rules] = [await one.must('ip', 'address'), await one.must('nft', 'list', 'ruleset')];
+        const links = await one.must('ip', 'address');
+        const rules = await one.must('nft', 'list', 'ruleset');
         return (
           links.includes('10.7.0.1/24') &&
           /n3-up42: .* master n3-br42/.test(links) &&

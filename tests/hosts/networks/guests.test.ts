@@ -13,7 +13,8 @@ const FULL = 1430 - 28;
 
 const lab = await Lab.start({ hosts: 2 });
 t.teardown(() => lab.destroy());
-const [n1, n2] = [lab.host('n1'), lab.host('n2')];
+const n1 = lab.host('n1');
+const n2 = lab.host('n2');
 
 /** Whether a host reaches both guests. */
 async function reachesBoth(from: typeof n1): Promise<boolean> {

@@ -14,7 +14,9 @@ const PATIENCE_MS = 240_000;
 
 const lab = await Lab.start({ files: { n2: await withBridge(2), n3: await withBridge(3) } });
 t.teardown(() => lab.destroy());
-const [n1, n2, n3] = [lab.host('n1'), lab.host('n2'), lab.host('n3')];
+const n1 = lab.host('n1');
+const n2 = lab.host('n2');
+const n3 = lab.host('n3');
 startRouter(lab);
 
 const ctl = (line: string) => n1.must(['n3xctl', ...line.split(' ')], { timeoutMs: PATIENCE_MS });

@@ -8,7 +8,10 @@ import { until } from '../../e2e/until.ts';
 import { inOwnNetwork, TestHost } from './test-host.ts';
 
 const UDP = [process.execPath, join(import.meta.dirname, 'udp.mjs')];
-const [A, B, SHARED, PRIVATE] = ['192.0.2.12', '192.0.2.13', '192.0.2.200', '192.168.9.9'] as const;
+const A = '192.0.2.12';
+const B = '192.0.2.13';
+const SHARED = '192.0.2.200';
+const PRIVATE = '192.168.9.9';
 const soon = (what: string, holds: () => Promise<boolean> | boolean) => until(what, 30_000, async () => await holds());
 const port = (number: number) => [{ protocol: 'tcp' as const, first: number, last: number }];
 
@@ -19,14 +22,16 @@ function dhcpAnswer(mac: string, type: 2 | 5, last: number, tag = ''): string {
   message.set([192, 0, 2, last], 16);
   message.write(mac.replaceAll(':', ''), 28, 'hex');
   message.set([99, 130, 83, 99, 53, 1, type, 255], 236);
-  const [ip, udp] = ['45000148000000004011b7a3c0000202ffffffff', '0043004401340000'];
+  const ip = '45000148000000004011b7a3c0000202ffffffff';
+  const udp = '0043004401340000';
   return `ffffffffffff0200000000ff${tag}0800${ip}${udp}${message.toString('hex')}`;
 }
 /** A query of IGMP version 2 for all groups, to be answered within 0.1 s. */
 const QUERY = '01005e0000010200000000ff08004500001c00000000010217ddc0000202e00000011101eefe00000000';
 
 await inOwnNetwork(t, import.meta.url, async (t) => {
-  const [host, phone] = [await TestHost.start(1), await TestHost.start(2)];
+  const host = await TestHost.start(1);
+  const phone = await TestHost.start(2);
   t.teardown(() => Promise.all([host.stop(), phone.stop()]));
   // The bridge has no fixed MAC, and that of its port is higher than nearly all random ones.
   for (const line of [
@@ -39,7 +44,8 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
   ])
     await host.must('ip', ...line.split(' '));
   await phone.must('ip', 'address', 'add', `${PRIVATE}/32`, 'dev', 'eth0');
-  const [a, b] = [await host.guest(2, [A], phone.address), await host.guest(3, [B], phone.address)];
+  const a = await host.guest(2, [A], phone.address);
+  const b = await host.guest(3, [B], phone.address);
   await a.must('sysctl', '-w', 'net.ipv6.conf.eth0.disable_ipv6=1');
   for (const [name, place] of Object.entries({ a, b, phone })) for (const one of [80, 81]) await place.serve(one, name);
 
@@ -163,7 +169,8 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
       [await phone.ask(SHARED, 443), await phone.ask(SHARED, 443), await phone.ask(host.address, 443)],
       ['a', 'b', ''],
     );
-    const [atB, client] = [b.start(...UDP, '53'), phone.start(...UDP, '5002', SHARED, '53', 'question')];
+    const atB = b.start(...UDP, '53');
+    const client = phone.start(...UDP, '5002', SHARED, '53', 'question');
     await soon('a answers', () => client.output().includes('answer to question'));
     await lead(B);
     await soon('b gets the same flow', () => atB.output().includes('question'));

@@ -11,7 +11,8 @@ const soon = async (what: string, holds: () => Promise<boolean> | boolean) =>
   void (await until(what, 60_000, async () => await holds()));
 
 await inOwnNetwork(t, import.meta.url, async (t) => {
-  const [host, other] = [await TestHost.start(1), await TestHost.start(2)];
+  const host = await TestHost.start(1);
+  const other = await TestHost.start(2);
   t.teardown(() => Promise.all([host.stop(), other.stop()]));
   const a = await host.guest(2, ['10.7.0.2', 'fd42::2'], '10.7.0.1');
   const b = await host.guest(3, ['10.7.0.3', 'fd42::3'], '10.7.0.1');
@@ -47,7 +48,8 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
     await soon('the host has new tables', async () => (await made()) !== before);
     await host.has({ lan: '' });
   };
-  const [atA, atB] = [a.start(...UDP, '5000'), b.start(...UDP, '53')];
+  const atA = a.start(...UDP, '5000');
+  const atB = b.start(...UDP, '53');
   await Promise.all([a.listens(5000), b.listens(53)]);
 
   await t.test('a rule lets answers return, and nothing else', async (t) => {
@@ -78,7 +80,8 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
   });
 
   await t.test('a guest cannot send to the VXLANs of other hosts', async (t) => {
-    const [vxlan, usual] = [other.start(...UDP, '7421'), other.start(...UDP, '7422')];
+    const vxlan = other.start(...UDP, '7421');
+    const usual = other.start(...UDP, '7422');
     await other.listens(7421);
     const first = a.start(...UDP, '6001', other.address, '7421', 'x');
     await a.listens(6001);

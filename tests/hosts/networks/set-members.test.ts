@@ -4,11 +4,19 @@ import t, { type Test } from 'tap';
 import { until } from '../../e2e/until.ts';
 import { inOwnNetwork, type TestGuest, TestHost } from './test-host.ts';
 
-const [SERVER, SHARED, NAME] = ['10.7.0.1', '192.0.2.200', 'web.lan.n3x.internal'];
+const SERVER = '10.7.0.1';
+const SHARED = '192.0.2.200';
+const NAME = 'web.lan.n3x.internal';
 const UDP = [process.execPath, join(import.meta.dirname, 'udp.mjs')];
 const LAN = {
-  ...{ name: 'lan', createdIndex: 5, carrier: { kind: 'vxlan', id: 42 } as const, mtu: 1450 },
-  ...{ subnets: ['10.7.0.0/24'], own: ['10.7.0.101/24'], gateways: [`${SERVER}/24`], dns: [] },
+  name: 'lan',
+  createdIndex: 5,
+  carrier: { kind: 'vxlan', id: 42 } as const,
+  mtu: 1450,
+  subnets: ['10.7.0.0/24'],
+  own: ['10.7.0.101/24'],
+  gateways: [`${SERVER}/24`],
+  dns: [],
 };
 
 const soon = (what: string, check: () => boolean | Promise<boolean>) => until(what, 60_000, async () => await check());
@@ -18,7 +26,9 @@ async function inside(t: Test): Promise<void> {
   t.teardown(() => host.stop());
   await host.must('ip', 'address', 'add', `${SHARED}/32`, 'dev', 'eth0');
   const guest = (number: number) => host.guest(number, [`10.7.0.${number}`], SERVER);
-  const [a, b, client] = [await guest(2), await guest(3), await guest(4)];
+  const a = await guest(2);
+  const b = await guest(3);
+  const client = await guest(4);
   const ask = async (call: string) => {
     const script = `dns.setServers(['${SERVER}']); dns.promises.${call}.catch((e) => e.code).then(JSON.stringify).then(console.log)`;
     return JSON.parse(await client.must(process.execPath, '-e', script));
@@ -28,7 +38,10 @@ async function inside(t: Test): Promise<void> {
     const addresses = members.flatMap(({ link }) => link.addresses);
     const mark = `round${++round}.lan`;
     host.keep({
-      ...{ networks: [{ ...LAN, guests: [client.link, ...guests] }], local: host.address, peers: [], ports: [] },
+      networks: [{ ...LAN, guests: [client.link, ...guests] }],
+      local: host.address,
+      peers: [],
+      ports: [],
       names: [
         ...[...guests, ...elsewhere].map((one) => ({ name: `${one.vm}.lan`, addresses: one.addresses })),
         { name: 'web.lan', addresses },
@@ -44,7 +57,8 @@ async function inside(t: Test): Promise<void> {
   await t.test('the name has all members in turn, with a TTL of 0', async (t) => {
     await keep([a, b]);
     const both = `resolve4('${NAME}', { ttl: true })`;
-    const [first, second] = [await ask(both), await ask(both)];
+    const first = await ask(both);
+    const second = await ask(both);
     t.same(new Set(first), new Set(['10.7.0.2', '10.7.0.3'].map((address) => ({ address, ttl: 0 }))));
     t.same(second, first.toReversed());
     t.same(await ask("reverse('10.7.0.2')"), ['vm2.lan.n3x.internal'], 'an address has the name of its VM');
@@ -54,7 +68,8 @@ async function inside(t: Test): Promise<void> {
   });
 
   await t.test('a UDP client stays with its member until that leaves', async (t) => {
-    const [atA, atB] = [a.start(...UDP, '99'), b.start(...UDP, '99')];
+    const atA = a.start(...UDP, '99');
+    const atB = b.start(...UDP, '99');
     await b.listens(99);
     const flow = client.start(...UDP, '5000', SHARED, '99', 'x');
     const answered = () => {

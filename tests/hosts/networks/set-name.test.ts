@@ -4,13 +4,15 @@ import t from 'tap';
 import { until } from '../../e2e/until.ts';
 import { Lab } from '../lab.ts';
 
-const [NAME, SHARED] = ['web.lan.n3x.internal', '10.77.0.200'];
+const NAME = 'web.lan.n3x.internal';
+const SHARED = '10.77.0.200';
 const timeoutMs = 400_000;
 t.setTimeout(3 * timeoutMs);
 
 const lab = await Lab.start({ hosts: 2 });
 t.teardown(() => lab.destroy());
-const [n1, n2] = [lab.host('n1'), lab.host('n2')];
+const n1 = lab.host('n1');
+const n2 = lab.host('n2');
 const ctl = (line: string) => n1.must(['n3xctl', ...line.split(' ')], { timeoutMs });
 
 await t.test('no request fails during planned work', async (t) => {

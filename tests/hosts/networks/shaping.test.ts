@@ -15,7 +15,9 @@ sed 's/netem.*loss 100%.*/pfifo limit 0/; s/netem.*duplicate.*/absent/; s/netem.
 
 const lab = await Lab.start();
 t.teardown(() => lab.destroy());
-const [n1, n2, n3] = [lab.host('n1'), lab.host('n2'), lab.host('n3')];
+const n1 = lab.host('n1');
+const n2 = lab.host('n2');
+const n3 = lab.host('n3');
 const ctl = (line: string) => n1.ctl([...line.split(' '), '--timeout', '2m'], { timeoutMs: PATIENCE_MS });
 const soon = (what: string, holds: () => Promise<boolean>) => until(what, PATIENCE_MS, holds);
 const stepOf = async ({ name }: Host) => (await n1.ask<HostView>(`/v1/hosts/${name}`)).shape?.step;

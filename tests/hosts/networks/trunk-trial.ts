@@ -5,7 +5,10 @@ import { until } from '../../e2e/until.ts';
 import { inOwnNetwork, switched, type TestGuest, TestHost } from './test-host.ts';
 
 const soon = (what: string, holds: () => Promise<boolean> | boolean) => until(what, 90_000, async () => await holds());
-const [ROUTER, NAMES, A, B] = ['172.20.0.1', '172.20.0.2', '172.20.0.5', '172.20.0.6'];
+const ROUTER = '172.20.0.1';
+const NAMES = '172.20.0.2';
+const A = '172.20.0.5';
+const B = '172.20.0.6';
 
 /** The shortest time in ms to an address and back. A busy machine only makes it longer. */
 async function delay(from: TestGuest, address: string): Promise<number> {
@@ -13,11 +16,9 @@ async function delay(from: TestGuest, address: string): Promise<number> {
 }
 
 await inOwnNetwork(t, import.meta.url, async (t) => {
-  const [one, two, router] = [
-    await TestHost.start(1, 10_000),
-    await TestHost.start(2, 10_000),
-    await TestHost.start(3),
-  ];
+  const one = await TestHost.start(1, 10_000);
+  const two = await TestHost.start(2, 10_000);
+  const router = await TestHost.start(3);
   t.teardown(() => Promise.all([one, two, router].map((host) => host.stop())));
   await router.must(
     'sh',
@@ -27,15 +28,18 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
   const dhcp = router.start(
     ...'dnsmasq -d -C /dev/null -p 0 -i office --no-ping --leasefile-ro -F 172.20.0.200,172.20.0.200'.split(' '),
   );
-  const [a, b] = [await one.guest(5, [A], ROUTER), await two.guest(6, [B], ROUTER)];
+  const a = await one.guest(5, [A], ROUTER);
+  const b = await two.guest(6, [B], ROUTER);
   const office = (host: TestHost): HostNetwork => ({
-    ...{ name: 'office', createdIndex: 5, carrier: { kind: 'vlan', id: 20 }, mtu: 1500, dns: [] },
-    ...{
-      subnets: ['172.20.0.0/24'],
-      own: [`172.20.0.${host === one ? 3 : 4}/24`],
-      gateways: [],
-      guests: [(host === one ? a : b).link],
-    },
+    name: 'office',
+    createdIndex: 5,
+    carrier: { kind: 'vlan', id: 20 },
+    mtu: 1500,
+    dns: [],
+    subnets: ['172.20.0.0/24'],
+    own: [`172.20.0.${host === one ? 3 : 4}/24`],
+    gateways: [],
+    guests: [(host === one ? a : b).link],
     external: { routers: [ROUTER], nameServers: [`${NAMES}/24`], members: [`172.20.0.${host === one ? 4 : 3}`, A, B] },
   });
   const keep = (host: TestHost, changes: Partial<HostNetwork> = {}, ports: HostNetworks['ports'] = []) =>

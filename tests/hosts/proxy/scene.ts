@@ -9,7 +9,8 @@ import type { Lab } from '../lab.ts';
 import { must } from '../run-command.ts';
 
 /** Addresses of the containers. */
-export const [WORLD, PROXY] = ['10.77.0.1', '10.77.0.2'];
+export const WORLD = '10.77.0.1';
+export const PROXY = '10.77.0.2';
 /** Further addresses of the world, for the members of a set. */
 export const MEMBERS = ['10.77.0.11', '10.77.0.12'] as const;
 /** The password of the DNS provider. */
@@ -20,8 +21,12 @@ export const PATIENCE_MS = 180_000;
 const SERVER = `${PACKAGE}/lib/node ${PACKAGE}/lib/n3x/tests/hosts/proxy/server.mjs proxy:${PASSWORD}`;
 const CURL = ['curl', '-sS', '--max-time', '30'] as const;
 const PEBBLE = {
-  ...{ listenAddress: ':14000', managementListenAddress: ':15000', httpPort: 80, tlsPort: 443 },
-  ...{ certificate: '/srv/ca.test/cert.pem', privateKey: '/srv/ca.test/key.pem' },
+  listenAddress: ':14000',
+  managementListenAddress: ':15000',
+  httpPort: 80,
+  tlsPort: 443,
+  certificate: '/srv/ca.test/cert.pem',
+  privateKey: '/srv/ca.test/key.pem',
 };
 
 const service = (command: string, more = '') => `[Service]\nExecStart=${command}\n${more}\n`;
@@ -84,7 +89,8 @@ Environment=PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0`,
    * `volume`, it takes over /var/lib/acme. Resolves when NixOS's orders have ended.
    */
   async restart(system: string, { volume = false, password = PASSWORD } = {}): Promise<Host> {
-    const [before, { directory }] = [this.#proxy, this.#lab.place];
+    const before = this.#proxy;
+    const { directory } = this.#lab.place;
     await before?.powerOff();
     this.#boots += 1;
     const files = {

@@ -25,7 +25,9 @@ interface Request {
 /** n3xd's unit as the NixOS module makes it without microvm.nix's host module. */
 function daemonUnit({ joinTokenFile, environment }: CheckHost): string {
   const options = JSON.stringify({
-    ...{ n3x: PACKAGE, path: ['/run/current-system/sw', '/usr'], joinTokenFile },
+    n3x: PACKAGE,
+    path: ['/run/current-system/sw', '/usr'],
+    joinTokenFile,
     environment: { NIX_REMOTE: 'daemon', ...environment },
   });
   const service = `import ${CHECKOUT}/nix/service.nix (builtins.fromJSON ${JSON.stringify(options)})`;

@@ -9,7 +9,8 @@ import { scratch } from '../base/test-scratch.ts';
 import { guarded } from './test-access.ts';
 
 t.test('members reach only the backups that this cluster has made of their project', async (t) => {
-  const [lab, directory] = [await guarded(t), await scratch(t)];
+  const lab = await guarded(t);
+  const directory = await scratch(t);
   const settings = { repository: join(directory, 'repository'), keyFile: join(directory, 'key') };
   await writeFile(settings.keyFile, 'key');
   const restic = testBackups(() => directory).restic({ name: 'vault', settings }, new AbortController().signal);
@@ -18,24 +19,22 @@ t.test('members reach only the backups that this cluster has made of their proje
   const writes = [0, 1_000_000].map((offset) => ({ offset, data: randomBytes(100) }));
   const store = async (cluster: string | undefined, stepBytes: number) =>
     await upload({
-      ...{ restic, stage: join(directory, 'stage'), manifest: sampleManifest(1, 'shop.db', cluster) },
+      restic,
+      stage: join(directory, 'stage'),
+      manifest: sampleManifest(1, 'shop.db', cluster),
       images: [await sampleImage(join(directory, 'image'), 1, writes)],
-      ...{
-        facts: { cluster: 'c', schedule: null, order: lab.one.host.state()?.index },
-        parent: undefined,
-        source: undefined,
-        count: () => undefined,
-        stepBytes,
-      },
+      facts: { cluster: 'c', schedule: null, order: lab.one.host.state()?.index },
+      parent: undefined,
+      source: undefined,
+      count: () => undefined,
+      stepBytes,
     });
   const own = await store(lab.one.host.state()?.cluster?.id, 4096);
   t.ok(own.hasSteps, 'a backup that is larger than a step leaves a step, which no list shows');
   await store('another', 1e6);
   const slow = { 'n3x-timeout-ms': '300000' };
-  const [shop, blog] = [
-    lab.user('shop', { role: 'member', project: 'shop' }),
-    lab.user('blog', { role: 'owner', project: 'blog' }),
-  ];
+  const shop = lab.user('shop', { role: 'member', project: 'shop' });
+  const blog = lab.user('blog', { role: 'owner', project: 'blog' });
   const listed = await shop.ask('GET', '/v1/backups', undefined, slow);
   t.same([listed.at('items.length'), listed.at('items.0.id')], [1, own.id]);
   t.equal((await blog.ask('POST', '/v1/backups/restore', { backup: own.id, as: 'blog.db' }, slow)).status, 404);

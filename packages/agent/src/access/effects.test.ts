@@ -223,7 +223,8 @@ t.test('a new project inherits nothing of a deleted one with its name', async (t
   lab.must({ type: 'projectDelete', name: 'blog' });
   lab.must({ type: 'projectCreate', name: 'blog', quotas: {} });
   lab.vm('blog.new');
-  const [bob, all] = [lab.user('bob', { role: 'owner', project: 'blog' }), lab.user('all', { role: 'viewer' })];
+  const bob = lab.user('bob', { role: 'owner', project: 'blog' });
+  const all = lab.user('all', { role: 'viewer' });
   const watches = await Promise.all(['', '&project=blog'].map((query) => bob.open(`/v1/watch?from=0${query}`)));
   t.equal((await bob.ask('GET', `/v1/backup-jobs/${job}/file`)).status, 404);
   for (const path of ['backup-jobs', 'snapshots', 'volumes'])

@@ -230,7 +230,8 @@ t.test('only the socket removes the last admin', async (t) => {
 t.test('each principal has its own request ids', async (t) => {
   const lab = await guarded(t);
   const id = { 'n3x-request-id': 'x'.repeat(64) };
-  const [one, two] = [lab.user('one', MEMBER), lab.user('two', MEMBER)];
+  const one = lab.user('one', MEMBER);
+  const two = lab.user('two', MEMBER);
   const first = await one.ask('POST', '/v1/vms', { name: 'shop.a', spec: PLAIN }, id);
   t.equal((await two.ask('POST', '/v1/vms', { name: 'shop.b', spec: PLAIN }, id)).status, 201);
   t.equal((await one.ask('POST', '/v1/vms', { name: 'shop.a', spec: PLAIN }, id)).at('index'), first.at('index'));
@@ -361,7 +362,8 @@ t.test('an invitation ends with the rights of its maker', async (t) => {
 t.test('a client that leaves while its key is checked leaves no watch behind', async (t) => {
   const lab = await guarded(t);
   const ops = lab.user('ops', MEMBER);
-  const [asked, held] = [Promise.withResolvers<void>(), Promise.withResolvers<number>()];
+  const asked = Promise.withResolvers<void>();
+  const held = Promise.withResolvers<number>();
   lab.one.host.readBarrier = () => {
     asked.resolve();
     return held.promise;

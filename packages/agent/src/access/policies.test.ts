@@ -49,7 +49,8 @@ t.test('the policies in the manual do what it says', async (t) => {
   const page = await readFile(new URL('../../../../docs/operations/access.md', import.meta.url), 'utf8');
   t.equal((await lab.root('PUT', '/v1/policies/rules', { text: /```cedar\n(.*?)```/s.exec(page)?.[1] })).status, 200);
   for (const name of ['shop.db-1', 'shop.web', 'blog.web']) lab.vm(name);
-  const [ops, oncall] = [lab.user('ops', { role: 'admin' }), lab.user('oncall', { role: 'viewer' })];
+  const ops = lab.user('ops', { role: 'admin' });
+  const oncall = lab.user('oncall', { role: 'viewer' });
   t.match(await ops.ask('DELETE', '/v1/vms/shop.db-1'), { status: 403, text: /policy rules forbids it/ });
   t.match(lab.one.host.notes, [{ principal: 'ops', decision: 'refused', policies: ['rules'] }]);
   t.equal((await oncall.ask('POST', '/v1/vms/shop.web/restart')).status, 200);

@@ -14,7 +14,8 @@ import { settle, withData } from './test-data.ts';
 import { randomRequest } from './test-requests.ts';
 
 const SEED = Number(process.env['N3X_SEED'] ?? 1);
-const [RUNS, REQUESTS] = [4, 350];
+const RUNS = 4;
+const REQUESTS = 350;
 const QUOTAS = { vms: { maximum: 6 }, diskMib: { maximum: 256 } };
 const KINDS = ['vm', 'volume', 'snapshot', 'backup'] as const;
 type Kind = (typeof KINDS)[number];
@@ -85,7 +86,8 @@ function usage(state: ClusterState, project: string): Record<keyof typeof QUOTAS
 function quotaProblems(state: ClusterState): string[] {
   return ['shop', 'blog'].flatMap((project) =>
     (['vms', 'diskMib'] as const).flatMap((resource) => {
-      const [used, counted] = [usage(state, project)[resource], state.indexes.projectUse(project).used[resource]];
+      const used = usage(state, project)[resource];
+      const counted = state.indexes.projectUse(project).used[resource];
       const isRight = used === counted && used <= QUOTAS[resource].maximum;
       return isRight ? [] : [`${project} has ${used} ${resource}, and ${counted} are counted`];
     }),

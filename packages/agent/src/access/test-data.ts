@@ -21,7 +21,9 @@ export function withData(lab: Awaited<ReturnType<typeof guarded>>, sizeMib = 102
   const can = { backend: 'xfs', snapshots: 'instant', changes: true } as const;
   for (const { id: hostId, addresses, settings, facts } of [...state.hosts()]) {
     lab.must({
-      ...{ type: 'hostReport', hostId, addresses },
+      type: 'hostReport',
+      hostId,
+      addresses,
       settings: { ...settings, pools: [{ name: 'default', path: '/pool', reserveMib: 0 }] },
       facts: { ...exists(facts, 'the host has facts'), pools: [{ name: 'default', sizeMib, can }] },
     });

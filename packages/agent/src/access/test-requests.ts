@@ -62,9 +62,12 @@ export function randomRequest(lab: Lab, state: ClusterState, random: Random): Te
     memoryMib: 64,
     source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 32, ...volume }] },
   });
-  const [fresh = '', newSet = ''] = [pick(VMS), pick(SETS)];
-  const [vm, set] = [pick([...state.vms()]), pick([...state.table('vmset').all()])];
-  const [owned, stored] = [pick([...allVolumes(state)]), pick([...state.table('volume').all()])];
+  const fresh = pick(VMS) ?? '';
+  const newSet = pick(SETS) ?? '';
+  const vm = pick([...state.vms()]);
+  const set = pick([...state.table('vmset').all()]);
+  const owned = pick([...allVolumes(state)]);
+  const stored = pick([...state.table('volume').all()]);
   const volume = owned && pick([owned.volume.uid, `${ownerOf(owned)}.${owned.volume.name}`]);
   const snapshot = pick([...state.table('snapshot').all()]);
   const line = state.indexes.snapshots.volumeOfLine(snapshot?.parts[0]?.line ?? '');

@@ -3,10 +3,19 @@ import t from 'tap';
 import { call, serve, TestCluster, tunnelPair } from './test-cluster.ts';
 
 const FOREIGN: FoundVmView = {
-  ...{ name: 'web', kind: 'foreign', pid: 4711, flake: 'github:me/vms', adoptable: true, reason: '' },
+  name: 'web',
+  kind: 'foreign',
+  pid: 4711,
+  flake: 'github:me/vms',
+  adoptable: true,
+  reason: '',
 };
 const OWN: FoundVmView = {
-  ...{ name: 'own', kind: 'declarative', pid: 4712, flake: null, adoptable: false },
+  name: 'own',
+  kind: 'declarative',
+  pid: 4712,
+  flake: null,
+  adoptable: false,
   reason: "it belongs to the host's own NixOS configuration",
 };
 

@@ -9,7 +9,9 @@ import { driftOf, lastFlake } from '../views/drift.ts';
 import type { HostSystems } from './calls/backend.ts';
 import { call, serve, TestCluster } from './test-cluster.ts';
 
-const [OLD, NEW, OTHER] = [sampleSystem('old'), sampleSystem('new'), sampleSystem('other')];
+const OLD = sampleSystem('old');
+const NEW = sampleSystem('new');
+const OTHER = sampleSystem('other');
 
 /** A cluster of three hosts with NixOS. */
 function lab(): TestCluster {

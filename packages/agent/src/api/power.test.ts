@@ -91,7 +91,8 @@ t.test('an order takes effect once, needs no quorum to power off, and leaves onl
 
 t.test('only an admin lets a host run alone, and only a member without a quorum', async (t) => {
   const { post, cluster, one, user } = await lab(t);
-  const [member, admin] = [user('kim', { role: 'member' }), user('sam', { role: 'admin' })];
+  const member = user('kim', { role: 'member' });
+  const admin = user('sam', { role: 'admin' });
   const body = { name: 'n1' };
   t.match(await post('local/run-alone', body), refused(/^host n1 has a quorum/));
   cluster.quorum = false;

@@ -35,14 +35,17 @@ function report(cluster: TestCluster, name: string, hostId: number, about: Rollo
 
 function built(cluster: TestCluster, name: string, hostId: number): void {
   report(cluster, name, hostId, { type: 'locked', flake: `${FLAKE}/${hostId}` });
-  const [from, to] = [path(`n${hostId}`, '1'), path(`n${hostId}`, '2')];
+  const from = path(`n${hostId}`, '1');
+  const to = path(`n${hostId}`, '2');
   report(cluster, name, hostId, { type: 'built', from, to, way: 'live', changes: 'nginx 1 -> 2', unchanged: false });
 }
 
 function begin(cluster: TestCluster, name: string, hostId: number): number {
   const createdIndex = cluster.state?.table('rollout').get(name)?.createdIndex ?? 0;
   const result = cluster.apply({
-    ...{ type: 'rolloutControl', name, createdIndex },
+    type: 'rolloutControl',
+    name,
+    createdIndex,
     step: { type: 'begin', hostId, lost: [] },
   });
   if (!result.ok) throw new Error(result.error.message);
@@ -57,7 +60,10 @@ t.test('a rollout is planned, started, and shown with what it waits for', async 
     json: {
       changed: true,
       rollout: {
-        ...{ name: 'spring', state: 'planned', total: 4, steps: { building: 4 } },
+        name: 'spring',
+        state: 'planned',
+        total: 4,
+        steps: { building: 4 },
         waitsFor: 'n1, n2, n3, n4 are building',
         spec: { action: 'switch', canary: 1, maxUnavailable: 1, soakSeconds: 30, timeoutSeconds: 600, offline: 'skip' },
         // n1 leads, so it goes last.
@@ -68,7 +74,9 @@ t.test('a rollout is planned, started, and shown with what it waits for', async 
   for (const hostId of [1, 2, 3, 4]) built(cluster, 'spring', hostId);
   const show = () => call(socket, 'GET', '/v1/rollouts/spring');
   t.match((await show()).json, {
-    ...{ waitsFor: 'a user has to start it', steps: { ready: 4 }, stale: false },
+    waitsFor: 'a user has to start it',
+    steps: { ready: 4 },
+    stale: false,
     locked: `${FLAKE}/1`,
     hosts: [{ from: path('n2', '1'), to: path('n2', '2'), way: 'live', changes: 'nginx 1 -> 2', waitsFor: '' }],
   });
@@ -93,7 +101,7 @@ t.test('a rollout is planned, started, and shown with what it waits for', async 
   });
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   t.match((await show()).json, {
-    ...{ waitsFor: 'n2 is unreachable since the update' },
+    waitsFor: 'n2 is unreachable since the update',
     hosts: [{ step: 'updated', waitsFor: 'n2 is unreachable' }],
   });
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });

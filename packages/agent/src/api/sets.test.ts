@@ -10,7 +10,9 @@ t.test('a set is asked about before it is made', async (t) => {
   t.match(found, {
     status: 200,
     json: {
-      ...{ name: 'web', replicas: 2, stale: false },
+      name: 'web',
+      replicas: 2,
+      stale: false,
       members: [
         { name: 'web-0', host: null, choice: /n[12]/, displaces: { length: 0 }, summary: /^will be placed on n[12]$/ },
         { name: 'web-1' },

@@ -8,8 +8,10 @@ t.test("members see and change only their project's snapshots", async (t) => {
   const data = withData(lab);
   const dev = lab.user('dev', { role: 'member', project: 'blog' });
   const watch = text(await dev.open('/v1/watch?from=0'));
-  const [theirs, own] = [data.vm('shop.db'), data.vm('blog.db')];
-  const [secret, mine] = [data.snapshot('shop.db', 'treasure'), data.snapshot('blog.db', 'old')];
+  const theirs = data.vm('shop.db');
+  const own = data.vm('blog.db');
+  const secret = data.snapshot('shop.db', 'treasure');
+  const mine = data.snapshot('blog.db', 'old');
   await lab.root('POST', `/v1/volumes/${theirs}/settings`, { replicateSeconds: 60 });
   data.replica('shop.db');
   const seen: string[] = [];

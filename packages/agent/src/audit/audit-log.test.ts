@@ -149,7 +149,8 @@ t.test("without a disk only users' consoles, tunnels and backups are refused", a
 });
 
 t.test('retention is a gap, and a deleted file is a problem', async (t) => {
-  const [host, robbed] = [await having(2, 4), await having(2, 4)];
+  const host = await having(2, 4);
+  const robbed = await having(2, 4);
   nowMs += DAY_MS;
   for (const one of [host, robbed]) await one.apply([6]);
   const file = await robbed.file();

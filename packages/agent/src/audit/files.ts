@@ -44,8 +44,15 @@ export type Head = Readonly<z.infer<typeof headSchema>>;
 const ORIGIN = '0'.repeat(64);
 /** The head of a series without lines. */
 export const EMPTY_HEAD: Head = {
-  ...{ first: 1, start: ORIGIN, segment: null, bytes: 0, chainBytes: 0 },
-  ...{ chain: ORIGIN, last: 0, cluster: '', through: 0 },
+  first: 1,
+  start: ORIGIN,
+  segment: null,
+  bytes: 0,
+  chainBytes: 0,
+  chain: ORIGIN,
+  last: 0,
+  cluster: '',
+  through: 0,
 };
 
 /** One file of lines with its chain. */

@@ -49,7 +49,8 @@ t.test('archives of VMs', async (t) => {
       if (!(await isRefused(changed))) accepted.push(at);
     }
     t.same(accepted, []);
-    const [last, index] = [archive.indexOf('volumes/00/00000034'), archive.indexOf('whole.json')];
+    const last = archive.indexOf('volumes/00/00000034');
+    const index = archive.indexOf('whole.json');
     await t.rejects(read(Buffer.concat([archive.subarray(0, last), archive.subarray(index)])), /pieces are not those/);
   });
 

@@ -143,9 +143,12 @@ export class BackupDriver implements BackupPort {
   /** Never rejects. */
   async #finish(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
     const { store, images, name, loop } = this.#options;
-    let [bytes, toldAtMs] = [0, Number.NEGATIVE_INFINITY];
+    let bytes = 0;
+    let toldAtMs = Number.NEGATIVE_INFINITY;
     const work: Work = {
-      ...{ signal, store, images },
+      signal,
+      store,
+      images,
       restic: (target) => this.restic(target, signal),
       client: () => this.clients.wait(action.job, signal),
       stage: async (pool, target) => {

@@ -10,10 +10,12 @@ import type { Restic } from './restic.ts';
 import { ResticError } from './restic-error.ts';
 
 /** The tags of a backup, and of a step on the way to one. */
-export const [WHOLE_TAG, STEP_TAG] = ['n3x', 'n3x-step'];
+export const WHOLE_TAG = 'n3x';
+export const STEP_TAG = 'n3x-step';
 
 /** Most further runs for one list, and most ids in each of them. */
-const [REREADS_MAX, IDS_MAX] = [4, 10_000];
+const REREADS_MAX = 4;
+const IDS_MAX = 10_000;
 
 const snapshotsSchema = z
   .array(
@@ -93,14 +95,25 @@ export async function listStored(restic: Restic): Promise<Listing> {
   const stored = snapshots.flatMap(({ id, time, hostname = '', tags }): Stored[] => {
     if (!tags?.some((tag) => tag === WHOLE_TAG || tag === STEP_TAG)) return [];
     const fact = (key: string) => tags.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1];
-    const [vm, vmUid, clusterId] = [vmNameSchema.safeParse(fact('vm')).data, fact('uid'), fact('cluster')];
+    const vm = vmNameSchema.safeParse(fact('vm')).data;
+    const vmUid = fact('uid');
+    const clusterId = fact('cluster');
     if (vm === undefined || vmUid === undefined || clusterId === undefined) return [];
     return [
       {
-        ...{ id, target: restic.target.name, vm, vmUid, clusterId, cluster: hostname, atMs: Date.parse(time) },
-        ...{ schedule: fact('schedule') ?? null, consistency: fact('consistency') ?? '' },
-        ...{ order: Number(fact('order')) || undefined, scheduleIndex: Number(fact('schedule-index')) || undefined },
-        ...{ sizeMib: Number(fact('size')) || 0, isWhole: tags.includes(WHOLE_TAG) },
+        id,
+        target: restic.target.name,
+        vm,
+        vmUid,
+        clusterId,
+        cluster: hostname,
+        atMs: Date.parse(time),
+        schedule: fact('schedule') ?? null,
+        consistency: fact('consistency') ?? '',
+        order: Number(fact('order')) || undefined,
+        scheduleIndex: Number(fact('schedule-index')) || undefined,
+        sizeMib: Number(fact('size')) || 0,
+        isWhole: tags.includes(WHOLE_TAG),
       },
     ];
   });

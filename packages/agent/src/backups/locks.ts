@@ -65,7 +65,8 @@ export class LockWatch {
   /** Lists the locks, and judges them. Rejects when the repository cannot be listed. */
   async look({ repository, ids, read }: LockReader): Promise<Locks> {
     // Both come before the list, so that the list shows what these runs have left, and what has lasted until now.
-    const [ended, askedMs] = [await this.#runs.dead(repository), performance.now()];
+    const ended = await this.#runs.dead(repository);
+    const askedMs = performance.now();
     const listed = await ids();
     const before = this.#seen.get(repository);
     const seen = new Map(

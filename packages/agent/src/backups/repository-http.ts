@@ -73,7 +73,9 @@ function signed({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv)
   const token = env['AWS_SESSION_TOKEN'];
   // In the order of their names.
   const headers = {
-    ...{ host, 'x-amz-content-sha256': sha256(''), 'x-amz-date': time },
+    host,
+    'x-amz-content-sha256': sha256(''),
+    'x-amz-date': time,
     ...(token ? { 'x-amz-security-token': token } : {}),
   };
   const names = Object.keys(headers).join(';');

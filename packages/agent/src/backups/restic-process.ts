@@ -14,13 +14,16 @@ const PREFIX = ['setpriv', '--pdeathsig', 'KILL', 'nice', '-n', '10', 'restic'] 
 /** Time limit in ms of a run that keeps moving. */
 const RUN_MS = 21 * 86_400_000;
 /** In ms: the time that an interrupted restic gets to remove its lock, and the time after which nobody waits for it. */
-const [UNLOCK_MS, ABANDON_MS] = [3_000, 30_000];
+const UNLOCK_MS = 3_000;
+const ABANDON_MS = 30_000;
 /** Most ms between two looks at the process. */
 const LOOK_MS = 10_000;
 /** n3x gives up when one request has failed this often. restic itself tries for up to 15 minutes. */
 const TRIES_MAX = 3;
 /** Most bytes of output, most characters of a line that are read, and most failing requests that are counted. */
-const [OUTPUT_BYTES_MAX, LINE_MAX, REQUESTS_MAX] = [256 * 1_048_576, 8192, 10_000];
+const OUTPUT_BYTES_MAX = 256 * 1_048_576;
+const LINE_MAX = 8192;
+const REQUESTS_MAX = 10_000;
 /** The commands that need the repository for themselves. */
 const EXCLUSIVE = new Set(['check', 'forget', 'prune']);
 
@@ -88,12 +91,16 @@ class ResticProcess {
 
   async run(): Promise<Ended> {
     const { host, access, args, signal, cwd = '/', output } = this.#launch;
-    const [cache, fromMs] = [join(host.directory, 'cache'), Date.now()];
+    const cache = join(host.directory, 'cache');
+    const fromMs = Date.now();
     // Deleting files moves few bytes, so restic's counters must show that it goes on.
     const env = this.#isExclusive ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / LOOK_MS) } : access.env;
     let watching: Promise<OwnRun | undefined> | undefined;
     const running = exec([...PREFIX, '--cache-dir', cache, ...access.options, ...args], {
-      ...{ env, timeoutMs: RUN_MS, keepBytes: OUTPUT_BYTES_MAX, cwd },
+      env,
+      timeoutMs: RUN_MS,
+      keepBytes: OUTPUT_BYTES_MAX,
+      cwd,
       ...(output === undefined ? {} : { output }),
       signal: AbortSignal.any([signal, this.#givenUp.signal]),
       onStart: (pid) => {

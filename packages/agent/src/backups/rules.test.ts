@@ -28,7 +28,8 @@ t.test('a repository names no password, option or program', async (t) => {
 
 t.test('credentials reach restic only through its environment', async (t) => {
   const directory = await scratch(t);
-  const [keyFile, credentialsFile] = [join(directory, 'key'), join(directory, 'login')];
+  const keyFile = join(directory, 'key');
+  const credentialsFile = join(directory, 'login');
   const settings = { repository: 'rest:http://vault/', keyFile, credentialsFile };
   await t.rejects(accessTo(settings, 'n1'), /the key file .* does not exist on host n1/);
   await writeFile(keyFile, 'key');

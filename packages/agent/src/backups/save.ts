@@ -55,7 +55,8 @@ export async function save(work: Work, action: BackupActionOf<'save'>): Promise<
   const restic = work.restic(target);
   const parent = await parentIn(restic, action.parent?.id);
   await keepReserve(restic);
-  const [last, base] = [parent?.index.source, action.parent?.base];
+  const last = parent?.index.source;
+  const base = action.parent?.base;
   const isTrusted =
     last?.cluster === cluster && last.snapshot === base?.id && Math.abs(atMs - last.readAtMs) < TRUST_MS;
   const images = await imagesOf(work, snapshot, isTrusted ? base : undefined);

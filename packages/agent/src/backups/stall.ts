@@ -70,7 +70,8 @@ export class Stall {
 
   /** Whether it has not moved within the limit. A sleep of the machine counts, because its lock has aged meanwhile. */
   async isOver(pid: number): Promise<boolean> {
-    const [used, nowMs] = [await usedBy(pid), bootMs()];
+    const used = await usedBy(pid);
+    const nowMs = bootMs();
     if (nowMs - this.#lookedMs > this.#limitMs) return true;
     this.#lookedMs = nowMs;
     const hasMoved =
@@ -78,7 +79,9 @@ export class Stall {
       used.bytes - this.#base.bytes - this.#idleBytes >= MOVED_BYTES ||
       used.cpuMs - this.#base.cpuMs >= this.#limitMs * BUSY_SHARE;
     if (!hasMoved) return nowMs - this.#movedMs > this.#limitMs;
-    [this.#base, this.#idleBytes, this.#movedMs] = [used ?? this.#base, 0, nowMs];
+    this.#base = used ?? this.#base;
+    this.#idleBytes = 0;
+    this.#movedMs = nowMs;
     return false;
   }
 }

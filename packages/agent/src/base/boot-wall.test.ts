@@ -52,7 +52,10 @@ t.test('the start of a process is told by the kernel, whatever wall time its mar
   }));
   let seen: readonly ObservedVm[] = [];
   const observer = new Observer({
-    ...{ layout, exec, supervisorOf: () => supervisor, frozen: new FrozenVms(() => fence) },
+    layout,
+    exec,
+    supervisorOf: () => supervisor,
+    frozen: new FrozenVms(() => fence),
     onObserved: (vms) => {
       seen = vms;
     },

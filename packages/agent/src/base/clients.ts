@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 
 /** In ms: how long a job waits for its client, and the time between two looks. */
-const [CLIENT_MS, LOOK_MS] = [60_000, 50];
+const CLIENT_MS = 60_000;
+const LOOK_MS = 50;
 
 /** The clients of this host's jobs, by job name. */
 export class Clients {

@@ -73,40 +73,34 @@ function limited<Name extends Exclude<keyof typeof fs, 'constants'>>(name: Name,
 }
 
 /** Node's functions that read. */
-export const [access, lstat, opendir, readdir, readFile, readlink, realpath, stat, statfs] = [
-  limited('access'),
-  limited('lstat'),
-  limited('opendir'),
-  limited('readdir'),
-  limited('readFile'),
-  limited('readlink'),
-  limited('realpath'),
-  limited('stat'),
-  limited('statfs'),
-];
+export const access = limited('access');
+export const lstat = limited('lstat');
+export const opendir = limited('opendir');
+export const readdir = limited('readdir');
+export const readFile = limited('readFile');
+export const readlink = limited('readlink');
+export const realpath = limited('realpath');
+export const stat = limited('stat');
+export const statfs = limited('statfs');
 
 /** Node's functions that change a file. */
-export const [appendFile, chmod, chown, copyFile, lchown, lutimes, truncate, writeFile] = [
-  limited('appendFile'),
-  limited('chmod'),
-  limited('chown'),
-  limited('copyFile', 1),
-  limited('lchown'),
-  limited('lutimes'),
-  limited('truncate'),
-  limited('writeFile'),
-];
+export const appendFile = limited('appendFile');
+export const chmod = limited('chmod');
+export const chown = limited('chown');
+export const copyFile = limited('copyFile', 1);
+export const lchown = limited('lchown');
+export const lutimes = limited('lutimes');
+export const truncate = limited('truncate');
+export const writeFile = limited('writeFile');
 
 /** Node's functions that change a directory. */
-export const [link, mkdir, mkdtemp, rename, rmdir, symlink, unlink] = [
-  limited('link'),
-  limited('mkdir'),
-  limited('mkdtemp'),
-  limited('rename'),
-  limited('rmdir'),
-  limited('symlink', 1),
-  limited('unlink'),
-];
+export const link = limited('link');
+export const mkdir = limited('mkdir');
+export const mkdtemp = limited('mkdtemp');
+export const rename = limited('rename');
+export const rmdir = limited('rmdir');
+export const symlink = limited('symlink', 1);
+export const unlink = limited('unlink');
 
 /** Node's `open`. Calls on the file count for its disk too. */
 export async function open(...args: Parameters<typeof fs.open>): Promise<FileHandle> {

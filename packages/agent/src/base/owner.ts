@@ -16,6 +16,7 @@ export async function findOwner(): Promise<Owner | undefined> {
     const line = text.split('\n').find((entry) => entry.startsWith(`${name}:`));
     return line === undefined ? undefined : Number(line.split(':')[2]);
   };
-  const [uid, gid] = [await field('/etc/passwd', 'microvm'), await field('/etc/group', 'kvm')];
+  const uid = await field('/etc/passwd', 'microvm');
+  const gid = await field('/etc/group', 'kvm');
   return uid === undefined || gid === undefined ? undefined : { uid, gid };
 }

@@ -38,7 +38,8 @@ export async function readProcess(pid: number): Promise<ProcessStat | undefined>
   if (text === undefined) return undefined;
   // The command in parentheses may contain anything, so count fields from the last parenthesis.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  const [state, startTicks] = [fields[0], fields[19]];
+  const state = fields[0];
+  const startTicks = fields[19];
   if (state === undefined || startTicks === undefined || state === 'Z' || state === 'X') return undefined;
   return { state, startTicks };
 }

@@ -5,7 +5,8 @@ import { Watcher } from './watcher.ts';
 /** A watcher whose looks end when the test says so. */
 function manual(pollMs?: number) {
   const looks: PromiseWithResolvers<number>[] = [];
-  const [reports, errors]: [number[], unknown[]] = [[], []];
+  const reports: number[] = [];
+  const errors: unknown[] = [];
   const watcher = new Watcher<number>({
     look: () => {
       const look = Promise.withResolvers<number>();

@@ -25,7 +25,8 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
         return volumes.map(({ path: _path, mark: _mark, pool: _pool, isOwn: _isOwn, ...volume }) => volume);
       }),
     cleanLeft: async (names) => {
-      const [cleaned, failed]: [Orphan[], { orphan: Orphan; message: string }[]] = [[], []];
+      const cleaned: Orphan[] = [];
+      const failed: { orphan: Orphan; message: string }[] = [];
       for (const what of names) {
         try {
           cleaned.push(await driver.cleanLeft(what));

@@ -96,7 +96,8 @@ export class Daemon {
     this.#probes = parts.probes;
     this.remote = new RemoteApi(
       {
-        ...{ dataDir: this.config.dataDir, journal: this.#journal },
+        dataDir: this.config.dataDir,
+        journal: this.#journal,
         situation: () => situationOf(this.config, this.addresses, this.#member?.view),
         accept: (stream, entrance) => this.#accept(stream, entrance),
       },
@@ -368,7 +369,10 @@ export class Daemon {
     this.#node.letStrangersIn(true);
     const { signal } = this.#end;
     const applicant = {
-      ...{ config: this.config, journal: this.#journal, addresses: this.addresses, isMember },
+      config: this.config,
+      journal: this.#journal,
+      addresses: this.addresses,
+      isMember,
       join: (token: string) => this.join(token, { timeoutMs: JOIN_TIMEOUT_MS, abandon: false, signal }),
       init: (name: string) => this.init(name),
       ask: (address: string) => askStanding(this.#node, address, ASK_TIMEOUT_MS),

@@ -50,13 +50,11 @@ export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosi
       const { collectPart } = await import('../observe/support/collect.ts');
       const raft = { ...backend.local(), ...daemon.member?.shell.status };
       return await collectPart({
-        ...{
-          subject: subjectOf(daemon, backend),
-          values: daemon.loaded.values,
-          examination: examine(sees),
-          logs,
-          sees,
-        },
+        subject: subjectOf(daemon, backend),
+        values: daemon.loaded.values,
+        examination: examine(sees),
+        logs,
+        sees,
         daemon: { raft, keyring: () => backend.keyring() },
       });
     },

@@ -86,7 +86,11 @@ export async function createDrivers(
   const member = () => daemon()?.member?.view;
   const marks = new PoolMarks(join(config.dataDir, 'pools'));
   const mirrors = new MirrorDriver({
-    ...{ pools, marks, exec, journal, storage: storageFinder(config.network) },
+    pools,
+    marks,
+    exec,
+    journal,
+    storage: storageFinder(config.network),
     own: async (path) => {
       if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
     },
@@ -110,7 +114,9 @@ export async function createDrivers(
   });
   const driver = await MicrovmDriver.create({
     storePeers: (vm, path) => daemon()?.member?.storePeers(vm, path) ?? [],
-    ...{ volumes, marks, member },
+    volumes,
+    marks,
+    member,
     cluster: () => daemon()?.member?.forMoves,
     secrets: async () => await daemon()?.member?.secrets.keyring(),
     devices: { ...deviceHostOf(config), directory: join(config.dataDir, 'devices') },
@@ -129,19 +135,27 @@ export async function createDrivers(
     onObserved: (vms) => daemon()?.member?.observed(vms),
   });
   const snapshots = new SnapshotDriver({
-    ...{ volumes: volumes.store, snapshots: volumes.snapshots, guests: driver.guests, journal },
+    volumes: volumes.store,
+    snapshots: volumes.snapshots,
+    guests: driver.guests,
+    journal,
     fetch: (action, signal) => volumes.fetch(action, signal),
     copying: () => driver.guests.copying(),
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'snapshotDone', token, outcome }),
     onObserved: (found) => daemon()?.member?.shell.handle({ type: 'snapshotsObserved', snapshots: found }),
   });
   const images = new ImageDriver({
-    ...{ store: volumes.images, pools, member, journal },
+    store: volumes.images,
+    pools,
+    member,
+    journal,
     source: (hostId) => sourceOf(daemon()?.member, hostId),
     deliver: (input) => daemon()?.member?.shell.handle(input),
   });
   const standby = new StandbyDriver({
-    ...{ gcrootsDir: config.microvm.gcrootsDir, journal, builds: driver.standbyBuilds },
+    gcrootsDir: config.microvm.gcrootsDir,
+    journal,
+    builds: driver.standbyBuilds,
     settings: () => {
       const now = daemon()?.config ?? config;
       return { nix: buildOptions(now).nix, limitMib: now.nix.standbySpaceMib };
@@ -152,7 +166,8 @@ export async function createDrivers(
   });
   if (!isMember) await standby.releaseAll();
   const system = await SystemDriver.create({
-    ...{ places: hostPlaces(config.dataDir), journal },
+    places: hostPlaces(config.dataDir),
+    journal,
     hostName: () => daemon()?.config.name ?? config.name,
     className: () => {
       const view = member();

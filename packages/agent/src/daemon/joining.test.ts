@@ -13,7 +13,10 @@ t.test('a cluster of 1,000 hosts refuses a new one, and answers a repeated join 
     command: async () => ({ ok: true as const, changed: false, index: 1, values: { hostId: 1_000 } }),
   };
   const request: JoinRequest = {
-    ...{ version: 1, tokenId: '', uid: 'u', name: 'n' },
+    version: 1,
+    tokenId: '',
+    uid: 'u',
+    name: 'n',
     clusterPrefix: '',
     secret: 'ab',
     addresses: [],

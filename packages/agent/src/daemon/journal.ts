@@ -42,7 +42,8 @@ export function createJournal(options: JournalOptions, onFatal: OnFatal): Journa
     audit: (lines) => {
       if (lines.length === 0 || !logger.isLevelEnabled('info')) return;
       const head = JSON.stringify({ level: 'info', time: new Date(), host: options.host }).slice(0, -1);
-      const [before, after] = [`${head},"line":`, ',"event":"audit"}\n'];
+      const before = `${head},"line":`;
+      const after = ',"event":"audit"}\n';
       if (options.format === 'json') sink.write(before + lines.join(after + before) + after);
       else sink.write(lines.map((line) => prettyLine(before + line + after)).join(''));
     },

@@ -141,19 +141,23 @@ export class Member {
     this.netboot = components.netboot;
     this.#recorder = components.recorder;
     this.networks = new NetworkDriver({
-      ...{
-        peerId: components.data.identity.firstPeerId ?? node.peerId,
-        journal,
-        directory: dirname(config.api.socket),
-      },
+      peerId: components.data.identity.firstPeerId ?? node.peerId,
+      journal,
+      directory: dirname(config.api.socket),
       trunk: config.network.trunk ?? undefined,
       // Only a service of the system shares its network with other units.
       hasUnits: process.env['NOTIFY_SOCKET'] === '/run/systemd/notify',
       onObserved: (networks, facts) => this.shell.handle({ type: 'networksObserved', networks, facts }),
     });
     this.backups = new BackupDriver({
-      ...{ name: config.name, dataDir: config.dataDir, membership, journal, loop: () => this.shell },
-      ...{ store: volumes.store, images: volumes.snapshots, onFilled: () => void volumes.observe() },
+      name: config.name,
+      dataDir: config.dataDir,
+      membership,
+      journal,
+      loop: () => this.shell,
+      store: volumes.store,
+      images: volumes.snapshots,
+      onFilled: () => void volumes.observe(),
     });
     this.shell = new LoopShell(
       {
@@ -190,7 +194,11 @@ export class Member {
     this.secrets = new MemberSecrets({ ...places, hostId: membership.hostId, shell: this.shell, journal });
     const log = journal.log.bind(journal);
     this.#tunnels = new MemberStreams({
-      ...{ protocol: TUNNEL_PROTOCOL, maxStreams: 256, node, transport, log },
+      protocol: TUNNEL_PROTOCOL,
+      maxStreams: 256,
+      node,
+      transport,
+      log,
       onStream: (duplex, from) => components.onTunnel(duplex, from),
     });
     this.uploads = components.images.uploads;
@@ -201,19 +209,28 @@ export class Member {
       pace: components.pace,
     };
     this.#volumeServer = new VolumeServer({
-      ...{ store: volumes.store, snapshots: volumes.snapshots, pace: components.pace, journal },
+      store: volumes.store,
+      snapshots: volumes.snapshots,
+      pace: components.pace,
+      journal,
       mayServe: (readerId, request) => this.shell.mayServe(readerId, request),
       maySendSnapshot: (readerId, id) => this.shell.maySendSnapshot(readerId, id),
       imageFor: (readerId, id) => imageFor(this.shell.state, readerId, id) && volumes.images.whole(id),
       liveLink: (readerId, link) => driver.transfers.linkTaker(readerId, link),
     });
     this.#volumeStreams = new CopyStreams({
-      ...{ node, transport, log },
+      node,
+      transport,
+      log,
       place: storageFinder(config.network),
       onStream: (duplex, from) => void this.#volumeServer.serve(duplex, from),
     });
     this.#storeStreams = new MemberStreams({
-      ...{ protocol: STORE_PROTOCOL, maxStreams: 8, node, transport, log },
+      protocol: STORE_PROTOCOL,
+      maxStreams: 8,
+      node,
+      transport,
+      log,
       onStream: (duplex) =>
         void driver.serveStore(duplex, (path, vm) => mayServe(this.shell.state, this.membership.hostId, path, vm)),
     });
@@ -224,7 +241,11 @@ export class Member {
     });
     this.#losses = new LossRecorder({ hostId: membership.hostId, shell: this.shell, journal });
     this.#rekeying = new Rekeying({
-      ...{ hostId: membership.hostId, shell: this.shell, data: components.data, node, journal },
+      hostId: membership.hostId,
+      shell: this.shell,
+      data: components.data,
+      node,
+      journal,
       rotateTls: () => components.rotateTls(),
       beforePeerKey: async (limits) => {
         await this.secrets.rotate(limits);
@@ -234,7 +255,8 @@ export class Member {
     this.#discovery = !config.listen.discovery
       ? null
       : new LanDiscovery({
-          ...{ clusterId: membership.clusterId, log },
+          clusterId: membership.clusterId,
+          log,
           get peerId() {
             return node.peerId;
           },
@@ -400,7 +422,8 @@ export class Member {
   /** Hosts that may have a store path of a VM, the likeliest first. */
   storePeers(vm: string, path: string): StorePeer[] {
     return peersFor(this.shell.state, this.membership.hostId, vm, path).map(({ host: { id, name }, pin }) => ({
-      ...{ name, open: () => this.#storeStreams.open(id) },
+      name,
+      open: () => this.#storeStreams.open(id),
       ...(pin && { narHash: narHashOf(pin) ?? '' }),
     }));
   }

@@ -22,7 +22,14 @@ export async function createBootServer(
   if (config.netboot === null) return undefined;
   const state = () => member().shell.state;
   return await (await import('../netboot/boot-server.ts')).BootServer.create({
-    ...{ hostId, name: config.name, config: config.netboot, dataDir: config.dataDir, node, journal, nix, state },
+    hostId,
+    name: config.name,
+    config: config.netboot,
+    dataDir: config.dataDir,
+    node,
+    journal,
+    nix,
+    state,
     command: (command) =>
       member().shell.command(command, {
         requestId: `netboot.${randomUUID()}`,

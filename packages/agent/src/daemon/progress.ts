@@ -26,7 +26,8 @@ async function ofNetworks({ shell, membership, networks }: Member, names: readon
 async function ofSecret({ shell, membership, secrets }: Member, name: string): Promise<HostProgress> {
   const { driver } = await secrets.keyring();
   const { state } = shell;
-  const [secret, host] = [state.table('secret').get(name), state.host(membership.hostId)];
+  const secret = state.table('secret').get(name);
+  const host = state.host(membership.hostId);
   if (secret === undefined || host === undefined || !isForHost(secret, host.name)) {
     return (await driver.hasFile(name)) ? left('it removes the file', driver.problem(name)) : DONE;
   }

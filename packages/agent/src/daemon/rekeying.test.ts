@@ -40,9 +40,13 @@ for (const crash of ['before TLS', 'after TLS', 'other keys', 'new key stored', 
     };
     const daemon = () =>
       new Rekeying({
-        ...{ hostId: 1, data, journal: { log: () => undefined, fatal: (event) => void t.fail(event) } },
+        hostId: 1,
+        data,
+        journal: { log: () => undefined, fatal: (event) => void t.fail(event) },
         shell: {
-          ...{ state, subscribe: () => () => undefined, readBarrier: async () => state.index },
+          state,
+          subscribe: () => () => undefined,
+          readBarrier: async () => state.index,
           command: (command) => around('command', () => apply(command)),
         },
         node: { rekey: () => reach('new key stored') },

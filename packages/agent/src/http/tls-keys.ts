@@ -30,7 +30,8 @@ export function keyText(key: KeyObject): string {
 }
 
 function parseKey(text: string): TlsKey {
-  const [key, anchor] = [createPrivateKey(text), new X509Certificate(text)];
+  const key = createPrivateKey(text);
+  const anchor = new X509Certificate(text);
   if (!anchor.checkPrivateKey(key)) throw new Error('a key does not match its certificate');
   return { key, anchor: anchor.toString() };
 }

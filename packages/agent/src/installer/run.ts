@@ -125,7 +125,8 @@ class Shell {
 
 /** Runs until the machine reboots. Its key is new, and reaches a disk only at the end of an install. */
 export async function runInstaller(given: readonly string[] | undefined): Promise<void> {
-  const [servers, identity] = [await serversOf(given), await createIdentity()];
+  const servers = await serversOf(given);
+  const identity = await createIdentity();
   const shell = new Shell(identity, await readMachine());
   const key = { peerId: identity.peerId, privateKey: identityKey(identity, 'the new key') };
   const node = await PeerNode.start({ identity: key, listen: [], log: () => undefined });

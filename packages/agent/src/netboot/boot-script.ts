@@ -6,7 +6,8 @@ import { storeHashOf } from '@n3x/core/model/boot-image';
 import type { Host } from '@n3x/core/model/host';
 
 /** Most boot servers on a kernel's command line, and most addresses of each. */
-const [SERVERS_MAX, ADDRESSES_MAX] = [3, 2];
+const SERVERS_MAX = 3;
+const ADDRESSES_MAX = 2;
 
 /** Asks again with the MAC. */
 export const FIRST_SCRIPT = `#!ipxe\nchain --replace --autofree /boot/\${netX/mac:hexhyp}/\${buildarch}\n`;

@@ -92,6 +92,8 @@ export class BootServer implements NetbootPort {
   async #moveTo(address: string | undefined): Promise<void> {
     await this.#proxy?.stop();
     this.#http?.close().closeAllConnections();
-    [this.#address, this.#proxy, this.#http] = [address, undefined, undefined];
+    this.#address = address;
+    this.#proxy = undefined;
+    this.#http = undefined;
   }
 }

@@ -53,14 +53,13 @@ export class NetbootBuilds {
   }
 
   async build({ type, root, flake, configurations }: NetbootBuild, signal: AbortSignal): Promise<NetbootOutcome> {
-    const [name, link] = [await this.#nix.choose(flake, configurations, { signal }), join(this.directory, root)];
+    const name = await this.#nix.choose(flake, configurations, { signal });
+    const link = join(this.directory, root);
     const args = ['build', '--print-build-logs', '--option', 'fsync-store-paths', 'true', '--out-link', link];
     await this.#nix.ask({ flake, name, ...PARTS[type] }, args, { signal });
     const path = await realpath(link);
-    const [found, what] = [
-      { ...JSON.parse(await readFile(join(path, `${type}.json`), 'utf8')), path },
-      `the ${type} of ${name}`,
-    ];
+    const found = { ...JSON.parse(await readFile(join(path, `${type}.json`), 'utf8')), path };
+    const what = `the ${type} of ${name}`;
     if (type === 'image') return { type, built: checked(builtImageSchema, found, what) };
     const { layout, ...built } = checked(builtInstallSchema.extend({ layout: diskLayoutSchema }), found, what);
     return { type, built, layout };

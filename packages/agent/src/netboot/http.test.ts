@@ -12,7 +12,9 @@ import type { BootServerHost } from './host.ts';
 import { startBootHttp } from './http.ts';
 
 t.test('it sends a trial only with a quorum, and no file but boot files', async (t) => {
-  const [lab, port, ipxe] = [new NetbootCluster(), await testPort(), await scratch(t)];
+  const lab = new NetbootCluster();
+  const port = await testPort();
+  const ipxe = await scratch(t);
   for (const name of ['snponly.efi', 'secret']) await writeFile(join(ipxe, name), name);
   lab.installNetboot();
   const { begin } = lab.rollOut(1, 2);
@@ -20,7 +22,9 @@ t.test('it sends a trial only with a quorum, and no file but boot files', async 
   lab.apply({ type: 'bootTrialAsk', hostId: 3, token: begin().index });
   let hasQuorum = false;
   const host: Partial<BootServerHost> = {
-    ...{ hostId: 2, config: { interface: '', port, ipxe }, state: () => lab.state },
+    hostId: 2,
+    config: { interface: '', port, ipxe },
+    state: () => lab.state,
     journal: { log: () => undefined, fatal: () => undefined },
     command: async (command) => {
       const result = hasQuorum ? lab.apply(command) : undefined;

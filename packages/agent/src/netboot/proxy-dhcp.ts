@@ -49,7 +49,9 @@ export interface ProxyDhcp {
 
 /** Resolves once it listens. Rejects with its last words. */
 export async function startProxyDhcp(options: readonly string[]): Promise<ProxyDhcp> {
-  const [child, said, started] = [execPiped([...SCRIPT, ...options]), new Tail(1024), Promise.withResolvers<boolean>()];
+  const child = execPiped([...SCRIPT, ...options]);
+  const said = new Tail(1024);
+  const started = Promise.withResolvers<boolean>();
   const ended = once(child, 'close').then(
     () => false,
     () => false,

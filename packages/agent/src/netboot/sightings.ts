@@ -4,7 +4,8 @@ import type { Discovered } from '@n3x/core/api/netboot-routes';
 import { INSTALLER_SILENCE_MS } from '@n3x/core/model/install';
 
 /** Most machines that nobody has accepted: in all, and behind one address. */
-export const [STRANGERS_MAX, PER_ADDRESS_MAX] = [64, 8];
+export const STRANGERS_MAX = 64;
+export const PER_ADDRESS_MAX = 8;
 
 /** A full list refuses new keys, so a flood does not push out a machine that is already there. */
 export class MachineSightings {

@@ -36,7 +36,8 @@ async function builderOf(host: TestHost, name: string): Promise<number> {
 
 t.test('a build that hangs ends when it is cancelled, with its builder, and gives its slot to the next', async (t) => {
   await using host = await TestHost.create({ maxBuilds: 1 });
-  const [first, second] = [await endless(host, 'first'), await endless(host, 'second')];
+  const first = await endless(host, 'first');
+  const second = await endless(host, 'second');
   const one = host.begin({ type: 'build', vm: first });
   const builder = await builderOf(host, 'first');
   const two = host.begin({ type: 'build', vm: second });

@@ -26,7 +26,8 @@ async function add(name: string): Promise<{ path: string; narHash: string }> {
   const path = String(sender('nix-store', '--add', join(directory, name))).trim();
   return { path, narHash: String(sender('nix', 'hash', 'path', join(directory, name))).trim() };
 }
-const [source, other] = [await add('source'), await add('other')];
+const source = await add('source');
+const other = await add('other');
 const whole = sender('nix-store', '--export', source.path);
 const changed = Buffer.from(whole);
 changed.write('evil', whole.indexOf('true text'));

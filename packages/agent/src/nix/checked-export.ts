@@ -17,7 +17,8 @@ const CHUNK_BYTES = 1_048_576;
 /** Room in bytes for all that follows the archive. */
 const TAIL_BYTES = 1024;
 /** A source may have this many bytes, and this share of the free disk space. */
-const [SOURCE_BYTES, FREE_SHARE] = [4 * 2 ** 30, 1 / 3];
+const SOURCE_BYTES = 4 * 2 ** 30;
+const FREE_SHARE = 1 / 3;
 
 function numbers(...values: readonly number[]): Buffer {
   const bytes = Buffer.alloc(NUMBER_BYTES * values.length);
@@ -44,7 +45,8 @@ export async function withCheckedExport(
   const name = join(directory, `.export-${randomUUID()}`);
   await using file = await open(name, 'wx+', 0o600);
   await rm(name);
-  let [size, tail] = [0, Buffer.alloc(0)];
+  let size = 0;
+  let tail = Buffer.alloc(0);
   for await (const chunk of sent) {
     size += chunk.length;
     if (size > limit) throw new Error(`there is no room for ${path}`);

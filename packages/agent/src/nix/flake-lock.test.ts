@@ -11,7 +11,8 @@ function metadata(url: string, locked: object): string {
 t.test('an input keeps all that Nix needs to recognise it in the store', async (t) => {
   const locked = `git+https://example.org/a.git?dir=sub&rev=${REV}&submodules=1`;
   t.same(readInput('a', metadata(locked, { type: 'git', rev: REV, revCount: 3, lastModified: 17, dir: 'sub' })), {
-    ...{ ref: 'a', locked },
+    ref: 'a',
+    locked,
     stored: `path:/nix/store/x-source?lastModified=17&narHash=sha256-a%2Bb%3D&rev=${REV}&revCount=3&dir=sub`,
   });
 });
@@ -29,7 +30,9 @@ t.test('equal directories give equal text, whenever they were written', async (t
 t.test('a pinned repository stays on its own server', async (t) => {
   const printed = (url: string) =>
     JSON.stringify({
-      ...{ path: '/nix/store/x-source', url, locks: { root: 'root', nodes: { root: {} } } },
+      path: '/nix/store/x-source',
+      url,
+      locks: { root: 'root', nodes: { root: {} } },
       locked: { type: 'github', owner: 'me', repo: 'infra', rev: REV, host: 'git.example.org' },
     });
   const locked = `github:me/infra/${REV}?host=git.example.org`;

@@ -27,7 +27,8 @@ async function hostOf(t: Test) {
     layout: { directory: () => directory },
     nix: new Nix({ binary: 'nix', extraConfig: NIX_CONFIG, buildTimeoutMs: 60_000 }, counted),
     sources: new SourceStore(join(directory, 'roots')),
-    ...{ nixpkgs: TINY_GUEST, microvm: TINY_GUEST },
+    nixpkgs: TINY_GUEST,
+    microvm: TINY_GUEST,
     fetchPath: async (_vm, path) => {
       seen.asked.push(path);
       return false;
@@ -68,7 +69,8 @@ t.test('known sources in the store start no process, and are rooted', async (t) 
 
 t.test('equal sources give equal text', async (t) => {
   const { directory, context, flake } = await hostOf(t);
-  const [a, b] = [await flake('a', 'one'), await flake('b', 'one')];
+  const a = await flake('a', 'one');
+  const b = await flake('b', 'one');
   for (const path of ['b', 'b/flake.nix']) await utimes(join(directory, path), 1000, 1000);
   const urlOf = async (ref: string) =>
     (await exactSources(context, await withModule('x', ref), signal)).modules.get(ref);

@@ -62,7 +62,8 @@ export async function exactSources(context: SourcesContext, vm: DriverVm, signal
     const own = inline?.[role];
     return own === undefined ? urlOf({ role }, context[role]) : named(own);
   };
-  const [nixpkgs, microvm] = [await urlFor('nixpkgs'), await urlFor('microvm')];
+  const nixpkgs = await urlFor('nixpkgs');
+  const microvm = await urlFor('microvm');
   const modules = new Map<string, string>();
   for (const one of inline?.modules ?? []) if (one.kind === 'flake') modules.set(one.ref, await named(one.ref));
   return { nixpkgs, microvm, modules, pins };
@@ -94,7 +95,8 @@ export async function confirmSource(
   try {
     for (const refresh of [false, true]) {
       const pin = await resolveSource(context, vm, ref, refresh, signal);
-      const [own, other] = [narHashOf(pin), narHashOf(claimed)];
+      const own = narHashOf(pin);
+      const other = narHashOf(claimed);
       if (
         own !== undefined && other !== undefined
           ? own === other

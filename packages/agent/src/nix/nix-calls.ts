@@ -50,7 +50,8 @@ export function callNix(
 ): Promise<RunResult> {
   const variables = {
     ...(user === undefined ? {} : userEnvironment(user)),
-    ...{ NIX_CONFIG: nixConfig(process.env['NIX_CONFIG'], extraConfig), [BUILD_VARIABLE]: directory },
+    NIX_CONFIG: nixConfig(process.env['NIX_CONFIG'], extraConfig),
+    [BUILD_VARIABLE]: directory,
   };
   return run(argv, {
     ...options,

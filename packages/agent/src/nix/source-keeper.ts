@@ -160,7 +160,11 @@ export class SourceKeeper {
     await BuildLog.rotate(join(directory, BUILD_LOG));
     const { nix, nixpkgs, microvm } = settings();
     return {
-      ...{ nixpkgs, microvm, nix: new Nix(nix), sources: this.store, layout: { directory: () => directory } },
+      nixpkgs,
+      microvm,
+      nix: new Nix(nix),
+      sources: this.store,
+      layout: { directory: () => directory },
       fetchPath: (vm, path, signal) => this.fetch(vm, path, signal),
     };
   }

@@ -87,7 +87,8 @@ function rankingTable(assessment: Assessment, here: number | undefined, nowMs: n
 function whyText({ ranking, best }: Assessment): string {
   const second = ranking[1];
   if (second === undefined) return `Only the log of ${best.host.name} is available, so recovery continues from it.\n`;
-  const [a, b] = [best.last, second.last];
+  const a = best.last;
+  const b = second.last;
   if (a.term !== b.term) {
     return `${best.host.name} knows most: its last entry is from term ${a.term}, the last entry of ${second.host.name} from term ${b.term}.\n`;
   }

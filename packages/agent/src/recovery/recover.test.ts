@@ -32,7 +32,8 @@ async function reportOf(dataDir: string, file: string): Promise<string> {
 
 t.test('the most advanced survivor continues with its whole log', async (t) => {
   const path = await scratch(t);
-  const [a, b] = [join(path, 'a'), join(path, 'b')];
+  const a = join(path, 'a');
+  const b = join(path, 'b');
   await makeMember(a, 1, [1, 1, 2]);
   await makeMember(b, 2, [1, 1, 1, 1]);
   const before = await look(a);
@@ -85,7 +86,8 @@ t.test('at a terminal, it asks for consent', async (t) => {
 
 t.test('each refusal is one line and changes nothing', async (t) => {
   const path = await scratch(t);
-  const [a, b] = [join(path, 'a'), join(path, 'b')];
+  const a = join(path, 'a');
+  const b = join(path, 'b');
   await makeMember(a, 1, [1]);
   await makeMember(b, 2, [1, 1]);
   const refused = async (run: Promise<unknown>, code: string, message: RegExp): Promise<void> => {
@@ -125,7 +127,8 @@ t.test('each refusal is one line and changes nothing', async (t) => {
 
 t.test('plan compares only reports; recover prefers the disk of this host to its report', async (t) => {
   const path = await scratch(t);
-  const [a, b] = [join(path, 'a'), join(path, 'b')];
+  const a = join(path, 'a');
+  const b = join(path, 'b');
   await makeMember(a, 1, [1]);
   await makeMember(b, 2, [2]);
   const files = [await reportOf(a, join(path, 'a.json')), await reportOf(b, join(path, 'b.json'))];

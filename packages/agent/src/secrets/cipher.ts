@@ -29,7 +29,8 @@ export function seal(
   version: number,
   value: Uint8Array,
 ): { sealed: Secret['sealed']; dataKey: Uint8Array } {
-  const [dataKey, nonce] = [randomBytes(32), randomBytes(NONCE_BYTES)];
+  const dataKey = randomBytes(32);
+  const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv('aes-256-gcm', dataKey, nonce).setAAD(additionalData(clusterId, name, version));
   const data = Buffer.concat([nonce, cipher.update(value), cipher.final(), cipher.getAuthTag()]).toString('base64');
   return { sealed: { clusterId, data }, dataKey };

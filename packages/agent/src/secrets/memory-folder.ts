@@ -50,7 +50,8 @@ export class MemoryFolder {
     if (!(await this.#exists(place))) await mkdir(place, 0o700);
     await chmod(place, 0o711);
     if (place !== this.#path && !(await exists(this.#path))) await symlink(place, this.#path);
-    const [path, temporary] = [join(place, name), join(place, '.new')];
+    const path = join(place, name);
+    const temporary = join(place, '.new');
     if ((await unlessMissing(readFile(path)))?.equals(content) === true) return path;
     await rm(temporary, { force: true });
     await writeFile(temporary, content, { mode: 0o400, flag: 'wx' });

@@ -191,7 +191,8 @@ t.test('the layout changes only with a command format that older builds cannot r
   const format = () => readFile(join(path, 'FORMAT'), 'utf8');
   const append = (first: number) =>
     data.store.write({
-      ...{ token: first, sync: true },
+      token: first,
+      sync: true,
       entries: [first, first + 1].map((index) => ({ type: 'normal', index, term: 1, data: new Uint8Array(1) })),
     });
   await data.raiseFormat(5);

@@ -33,7 +33,10 @@ export function findLogDamage(log: Uint8Array): number | undefined {
 }
 
 /** Record types: complete, and the first, middle and last parts of a record that crosses the end of a block. */
-const [WHOLE, FIRST, MIDDLE, LAST] = [1, 2, 3, LAST_TYPE] as const;
+const WHOLE = 1;
+const FIRST = 2;
+const MIDDLE = 3;
+const LAST = LAST_TYPE;
 
 /** The content of the complete records in an undamaged log, in order. Skips a record that the file's end cuts off. */
 export function* logRecords(log: Uint8Array): Generator<Uint8Array> {

@@ -7,7 +7,9 @@ import { introduce, loopbackMember, stopAll, until } from './test-loopback.ts';
 const GONE = ['/ip4/127.0.0.1/tcp/1'];
 
 t.test('two that have lost each other hear of one another from a third, without any log', async (t) => {
-  const [a, b, c] = [await loopbackMember(1), await loopbackMember(2), await loopbackMember(3)];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2);
+  const c = await loopbackMember(3);
   t.teardown(() => stopAll(a, b, c));
   const place = ({ id, node }: typeof a, addresses = node.addresses()) => ({ id, peerId: node.peerId, addresses });
   // b and c know of each other only where they were.
@@ -25,7 +27,8 @@ t.test('two that have lost each other hear of one another from a third, without 
 
 t.test('a host whose addresses change does not wait for connections that no answer comes from', async (t) => {
   const tuning = { checkMs: 20, deadMs: 3_600_000, doubtMs: 100 };
-  const [a, b] = [await loopbackMember(1, { tuning }), await loopbackMember(2)];
+  const a = await loopbackMember(1, { tuning });
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('they are connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
@@ -39,7 +42,8 @@ t.test('a host whose addresses change does not wait for connections that no answ
 });
 
 t.test('a peer that has moved is spoken to where it is, also if the old connection gives no sign', async (t) => {
-  const [a, b] = [await loopbackMember(1), await loopbackMember(2)];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('they are connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
@@ -57,7 +61,8 @@ t.test('a peer that has moved is spoken to where it is, also if the old connecti
 });
 
 t.test('a host that restarts its count overrides earlier news about it', async (t) => {
-  const [a, b] = [await loopbackMember(1), await loopbackMember(2)];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('they are connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
@@ -73,7 +78,9 @@ t.test('a host that restarts its count overrides earlier news about it', async (
 });
 
 t.test('another machine at the address of a peer is not taken for it, and is left alone', async (t) => {
-  const [a, stranger, b] = [await loopbackMember(1), await loopbackMember(9), await loopbackMember(2)];
+  const a = await loopbackMember(1);
+  const stranger = await loopbackMember(9);
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, stranger, b));
   a.transport.setPeers([{ id: 2, peerId: b.node.peerId, addresses: stranger.node.addresses() }]);
   await until('a has tried', () => a.lines.some(({ event }) => event === 'transport.peerUnavailable'));

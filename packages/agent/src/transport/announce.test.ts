@@ -28,8 +28,11 @@ t.test(
   'the interface of the default route comes first, bridges to guests and containers last, taps of n3x never',
   async (t) => {
     const interfaces = {
-      ...{ docker0: ['172.17.0.1'], n3x1x0: ['10.77.0.1'], 'br-0123456789ab': ['172.18.0.1'] },
-      ...{ storage: ['10.0.0.7'], br0: ['192.0.2.7'] },
+      docker0: ['172.17.0.1'],
+      n3x1x0: ['10.77.0.1'],
+      'br-0123456789ab': ['172.18.0.1'],
+      storage: ['10.0.0.7'],
+      br0: ['192.0.2.7'],
     };
     t.strictSame(
       announcedAddresses(null, DEFAULT, machine(interfaces, 'br0')),

@@ -61,7 +61,8 @@ function loadWebAssembly(): ChaCha20Poly1305 | null {
 function webAssemblyFor(key: Uint8Array, bytes: number): ChaCha20Poly1305 | null {
   if (bytes >= SMALL_BYTES) return null;
   if (webAssembly !== undefined) return webAssembly;
-  const [count, nowMs] = [counts.get(key), performance.now()];
+  const count = counts.get(key);
+  const nowMs = performance.now();
   if (count === undefined || nowMs - count.sinceMs > BUSY.withinMs) counts.set(key, { frames: 1, sinceMs: nowMs });
   else if (++count.frames >= BUSY.frames) webAssembly = loadWebAssembly();
   return null;

@@ -11,7 +11,8 @@ import { testPort } from './test-port.ts';
 const echo = (duplex: Duplex): void => void duplex.on('error', () => undefined).pipe(duplex);
 
 async function pair(t: { teardown(end: () => Promise<void>): unknown }): Promise<[LoopbackMember, LoopbackMember]> {
-  const [one, two] = [await loopbackMember(1), await loopbackMember(2)];
+  const one = await loopbackMember(1);
+  const two = await loopbackMember(2);
   t.teardown(() => stopAll(one, two));
   introduce(one, two);
   await until('connected', () => one.connected.get(2) === true && two.connected.get(1) === true);
@@ -21,7 +22,10 @@ async function pair(t: { teardown(end: () => Promise<void>): unknown }): Promise
 async function streamsOf({ node, transport, lines }: LoopbackMember, storageIp?: string): Promise<CopyStreams> {
   const port = await testPort();
   const streams = new CopyStreams({
-    ...{ node, transport, directMs: 60_000, onStream: echo },
+    node,
+    transport,
+    directMs: 60_000,
+    onStream: echo,
     place: storageIp === undefined ? null : () => ({ ip: storageIp, port }),
     log: (level, event, fields) => lines.push({ level, event, fields }),
   });
@@ -43,7 +47,8 @@ function placeOf({ node }: LoopbackMember) {
 
 t.test('a copy has a connection of its own, which ends with the membership', async (t) => {
   const [one, two] = await pair(t);
-  const [first, second] = [await streamsOf(one), await streamsOf(two)];
+  const first = await streamsOf(one);
+  const second = await streamsOf(two);
   // One of them has dialled the usual connection, and the other has accepted it.
   const opened = [await first.open(2), await second.open(1)];
   for (const { duplex, hasRanges } of opened) {
@@ -66,7 +71,8 @@ t.test('that connection uses the storage network', async (t) => {
 
 t.test('without a direct link, the copy stays on the usual connection', async (t) => {
   const [one, two] = await pair(t);
-  const [, second] = [await streamsOf(one), await streamsOf(two)];
+  await streamsOf(one);
+  const second = await streamsOf(two);
   const issue = one.node.directLinks.issue.bind(one.node.directLinks);
   one.node.directLinks.issue = async () => ({ ...(await issue()), bytes: Buffer.alloc(TICKET_BYTES) });
   const { duplex, hasRanges } = await second.open(1);
@@ -89,7 +95,8 @@ t.test('hosts with and without ranges agree on chunks', async (t) => {
 t.test('a ticket needs its key, works once, and leaves other connections alone', async (t) => {
   const [one, two] = await pair(t);
   const dial = (bytes: Buffer) => dialDirect(placeOf(one), bytes, AbortSignal.timeout(60_000));
-  const [ticket, spare] = [await one.node.directLinks.issue(), await one.node.directLinks.issue()];
+  const ticket = await one.node.directLinks.issue();
+  const spare = await one.node.directLinks.issue();
   await t.rejects(dial(Buffer.concat([ticket.bytes.subarray(0, -8), Buffer.alloc(8)])));
   const socket = await dial(ticket.bytes);
   (await ticket.link).end();

@@ -17,7 +17,8 @@ export const RANGES_PROTOCOL = '/n3x/volume/2';
 const DIRECT_MS = 3_000;
 /** Time limit in ms for the ticket, and for its answer. */
 const ANSWER_MS = 30_000;
-const [STAYS, DIRECT] = [0, 1];
+const STAYS = 0;
+const DIRECT = 1;
 /** Most streams between two hosts. A live move needs up to three, and one for each volume. */
 const MAX_STREAMS = 128;
 
@@ -37,7 +38,10 @@ export class CopyStreams {
   constructor(options: CopyStreamsOptions) {
     this.#options = options;
     this.#streams = new StorageStreams({
-      ...{ ...options, protocol: RANGES_PROTOCOL, olderProtocol: VOLUME_PROTOCOL, maxStreams: MAX_STREAMS },
+      ...options,
+      protocol: RANGES_PROTOCOL,
+      olderProtocol: VOLUME_PROTOCOL,
+      maxStreams: MAX_STREAMS,
       onStream: (stream, from) => void this.#accept(stream, from),
     });
   }

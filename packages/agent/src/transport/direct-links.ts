@@ -131,10 +131,13 @@ export async function dialDirect(place: LinkPlace, ticket: Buffer, signal: Abort
   const { connect } = await import('node:tls');
   const callback = (length: number, bytes: Uint8Array): void => void socket.emit('data', bytes.subarray(0, length));
   const options: ConnectionOptions = {
-    ...{ ...SUITES, ...place, onread: { buffer: Buffer.allocUnsafe(65_536), callback } },
+    ...SUITES,
+    ...place,
+    onread: { buffer: Buffer.allocUnsafe(65_536), callback },
     pskCallback: () => ({ identity: ticket.toString('hex', 0, NAME_BYTES), psk: ticket.subarray(NAME_BYTES) }),
     // TLS would fall back to a certificate if the other side ignored the key. So no certificate is trusted.
-    ...{ ca: [], rejectUnauthorized: true },
+    ca: [],
+    rejectUnauthorized: true,
   };
   const socket: TLSSocket = connect(options).setNoDelay();
   try {

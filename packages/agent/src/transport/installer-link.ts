@@ -14,9 +14,11 @@ import { jsonExchange } from './json-exchange.ts';
 import type { PeerNode } from './node.ts';
 import { StreamDuplex } from './stream-duplex.ts';
 
-const [REPORT_PROTOCOL, STORE_PROTOCOL] = ['/n3x/installer/1', '/n3x/installer-store/1'];
+const REPORT_PROTOCOL = '/n3x/installer/1';
+const STORE_PROTOCOL = '/n3x/installer-store/1';
 /** Largest message in bytes: of a stranger, and with the files for an accepted key. */
-const [REPORT_BYTES, ANSWER_BYTES] = [32_768, 1_048_576];
+const REPORT_BYTES = 32_768;
+const ANSWER_BYTES = 1_048_576;
 const EXCHANGE_MS = 20_000;
 /** Crockford's base 32, which has no letters that look like digits. */
 const DIGITS = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';

@@ -103,7 +103,8 @@ t.test('an address that does not answer and a member without a quorum are passed
 });
 
 t.test('nobody can be reached: each address is named, with the reason', async (t) => {
-  const [a, b] = [await loopbackNode(), await loopbackNode()];
+  const a = await loopbackNode();
+  const b = await loopbackNode();
   const absent = [at(a), at(b)];
   await stopAll(a, b);
   const joining = await loopbackNode();
@@ -122,7 +123,8 @@ t.test('another host at the address of the token is found out before it hears th
     heard++;
     return accepted(2, impostor);
   });
-  const [joining, real] = [await loopbackNode(), await loopbackNode()];
+  const joining = await loopbackNode();
+  const real = await loopbackNode();
   t.teardown(() => stopAll(impostor, joining, real));
   const token = tokenFor({ ...at(impostor), peerId: real.node.peerId });
   await t.rejects(joinCluster(joining.node, token, HOST), { code: 'N3X_IDENTITY' });
@@ -143,7 +145,8 @@ t.test('a member that does not answer ends in time on both sides', async (t) => 
 });
 
 t.test('a host that is not in a cluster says so', async (t) => {
-  const [alone, joining] = [await loopbackNode(), await loopbackNode()];
+  const alone = await loopbackNode();
+  const joining = await loopbackNode();
   alone.node.letStrangersIn(true);
   t.teardown(() => stopAll(alone, joining));
   await t.rejects(joinCluster(joining.node, tokenFor(at(alone)), HOST), { code: 'N3X_NOT_INITIALISED' });

@@ -18,7 +18,8 @@ t.test('former keys prove only the key that they have signed', async (t) => {
 });
 
 t.test('two hosts with new keys find each other without the log', async (t) => {
-  const [a, b] = [await loopbackMember(1), await loopbackMember(2)];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
   for (const { node } of [a, b]) node.letStrangersIn(true);
   introduce(a, b);

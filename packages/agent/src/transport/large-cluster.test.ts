@@ -5,7 +5,8 @@ t.setTimeout(5 * 60_000);
 
 /** So many hosts that the agent's usual pause before a dial would outlast `until`. */
 async function pair(t: Test) {
-  const [server, agent] = [await loopbackMember(1), await loopbackMember(2)];
+  const server = await loopbackMember(1);
+  const agent = await loopbackMember(2);
   t.teardown(() => stopAll(server, agent));
   const peers = [
     ...[server, agent].map(({ id, node }) => ({ id, peerId: node.peerId, addresses: node.addresses() })),

@@ -45,7 +45,9 @@ t.test('bytes that are no messages end their stream with one line in the log, an
   ];
   for (const [reason, bytes] of cases) {
     // The second member's transport is real; its hostile stream is a further one on the same connection.
-    const [a, b, c] = [await loopbackMember(1), await loopbackMember(2), await loopbackMember(3)];
+    const a = await loopbackMember(1);
+    const b = await loopbackMember(2);
+    const c = await loopbackMember(3);
     introduce(a, b, c);
     await until('all connected', () => [2, 3].every((id) => a.connected.get(id) === true));
     await until('heard of both', () => b.connected.get(1) === true && c.connected.get(1) === true);
@@ -75,7 +77,8 @@ t.test('bytes that are no messages end their stream with one line in the log, an
 });
 
 t.test('a stream that ends inside a frame differs from a normal end', async (t) => {
-  const [a, b] = [await loopbackMember(1), await loopbackMember(2)];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
@@ -93,7 +96,8 @@ t.test('a stream that ends inside a frame differs from a normal end', async (t) 
 });
 
 t.test('hosts of another cluster, version or id are told why, and nothing of theirs is heard', async (t) => {
-  const [a, b] = [await loopbackMember(1), await loopbackMember(2, { clusterId: 'c2'.repeat(16) })];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2, { clusterId: 'c2'.repeat(16) });
   const c = await loopbackMember(3);
   t.teardown(() => stopAll(a, b, c));
   // The second member is in another cluster; the third believes that it is host 3 where the first knows it as 4.
@@ -127,7 +131,8 @@ t.test(
   'after a recovery the two clusters hear nothing of each other, whoever begins, and the old one is told',
   async (t) => {
     const old = 'c0'.repeat(16);
-    const [left, gone] = [await loopbackMember(2, { clusterId: old }), await loopbackMember(1, { supersedes: [old] })];
+    const left = await loopbackMember(2, { clusterId: old });
+    const gone = await loopbackMember(1, { supersedes: [old] });
     t.teardown(() => stopAll(left, gone));
     // Each believes that the other one is a member of its cluster.
     introduce(left, gone);
@@ -189,7 +194,8 @@ t.test('strangers are few and do not stay', async (t) => {
 
 t.test('a peer whose connection is dead is noticed while something is sent to it', async (t) => {
   const tuning = { checkMs: 20, deadMs: 100 };
-  const [a, b] = [await loopbackMember(1, { tuning }), await loopbackMember(2, { tuning })];
+  const a = await loopbackMember(1, { tuning });
+  const b = await loopbackMember(2, { tuning });
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
@@ -212,7 +218,8 @@ t.test('a peer whose connection is dead is noticed while something is sent to it
 
 t.test('a paused receiver holds the sender back instead of storing', async (t) => {
   const tuning = { maxQueuedBytes: 2 * 1024 * 1024 };
-  const [a, b] = [await loopbackMember(1, { tuning }), await loopbackMember(2, { tuning })];
+  const a = await loopbackMember(1, { tuning });
+  const b = await loopbackMember(2, { tuning });
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('connected', () => a.connected.get(2) === true);
@@ -234,7 +241,8 @@ t.test('a paused receiver holds the sender back instead of storing', async (t) =
 });
 
 t.test('what is sent in one turn of the event loop leaves as one buffer', async (t) => {
-  const [a, b] = [await loopbackMember(1), await loopbackMember(2)];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
@@ -257,7 +265,8 @@ t.test('what is sent in one turn of the event loop leaves as one buffer', async 
 });
 
 t.test('what was sent right before a stop still arrives, and the host then knows no members', async (t) => {
-  const [a, b] = [await loopbackMember(1), await loopbackMember(2)];
+  const a = await loopbackMember(1);
+  const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('connected', () => a.connected.get(2) === true && b.connected.get(1) === true);

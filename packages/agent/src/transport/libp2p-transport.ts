@@ -180,7 +180,8 @@ export class Libp2pTransport implements TransportPort {
 
   /** Opens or closes the link to a host, as it is needed now. */
   #link(id: NodeId): void {
-    const [peer, link] = [this.#byId.get(id), this.#links.get(id)];
+    const peer = this.#byId.get(id);
+    const link = this.#links.get(id);
     if (
       peer === undefined ||
       !(this.#dials(id) || this.#heldMs.has(id) || (this.#dialling?.answers && this.#acceptor.has(id)))

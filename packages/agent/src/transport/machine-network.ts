@@ -48,7 +48,10 @@ export function machineNetwork(): MachineNetwork {
     (list ?? []).map((entry): MachineAddress => {
       const family = entry.family === 'IPv6' ? 6 : 4;
       return {
-        ...{ address: entry.address, family, interface: name, loopback: entry.internal },
+        address: entry.address,
+        family,
+        interface: name,
+        loopback: entry.internal,
         passing: family === 6 ? passing.has(entry.address) : isFloating(entry, list ?? []),
       };
     }),

@@ -28,7 +28,8 @@ async function side(id: number): Promise<Side> {
 }
 
 async function pair(t: { teardown(end: () => Promise<void>): unknown }): Promise<[Side, Side]> {
-  const [a, b] = [await side(1), await side(2)];
+  const a = await side(1);
+  const b = await side(2);
   t.teardown(() => stopAll(a, b));
   introduce(a, b);
   await until('connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
@@ -109,7 +110,8 @@ t.test('a reader that stops again and again holds the writer back each time, and
   let most = 0;
   for await (const chunk of far) {
     read += (chunk as Buffer).length;
-    let [last, looks] = [-1, 0];
+    let last = -1;
+    let looks = 0;
     await until('the writer stands still', () => {
       looks = written === last ? looks + 1 : 0;
       last = written;

@@ -20,7 +20,8 @@ t.test('an address that cannot be listened on is a fault of the configuration, i
 });
 
 t.test('a node that is started again at the same place is found again', async (t) => {
-  const [a, b] = [await loopbackNode(), await loopbackNode()];
+  const a = await loopbackNode();
+  const b = await loopbackNode();
   a.node.letStrangersIn(true);
   const signal = AbortSignal.timeout(60_000);
   const place = a.node.addresses();
@@ -37,7 +38,8 @@ t.test('a node that is started again at the same place is found again', async (t
 });
 
 t.test('libp2p keeps no record of a peer that is gone', async (t) => {
-  const [a, b] = [await loopbackNode(), await loopbackNode()];
+  const a = await loopbackNode();
+  const b = await loopbackNode();
   t.teardown(() => stopAll(a, b));
   a.node.letStrangersIn(true);
   const connection = await b.node.connect(a.node.peerId, a.node.addresses(), AbortSignal.timeout(60_000));
@@ -50,7 +52,9 @@ t.test('libp2p keeps no record of a peer that is gone', async (t) => {
 });
 
 t.test('addresses that lead nowhere or to others do not keep a peer from being found', async (t) => {
-  const [a, b, stranger] = [await loopbackNode(), await loopbackNode(), await loopbackNode()];
+  const a = await loopbackNode();
+  const b = await loopbackNode();
+  const stranger = await loopbackNode();
   t.teardown(() => stopAll(a, b, stranger));
   a.node.letStrangersIn(true);
   stranger.node.letStrangersIn(true);
@@ -74,7 +78,9 @@ t.test('addresses that lead nowhere or to others do not keep a peer from being f
 });
 
 t.test('who leaves the set of members is cut off, who stays is not', async (t) => {
-  const [a, b, c] = [await loopbackNode(), await loopbackNode(), await loopbackNode()];
+  const a = await loopbackNode();
+  const b = await loopbackNode();
+  const c = await loopbackNode();
   t.teardown(() => stopAll(a, b, c));
   a.node.setMembers(new Set([b.node.peerId, c.node.peerId]));
   const signal = AbortSignal.timeout(60_000);

@@ -10,7 +10,8 @@ const SLOW_MS = 3_600_000;
 
 /** Whether a doubted link still waits for its answer after `SLOW_MS`, when its pongs have taken these times. */
 async function isPatientAfter(t: Test, pongsMs: readonly number[]): Promise<boolean> {
-  const [own, other] = [await loopbackNode(), await loopbackMember(2)];
+  const own = await loopbackNode();
+  const other = await loopbackMember(2);
   other.transport.setPeers([{ id: 1, peerId: own.node.peerId, addresses: [] }]);
   const ignore = () => undefined;
   const link = new PeerLink({
@@ -19,7 +20,11 @@ async function isPatientAfter(t: Test, pongsMs: readonly number[]): Promise<bool
     hello: { type: 'hello', version: WIRE_VERSION, clusterId: TEST_CLUSTER, hostId: 1 },
     tuning: { ...DEFAULT_TUNING, deadMs: 10 * SLOW_MS },
     backoff: () => [50, 50],
-    ...{ log: ignore, onConnected: ignore, onSuperseded: ignore, onUnknown: ignore, onOtherKey: ignore },
+    log: ignore,
+    onConnected: ignore,
+    onSuperseded: ignore,
+    onUnknown: ignore,
+    onOtherKey: ignore,
   });
   t.teardown(() => {
     link.close();

@@ -35,7 +35,8 @@ t.test('a message is one write, and reaches its receiver without an event', asyn
 
 /** A stream between two nodes. `relay.change` gets each piece that the dialling one sends, and returns what arrives. */
 async function relayed(t: Test, change = (piece: Buffer): Buffer[] => [piece]) {
-  const [near, far] = [await loopbackNode(), await loopbackNode()];
+  const near = await loopbackNode();
+  const far = await loopbackNode();
   far.node.setMembers(new Set([near.node.peerId]));
   const arrived: number[] = [];
   await far.node.serve('/test', (stream) => receive(stream, (bytes) => arrived.push(...bytes)), {});

@@ -42,7 +42,8 @@ async function slowAddress(t: Test, [target = '']: readonly string[], link: type
 }
 
 async function pair(t: Test, link: typeof FAR, length = 1) {
-  const [server, agent] = [await loopbackMember(1), await loopbackMember(2, { tuning: { checkMs: 50 } })];
+  const server = await loopbackMember(1);
+  const agent = await loopbackMember(2, { tuning: { checkMs: 50 } });
   t.teardown(() => stopAll(server, agent));
   const addresses = await Promise.all(Array.from({ length }, () => slowAddress(t, server.node.addresses(), link)));
   server.transport.setPeers([{ id: 2, peerId: agent.node.peerId, addresses: [] }]);

@@ -21,7 +21,10 @@ async function side(t: Test, id: number, kind: Kind, openMs = PATIENT_MS) {
   const member = await loopbackMember(id);
   const place = { ip: `127.0.20.${id}`, port: await testPort() };
   const options: MemberStreamsOptions = {
-    ...{ protocol: VOLUME_PROTOCOL, maxStreams: 8, node: member.node, transport: member.transport },
+    protocol: VOLUME_PROTOCOL,
+    maxStreams: 8,
+    node: member.node,
+    transport: member.transport,
     log: (level, event, fields) => member.lines.push({ level, event, fields }),
     onStream: (duplex) => {
       duplex.on('error', () => undefined);
@@ -48,7 +51,8 @@ async function side(t: Test, id: number, kind: Kind, openMs = PATIENT_MS) {
 type Side = Awaited<ReturnType<typeof side>>;
 
 async function pair(t: Test, first: Kind = 'storage', second: Kind = 'storage', openMs = PATIENT_MS) {
-  const [a, b] = [await side(t, 1, first, openMs), await side(t, 2, second)];
+  const a = await side(t, 1, first, openMs);
+  const b = await side(t, 2, second);
   introduce(a, b);
   await until('connected', () => a.connected.get(2) === true && b.connected.get(1) === true);
   return [a, b] as const;
@@ -113,7 +117,8 @@ t.test('copies in both directions overlap, and the end of one does not end anoth
 
 t.test('the storage address serves neither Raft nor strangers, and cuts a removed member off', async (t) => {
   const [a, b] = await pair(t);
-  const [twin, stranger] = [await loopbackNode({ identity: a.identity }), await loopbackNode()];
+  const twin = await loopbackNode({ identity: a.identity });
+  const stranger = await loopbackNode();
   t.teardown(() => stopAll(twin, stranger));
   const signal = AbortSignal.timeout(PATIENT_MS);
   const open = async ({ node }: typeof twin, address: string, protocol: string) =>

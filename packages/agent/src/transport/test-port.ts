@@ -3,7 +3,8 @@ import { randomInt } from 'node:crypto';
 import { createServer, type Server } from 'node:net';
 
 /** Below the range from which Linux assigns ports (from 32768) and the one that n3x uses for VMs (from 20000). */
-const [FIRST, LAST] = [10_000, 19_999];
+const FIRST = 10_000;
+const LAST = 19_999;
 /** Maximum number of ports to try. */
 const TRIES = 200;
 

@@ -102,7 +102,8 @@ export class YamuxStream extends AbstractStream implements DirectSource {
   /** Renews the peer's window once half of it is used up, unless the stream is paused. The peer need not wait meanwhile. */
   grant(): void {
     if (this.#granted > this.#window / 2 || this.readStatus === 'paused' || this.status !== 'open') return;
-    const [nowMs, { roundTripMs }] = [performance.now(), this.#carrier];
+    const nowMs = performance.now();
+    const { roundTripMs } = this.#carrier;
     if (roundTripMs !== undefined && nowMs - this.#grantedAtMs <= GROWTH_ROUND_TRIPS * roundTripMs) {
       this.#window = Math.min(2 * this.#window, WINDOW.last);
     }

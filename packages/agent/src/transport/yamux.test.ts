@@ -51,7 +51,8 @@ async function start(t: Test, kind: Kind, isReticent = false): Promise<Libp2p> {
 
 /** A connection, and a function that opens a stream on it and returns both ends. */
 async function connected(t: Test, dialling: Kind, listening: Kind, isReticent = false) {
-  const [near, far] = [await start(t, dialling, isReticent), await start(t, listening)];
+  const near = await start(t, dialling, isReticent);
+  const far = await start(t, listening);
   const accepted: Stream[] = [];
   await far.handle('/test', (stream) => void accepted.push(stream));
   const connection = await near.dial(far.getMultiaddrs());
@@ -221,7 +222,8 @@ t.test('a peer that asks without reading is cut off', async (t) => {
 });
 
 t.test('many streams may come with the end of the handshake', async (t) => {
-  const [near, far] = [await start(t, 'n3x'), await start(t, 'n3x')];
+  const near = await start(t, 'n3x');
+  const far = await start(t, 'n3x');
   await far.handle('/test', () => undefined);
   const connection = await near.dial(far.getMultiaddrs());
   const streams = await Promise.all(Array.from({ length: 20 }, () => connection.newStream('/test')));

@@ -10,7 +10,11 @@ import { projectOf } from '@n3x/core/model/vm-name';
 export function imageView(state: ClusterState, image: Image): ImageView {
   const { kind, name, id, content, system, failure, copies, createdAtMs, modifiedIndex } = image;
   return {
-    ...{ kind, name, project: projectOf(name), id, state: imageState(image) },
+    kind,
+    name,
+    project: projectOf(name),
+    id,
+    state: imageState(image),
     message: failure ?? troubleOf(image) ?? (content === undefined ? copyText(state, copies[0]) : ''),
     source: sourceText(image),
     content: content === undefined ? null : { ...content, ...(system && { system }) },
@@ -18,6 +22,8 @@ export function imageView(state: ClusterState, image: Image): ImageView {
       const { name: host = String(hostId), reachable = false } = state.host(hostId) ?? {};
       return { host, pool, isWhole, reachable, progress, problem };
     }),
-    ...{ neededBy: usersOf(state, name), createdAtMs, modifiedIndex },
+    neededBy: usersOf(state, name),
+    createdAtMs,
+    modifiedIndex,
   };
 }

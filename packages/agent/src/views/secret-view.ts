@@ -10,7 +10,16 @@ import { projectOf } from '@n3x/core/model/vm-name';
 export function secretView(state: ClusterState, secret: Secret, uses: SecretUses = secretUses(state)): SecretView {
   const { kind, name, version, createdAtMs, setAtMs, modifiedIndex, follow, hosts, exposedBy } = secret;
   return {
-    ...{ kind, name, project: projectOf(name), version, createdAtMs, setAtMs, modifiedIndex, follow, hosts, exposedBy },
+    kind,
+    name,
+    project: projectOf(name),
+    version,
+    createdAtMs,
+    setAtMs,
+    modifiedIndex,
+    follow,
+    hosts,
+    exposedBy,
     state: isLocked(state, secret) ? 'locked' : exposedBy.length > 0 ? 'exposed' : 'ready',
     vms: (uses.get(name) ?? []).map((vm) => vm.name),
     readers: [...state.hosts()].filter((host) => canOpen(host, secret)).map((host) => host.name),

@@ -29,7 +29,11 @@ export function setView(state: ClusterState, set: VmSet): SetView {
   const rests = isSettled(progress);
   const failed = current.outcome === 'failed';
   return {
-    ...{ ...shown, template: current.template, ready, updated, unavailable },
+    ...shown,
+    template: current.template,
+    ready,
+    updated,
+    unavailable,
     state: set.deleting ? 'deleting' : failed ? 'failed' : stateOf(),
     waitsFor: whatSetWaitsFor(set, progress),
     reachedAt: reachedAt(state, set.name, current.template),

@@ -42,7 +42,13 @@ export function snapshotView(state: ClusterState, snapshot: Snapshot): SnapshotV
   const { kind, id, name, purpose, vm, atMs, moment, failure } = snapshot;
   const hosts = hostsOf(state, snapshot);
   return {
-    ...{ kind, id, name, purpose, state: stateOf(snapshot, hosts), vm, project: projectOf(vm) },
+    kind,
+    id,
+    name,
+    purpose,
+    state: stateOf(snapshot, hosts),
+    vm,
+    project: projectOf(vm),
     volumes: snapshot.parts.map(({ uid, line, name, sizeMib }) => ({ uid, line, name, sizeMib })),
     atMs,
     consistency: moment?.consistency ?? null,

@@ -121,7 +121,8 @@ export function poolViews(state: ClusterState, host: Host): HostView['pools'] {
     const usedMib = assignedMib(state.indexes, host, name);
     const capacityMib = settings === undefined ? null : (poolCapacity(host, name) ?? 0);
     const freeMib = capacityMib === null ? null : Math.max(0, capacityMib - usedMib);
-    const [can, failure] = [poolAbilities(host, name), poolFailure(host, name)];
+    const can = poolAbilities(host, name);
+    const failure = poolFailure(host, name);
     const { replicateSeconds, replicas = 1 } = settings ?? {};
     return {
       name,

@@ -18,7 +18,9 @@ t.test('an image, an ISO and the network each get their defaults', async (t) => 
   });
   t.match(await specOf({ iso: ['win'], os: 'windows', disk: '80G', nic: 'virtio' }), {
     source: { volumes: { length: 3 }, boot: { cloudInit: false, firmware: 'secure', diskBus: 'sata', nic: 'virtio' } },
-    ...{ memoryMib: 4096, readiness: { type: 'process' }, restart: { policy: 'on-failure' } },
+    memoryMib: 4096,
+    readiness: { type: 'process' },
+    restart: { policy: 'on-failure' },
   });
   t.match(await specOf({ boot: 'net' }), { source: { boot: { order: ['disk', 'net'] } } });
 });
@@ -66,7 +68,8 @@ t.test('a disk keeps the settings that an update leaves out', async (t) => {
 });
 
 t.test('an interface keeps its chosen MAC', async (t) => {
-  const [mac, other] = ['52:54:00:00:00:01', '52:54:00:00:00:02'];
+  const mac = '52:54:00:00:00:01';
+  const other = '52:54:00:00:00:02';
   const spec = await specOf({ net: [`user,mac=${mac}`] });
   const macs = async (...net: string[]) => {
     const { source } = await checkedSpec(changedSpec(spec, 'a', { net }, BASE));

@@ -48,7 +48,9 @@ export class VmFlag {
   write?: (fields: Fields, texts: readonly string[], base: PathBase) => void;
 
   constructor(usage: string, help: string) {
-    [this.usage, this.help, this.long] = [usage, help, usage.replace(/ .*/, '')];
+    this.usage = usage;
+    this.help = help;
+    this.long = usage.replace(/ .*/, '');
     this.name = this.long.slice(2).replace(/-./g, (part) => part.charAt(1).toUpperCase());
   }
 

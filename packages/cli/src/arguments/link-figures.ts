@@ -34,8 +34,10 @@ function stepsOf(flags: FigureFlags, flag: keyof FigureFlags, { units, limits, e
 
 /** Reads the flags. Throws `UsageError`. */
 export function linkFigures(flags: FigureFlags): LinkFigures {
-  const [delay, jitter] = [stepsOf(flags, 'delay', MICROSECONDS) ?? 0, stepsOf(flags, 'jitter', MICROSECONDS) ?? 0];
-  const [bits, reorderPermille] = [stepsOf(flags, 'rate', BITS), stepsOf(flags, 'reorder', PERMILLE) ?? 0];
+  const delay = stepsOf(flags, 'delay', MICROSECONDS) ?? 0;
+  const jitter = stepsOf(flags, 'jitter', MICROSECONDS) ?? 0;
+  const bits = stepsOf(flags, 'rate', BITS);
+  const reorderPermille = stepsOf(flags, 'reorder', PERMILLE) ?? 0;
   if (Object.keys(flags).length === 0)
     throw new UsageError('name at least one figure, such as --delay 40ms or --rate 20mbit');
   if (jitter > delay) throw new UsageError(`--jitter: "${flags.jitter}" is more than the delay: raise --delay`);

@@ -10,16 +10,35 @@ const FLAKE = 'github:me/infra';
 
 t.test('flags become the request that they mean', async (t) => {
   const flags: RolloutFlags = {
-    ...{ flake: FLAKE, name: 'spring', select: ['role=edge', 'zone=a'], canary: '2', maxUnavailable: '25%' },
-    ...{ soak: '2m', hostTimeout: '20m', drain: '0', offline: 'wait', testOnly: true },
-    ...{ lock: 'reboots', lockSlots: '2' },
+    flake: FLAKE,
+    name: 'spring',
+    select: ['role=edge', 'zone=a'],
+    canary: '2',
+    maxUnavailable: '25%',
+    soak: '2m',
+    hostTimeout: '20m',
+    drain: '0',
+    offline: 'wait',
+    testOnly: true,
+    lock: 'reboots',
+    lockSlots: '2',
     health: ['unit:nginx', 'http://127.0.0.1:8080/ok', 'command:/bin/check --fast', 'command:["sh", "-c", "a b"]'],
   };
   const request = rolloutRequest(['n1', 'n2'], flags, BASE);
   t.strictSame(request, {
-    ...{ action: 'test', flake: FLAKE, name: 'spring', hosts: ['n1', 'n2'], select: { role: 'edge', zone: 'a' } },
-    ...{ canary: 2, maxUnavailable: '25%', soakSeconds: 120, timeoutSeconds: 1200, drainSeconds: 0, offline: 'wait' },
-    ...{ lock: 'reboots', lockSlots: 2 },
+    action: 'test',
+    flake: FLAKE,
+    name: 'spring',
+    hosts: ['n1', 'n2'],
+    select: { role: 'edge', zone: 'a' },
+    canary: 2,
+    maxUnavailable: '25%',
+    soakSeconds: 120,
+    timeoutSeconds: 1200,
+    drainSeconds: 0,
+    offline: 'wait',
+    lock: 'reboots',
+    lockSlots: 2,
     checks: [
       { type: 'unit', unit: 'nginx' },
       { type: 'http', url: 'http://127.0.0.1:8080/ok' },

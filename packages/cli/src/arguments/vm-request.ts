@@ -132,7 +132,9 @@ export function flakeSource(
   const { ref, attribute } = parseFlake('--flake', flake, base);
   // Users copy attribute paths from elsewhere; the output's name is implied here.
   return {
-    ...{ kind: 'flake', ref, attribute: attribute?.replace(/^nixosConfigurations\./, '') ?? nameInProject(name) },
+    kind: 'flake',
+    ref,
+    attribute: attribute?.replace(/^nixosConfigurations\./, '') ?? nameInProject(name),
     ...(networks === undefined ? {} : { networks: networks.map(parseNetworkChoice) }),
   };
 }

@@ -15,7 +15,9 @@ t.test('what the user names comes first, then the development cluster, then the 
   const own = join(root, 'repository', 'packages');
   mkdirSync(work, { recursive: true });
   mkdirSync(own, { recursive: true });
-  const [a, b, system] = [join(root, 'a.sock'), join(root, 'b.sock'), join(root, 'n3xd.sock')];
+  const a = join(root, 'a.sock');
+  const b = join(root, 'b.sock');
+  const system = join(root, 'n3xd.sock');
   const input = { socket: undefined, environment: undefined, cwd: work, ownDirectory: own, systemSocket: system };
   t.throws(() => discoverSockets(input), { name: 'ConnectionError', message: /no n3xd found/, hint: /npm start/ });
   writeFileSync(system, '');

@@ -34,7 +34,9 @@ export async function connectTls(
   const name = hostname.replace(/^\[(.*)\]$/, '$1');
   const isPinned = pins.length > 0 && ca === undefined;
   const stream = connect({
-    ...{ host: name, port: Number(port || 443), rejectUnauthorized: !isPinned },
+    host: name,
+    port: Number(port || 443),
+    rejectUnauthorized: !isPinned,
     ...(isIP(name) === 0 ? { servername: name } : {}),
     ...(ca === undefined ? {} : { ca }),
   });

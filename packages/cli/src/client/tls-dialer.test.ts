@@ -41,7 +41,9 @@ async function host(t: Test, answer: RequestListener = (_, response) => response
   server.on('request', ({ url }) => seen.paths.push(url));
   server.on('connection', (socket) => socket.once('close', () => seen.closed++));
   server.on('secureConnection', (socket) => socket.on('data', (chunk) => (seen.bytes += chunk.length)));
-  const [url, pin, ca] = [await listen(t, server), pinOf(privateKey), join(scratchDirectory(t), 'ca.pem')];
+  const url = await listen(t, server);
+  const pin = pinOf(privateKey);
+  const ca = join(scratchDirectory(t), 'ca.pem');
   writeFileSync(ca, anchorCertificate(privateKey));
   return {
     url,
@@ -58,7 +60,8 @@ function refuse(response: ServerResponse, status: number, code: string, details 
 }
 
 t.test('no byte of a request goes to a peer with a wrong pin, CA or name', async (t) => {
-  const [one, other] = [await host(t, undefined, 'elsewhere'), await host(t)];
+  const one = await host(t, undefined, 'elsewhere');
+  const other = await host(t);
   const trusts = [{ N3X_PIN: other.pin }, {}, { N3X_CA_FILE: other.ca }, { N3X_CA_FILE: one.ca }];
   for (const trust of trusts) {
     const env = { N3X_TOKEN, N3X_URL: one.url, ...trust };
@@ -131,7 +134,8 @@ t.test('a login without an answer is repeated with the same key, even after the 
 });
 
 t.test('a host that shows its next key makes a fresh context ask for the one after it', async (t) => {
-  const [one, former] = [await host(t), await host(t)];
+  const one = await host(t);
+  const former = await host(t);
   const env = { HOME: scratchDirectory(t), N3X_CONTEXT: 'lab' };
   const endpoints = [{ ...one.known, pins: [former.pin, one.pin] }];
   const fresh = { cluster: { id: CLUSTER.id, name: 'lab' }, lastUrl: one.url, refreshedAtMs: Date.now() };
@@ -141,7 +145,8 @@ t.test('a host that shows its next key makes a fresh context ask for the one aft
 });
 
 t.test('the removal of a compromised host sends nothing to it, and the context forgets it', async (t) => {
-  const [bad, good] = [await host(t), await host(t)];
+  const bad = await host(t);
+  const good = await host(t);
   const env = { HOME: scratchDirectory(t), N3X_CONTEXT: 'lab' };
   const endpoints = [
     { ...bad.known, host: 'n1' },

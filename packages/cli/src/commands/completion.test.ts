@@ -17,8 +17,14 @@ const BIN = fileURLToPath(new URL('../../bin/n3xctl.mjs', import.meta.url));
 async function cluster(t: Test): Promise<ApiDouble> {
   const list = { index: 7, stale: true };
   const device = (name: string, mapping: Mapping): DeviceView => ({
-    ...{ kind: 'device', name, type: mapping.type, mappings: [mapping] },
-    ...{ projects: [], users: [], createdAtMs: 0, modifiedIndex: 1 },
+    kind: 'device',
+    name,
+    type: mapping.type,
+    mappings: [mapping],
+    projects: [],
+    users: [],
+    createdAtMs: 0,
+    modifiedIndex: 1,
   });
   const devices = [
     device('films', { type: 'folder', host: 'n1', path: '/srv/films' }),
@@ -88,8 +94,11 @@ async function inShell(t: Test, shell: string, api: ApiDouble, script: string): 
   writeFileSync(join(directory, 'n3xctl'), `#!/bin/sh\nexec '${process.execPath}' '${BIN}' "$@"\n`);
   chmodSync(join(directory, 'n3xctl'), 0o755);
   const env = {
-    ...{ PATH: `${directory}${delimiter}${process.env['PATH'] ?? ''}`, HOME: directory, N3X_SOCKET: api.socket },
-    ...{ TERM: 'dumb', TMPDIR: directory },
+    PATH: `${directory}${delimiter}${process.env['PATH'] ?? ''}`,
+    HOME: directory,
+    N3X_SOCKET: api.socket,
+    TERM: 'dumb',
+    TMPDIR: directory,
   };
   const file = join(directory, 'script');
   writeFileSync(file, script);

@@ -96,7 +96,8 @@ t.test('hidden flags follow from the rules', async (t) => {
   writeExampleFiles(cwd);
   const same = async (verb: FoundVerb, ...ends: readonly [string, string]) => {
     const [line] = verb.examples[0].split(/ [<>] /);
-    const [hidden, shown] = [await runExample(cwd, `${line} ${ends[0]}`), await runExample(cwd, `${line} ${ends[1]}`)];
+    const hidden = await runExample(cwd, `${line} ${ends[0]}`);
+    const shown = await runExample(cwd, `${line} ${ends[1]}`);
     t.same(hidden, shown, `${line} ${ends[0]}`);
   };
   for (const verb of VERBS) {

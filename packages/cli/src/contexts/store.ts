@@ -40,7 +40,8 @@ export async function changeContexts(
     mkdirSync(dirname(named), { recursive: true, mode: 0o700 });
     // A link stays a link.
     const path = existsSync(named) ? realpathSync(named) : named;
-    const [lock, next] = [`${path}.lock`, `${path}.${randomUUID()}`];
+    const lock = `${path}.lock`;
+    const next = `${path}.${randomUUID()}`;
     await takeLock(lock);
     try {
       const file = change(readContexts(env));

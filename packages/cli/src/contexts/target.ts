@@ -41,7 +41,8 @@ function ofVariables(surroundings: Surroundings, urls: string): Target {
   const { N3X_PIN: pin } = surroundings.env;
   const [url = '', ...others] = urls.split(',').map((one) => parseUrl('N3X_URL', one));
   if (others.length > 0 && [url, ...others].some(isSshUrl)) throw new UsageError('N3X_URL: ssh:// must stand alone');
-  const [key, caFile] = [keyOf(surroundings), caFileOf(surroundings)];
+  const key = keyOf(surroundings);
+  const caFile = caFileOf(surroundings);
   if (key === undefined && !isSshUrl(url)) {
     throw new UsageError('N3X_URL needs a key in N3X_TOKEN: create one with "n3xctl key create"');
   }

@@ -21,7 +21,8 @@ export function formatTime(atMs: number): string {
   const offset = -new Date(atMs).getTimezoneOffset();
   const local = new Date(atMs + offset * 60_000).toISOString().slice(0, 19);
   if (offset === 0) return `${local}Z`;
-  const [hours, minutes] = [Math.floor(Math.abs(offset) / 60), Math.abs(offset) % 60];
+  const hours = Math.floor(Math.abs(offset) / 60);
+  const minutes = Math.abs(offset) % 60;
   const two = (part: number) => String(part).padStart(2, '0');
   return `${local}${offset < 0 ? '-' : '+'}${two(hours)}:${two(minutes)}`;
 }

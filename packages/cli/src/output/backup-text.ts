@@ -90,7 +90,8 @@ export function progressText({ state, host, bytes }: JobView): string {
 /** The line for a job that was accepted, or that went well. */
 export function jobLine(job: JobView): string {
   const { type, vm, creates, host, target } = job;
-  const [id, message] = [job.backup?.slice(0, 8), printable(job.message ?? '')];
+  const id = job.backup?.slice(0, 8);
+  const message = printable(job.message ?? '');
   if (job.state !== 'done') return `job ${job.name}: ${jobSubject(job)} ${progressText(job)}\n`;
   if (type === 'backup') return `backup ${id}: ${vm} is in ${target}; ${message}\n`;
   if (type !== 'restore' && type !== 'import')

@@ -63,7 +63,8 @@ export function sourceText(source: VmView['spec']['source']): string {
 
 /** A note if a change takes devices or folders from a VM while it gives it others. The user may have meant to add them. */
 export function replacedDevices(name: string, before: VmView['spec'], after: VmView['spec']): string[] {
-  const [had, has] = [usedDevices(before), usedDevices(after)];
+  const had = usedDevices(before);
+  const has = usedDevices(after);
   const lost = had.filter((one) => !has.includes(one));
   if (lost.length === 0 || has.every((one) => had.includes(one))) return [];
   return [`${name} loses ${lost.join(', ')}: repeat --device and --share for each one that it should have`];

@@ -19,7 +19,8 @@ function valueText(value: unknown): string {
 
 /** The lines between the common beginning and the common end of two texts. */
 function changedLines(old: string, next: string): string[] {
-  const [before, after] = [old.split('\n'), next.split('\n')];
+  const before = old.split('\n');
+  const after = next.split('\n');
   while (before.length > 0 && before.at(-1) === after.at(-1)) {
     before.pop();
     after.pop();

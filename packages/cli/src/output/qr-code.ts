@@ -5,7 +5,8 @@ import { generate } from 'lean-qr';
 const BORDER = 4;
 /** By which halves of the character are light: 1 is the upper one, and 2 the lower one. */
 const BLOCKS = ' ▀▄█';
-const [WHITE_ON_BLACK, RESET] = ['\x1b[97;40m', '\x1b[0m'];
+const WHITE_ON_BLACK = '\x1b[97;40m';
+const RESET = '\x1b[0m';
 
 /** The code, with two rows in each line. Without `hasColours` it is inverted on a light background. */
 export function qrCode(text: string, hasColours: boolean): string {

@@ -23,7 +23,8 @@ export function exactSpan(seconds: number): string {
 
 /** A time in the user's time zone, with the date unless it is today. */
 export function clockText(atMs: number, nowMs: number): string {
-  const [date, time] = [formatTime(atMs).slice(0, 10), formatTime(atMs).slice(11, 19)];
+  const date = formatTime(atMs).slice(0, 10);
+  const time = formatTime(atMs).slice(11, 19);
   return formatTime(nowMs).startsWith(date) ? time : `${date} ${time}`;
 }
 

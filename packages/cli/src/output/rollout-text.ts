@@ -6,12 +6,26 @@ import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
 
 const STATE_TONES: Readonly<Record<RolloutView['state'], Tone>> = {
-  ...{ planned: 'faint', running: 'busy', paused: 'bad', stopping: 'busy', returning: 'busy' },
-  ...{ done: 'good', aborted: 'bad' },
+  planned: 'faint',
+  running: 'busy',
+  paused: 'bad',
+  stopping: 'busy',
+  returning: 'busy',
+  done: 'good',
+  aborted: 'bad',
 };
 const STEP_TONES: Readonly<Record<RolloutHostView['step'], Tone>> = {
-  ...{ building: 'busy', ready: 'faint', draining: 'busy', switching: 'busy', keeping: 'busy' },
-  ...{ updated: 'good', unchanged: 'good', tried: 'good', returned: 'bad', failed: 'bad', skipped: 'faint' },
+  building: 'busy',
+  ready: 'faint',
+  draining: 'busy',
+  switching: 'busy',
+  keeping: 'busy',
+  updated: 'good',
+  unchanged: 'good',
+  tried: 'good',
+  returned: 'bad',
+  failed: 'bad',
+  skipped: 'faint',
 };
 
 /** How many hosts have each step: `1 updated, 2 ready`. */
@@ -155,7 +169,8 @@ function guestsText({ hosts }: RolloutDetail): string {
       .flatMap(({ guests }) => guests?.[way] ?? [])
       .sort()
       .join(', ');
-  const [live, restart] = [names('live'), names('restart')];
+  const live = names('live');
+  const restart = names('restart');
   const reboots = hosts.filter(({ way }) => way === 'reboot');
   const left = reboots.filter(({ guests }) => guests === undefined).length;
   return live + restart === ''

@@ -23,7 +23,11 @@ export function makeLock(change: Partial<LockView> = {}): LockView {
 /** A claim that holds, or with a position waits. */
 export function makeClaim(change: Partial<LockClaim> = {}): LockClaim {
   return lockClaimSchema.parse({
-    ...{ state: 'held', ticket: 9, token: 9, position: null, holdMs: 27_000 },
+    state: 'held',
+    ticket: 9,
+    token: 9,
+    position: null,
+    holdMs: 27_000,
     ...change,
   });
 }

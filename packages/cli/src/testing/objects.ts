@@ -179,13 +179,28 @@ const template = { source: { kind: 'inline' } } as const;
 /** A set of two VMs on its way to its second revision. */
 export function makeSet(change: Record<string, unknown> = {}): SetView {
   return setViewSchema.parse({
-    ...{ kind: 'vmset', name: 'web', uid: 's1', generation: 4, modifiedIndex: 9, createdAtMs: EPOCH_MS },
-    ...{ replicas: 2, maxUnavailable: 1, onFailure: 'rollback', current: 2, good: 1, deleting: false, template },
+    kind: 'vmset',
+    name: 'web',
+    uid: 's1',
+    generation: 4,
+    modifiedIndex: 9,
+    createdAtMs: EPOCH_MS,
+    replicas: 2,
+    maxUnavailable: 1,
+    onFailure: 'rollback',
+    current: 2,
+    good: 1,
+    deleting: false,
+    template,
     revisions: [
       { number: 1, atMs: EPOCH_MS, template, outcome: 'ready' },
       { number: 2, atMs: EPOCH_MS, template, outcome: 'pending' },
     ],
-    ...{ ready: 1, updated: 1, unavailable: 1, state: 'working', waitsFor: 'web-1 has to get ready first' },
+    ready: 1,
+    updated: 1,
+    unavailable: 1,
+    state: 'working',
+    waitsFor: 'web-1 has to get ready first',
     members: [
       { name: 'web-0', ordinal: 0, phase: 'running', hostName: 'n1', revision: 1, available: true, deleting: false },
       { name: 'web-1', ordinal: 1, phase: 'starting', hostName: 'n2', revision: 2, available: false, deleting: false },
@@ -197,13 +212,22 @@ export function makeSet(change: Record<string, unknown> = {}): SetView {
 /** A network that one VM is on, and that holds the address of another. */
 export function makeNetwork(): NetworkView {
   return networkViewSchema.parse({
-    ...{ kind: 'network', name: 'lan', createdIndex: 5, generation: 1, modifiedIndex: 12, createdAtMs: EPOCH_MS },
+    kind: 'network',
+    name: 'lan',
+    createdIndex: 5,
+    generation: 1,
+    modifiedIndex: 12,
+    createdAtMs: EPOCH_MS,
     spec: {
       ipv4: { subnet: '10.0.0.0/24', gateway: '10.0.0.1', exclude: ['10.0.0.2-10.0.0.9'] },
       ipv6: { subnet: 'fd00::/64' },
       dns: ['9.9.9.9'],
     },
-    ...{ last: { ipv4: '10.0.0.11' }, released: 1, freed: 0, uses: 1, held: 1 },
+    last: { ipv4: '10.0.0.11' },
+    released: 1,
+    freed: 0,
+    uses: 1,
+    held: 1,
     free: { ipv4: 243, ipv6: Number.MAX_SAFE_INTEGER },
   });
 }
@@ -211,9 +235,23 @@ export function makeNetwork(): NetworkView {
 /** An attached volume. */
 export function makeVolume(change: Partial<VolumeView> = {}): VolumeView {
   return volumeViewSchema.parse({
-    ...{ uid: 'v1', name: 'data', state: 'attached', vm: 'db', formerVm: null, host: 'n1', reachable: true },
-    ...{ pool: 'default', sizeMib: 10_240, fsType: 'ext4', usedBytes: 3 * 1_048_576, writer: 7, since: 5, keep: true },
-    ...{ copiedFrom: null, move: null, moveFailure: null },
+    uid: 'v1',
+    name: 'data',
+    state: 'attached',
+    vm: 'db',
+    formerVm: null,
+    host: 'n1',
+    reachable: true,
+    pool: 'default',
+    sizeMib: 10_240,
+    fsType: 'ext4',
+    usedBytes: 3 * 1_048_576,
+    writer: 7,
+    since: 5,
+    keep: true,
+    copiedFrom: null,
+    move: null,
+    moveFailure: null,
     ...change,
   });
 }

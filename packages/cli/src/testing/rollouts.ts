@@ -18,8 +18,16 @@ export function systemPath(host: string, version: string): string {
 export function makeRolloutHost(change: Partial<RolloutHostView> & { readonly hostId: number }): RolloutHostView {
   const host = `n${change.hostId}`;
   return rolloutHostViewSchema.parse({
-    ...{ host, step: 'ready', sinceMs: EPOCH_MS, message: '', reachable: true, waitsFor: '' },
-    ...{ from: systemPath(host, '1'), to: systemPath(host, '2'), way: 'live', changes: 'nginx 1.0 -> 1.2' },
+    host,
+    step: 'ready',
+    sinceMs: EPOCH_MS,
+    message: '',
+    reachable: true,
+    waitsFor: '',
+    from: systemPath(host, '1'),
+    to: systemPath(host, '2'),
+    way: 'live',
+    changes: 'nginx 1.0 -> 1.2',
     ...change,
   });
 }
@@ -32,13 +40,30 @@ export function makeRollout(
   const steps: RolloutView['steps'] = {};
   for (const { step } of hosts) steps[step] = (steps[step] ?? 0) + 1;
   return rolloutDetailSchema.parse({
-    ...{ kind: 'rollout', name: 'r12', createdIndex: 12, modifiedIndex: 12, createdAtMs: EPOCH_MS, accepted: [] },
+    kind: 'rollout',
+    name: 'r12',
+    createdIndex: 12,
+    modifiedIndex: 12,
+    createdAtMs: EPOCH_MS,
+    accepted: [],
     commandFormat: 3,
-    ...{ state: 'running', message: '', waitsFor: '', total: hosts.length, steps, hosts },
+    state: 'running',
+    message: '',
+    waitsFor: '',
+    total: hosts.length,
+    steps,
+    hosts,
     ...change,
     spec: {
-      ...{ flake: 'github:me/infra', action: 'switch', canary: 1, maxUnavailable: 1, soakSeconds: 30 },
-      ...{ timeoutSeconds: 600, checks: [], drainSeconds: 600, offline: 'skip' },
+      flake: 'github:me/infra',
+      action: 'switch',
+      canary: 1,
+      maxUnavailable: 1,
+      soakSeconds: 30,
+      timeoutSeconds: 600,
+      checks: [],
+      drainSeconds: 600,
+      offline: 'skip',
       ...change.spec,
     },
   });

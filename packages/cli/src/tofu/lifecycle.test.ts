@@ -27,7 +27,10 @@ function typeOf(name: string) {
   return type;
 }
 
-const [VM, NETWORK, VOLUME, SECRET] = [typeOf('vm'), typeOf('network'), typeOf('volume'), typeOf('secret')];
+const VM = typeOf('vm');
+const NETWORK = typeOf('network');
+const VOLUME = typeOf('volume');
+const SECRET = typeOf('secret');
 const LIST = { index: 1, stale: false };
 const STORED = { id: 'it', clusterId: 'ours' };
 const vm = (source: object = {}, spec: object = {}) => ({
@@ -155,7 +158,8 @@ t.test('what the cluster fills in or spells otherwise is no drift', async (t) =>
   ];
   for (const [kind, written, actual] of cases) {
     const { task } = await setUp(t, [{ kind, name: 'it', ...actual }]);
-    const [type, asked] = [typeOf(kind), task({ name: 'it', addresses: [], ...written })];
+    const type = typeOf(kind);
+    const asked = task({ name: 'it', addresses: [], ...written });
     t.strictSame(toTofu(type.shape, await read(type, asked)), toTofu(type.shape, asked.state), kind);
   }
 });

@@ -92,7 +92,9 @@ async function planChange({ type, values, task, store }: Call): Promise<Message>
 }
 
 async function applyChange({ type, values, task, store }: Call): Promise<undefined> {
-  const [prior, planned, config = {}] = [values(2), values(3), values(4)];
+  const prior = values(2);
+  const planned = values(3);
+  const config = values(4) ?? {};
   store(prior);
   if (planned === undefined) await destroy(type, task(prior)).then(() => store(undefined));
   else await apply(type, task(prior), { config, planned }, store);

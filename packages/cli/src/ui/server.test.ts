@@ -16,7 +16,8 @@ type Texts = Record<string, string>;
 
 /** Starts `n3xctl ui` and redeems its link. */
 async function started(t: Test, env: Texts, ...args: string[]) {
-  const [stdin, end] = [new PassThrough(), new AbortController()];
+  const stdin = new PassThrough();
+  const end = new AbortController();
   const run = startCli(['ui', ...args], { env, stdin, interrupted: end.signal });
   const stop = () => {
     end.abort();

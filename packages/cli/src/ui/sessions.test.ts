@@ -2,13 +2,16 @@ import t from 'tap';
 import { peerUid } from './peer-user.ts';
 import { CODE_MS, Sessions } from './sessions.ts';
 
-const [own, other] = [() => true, () => false];
+const own = () => true;
+const other = () => false;
 
 t.test('a launched code is for the same user, and expires before a printed one', async (t) => {
   let nowMs = 0;
   const sessions = new Sessions(() => nowMs);
-  const [launched, late] = [sessions.newCode('launched'), sessions.newCode('launched')];
-  const [printed, forgotten] = [sessions.newCode('printed'), sessions.newCode('printed')];
+  const launched = sessions.newCode('launched');
+  const late = sessions.newCode('launched');
+  const printed = sessions.newCode('printed');
+  const forgotten = sessions.newCode('printed');
   t.throws(() => sessions.redeem(launched, other), /another user/);
   t.throws(() => sessions.require(launched), /no session/);
   const token = sessions.redeem(launched, own);
@@ -25,7 +28,9 @@ t.test('a launched code is for the same user, and expires before a printed one',
 t.test('the peer is the owner of the connecting socket', async (t) => {
   const row = (from: string, to: string, state: string, uid: number) =>
     ` 1: ${from} ${to} ${state} 0:0 0:0 0  ${uid} 0\n`;
-  const [server, browser, v6] = ['0100007F:0050', '0100007F:ABCD', '0000000000000000FFFF0000'];
+  const server = '0100007F:0050';
+  const browser = '0100007F:ABCD';
+  const v6 = '0000000000000000FFFF0000';
   const ends = { localPort: 80, remotePort: 0xabcd };
   const rest = row(server, browser, '01', 1000) + row(browser, server, '06', 0);
   t.equal(peerUid(rest, ends), undefined);

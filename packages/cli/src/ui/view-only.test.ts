@@ -5,13 +5,13 @@ const HANDSHAKE = Buffer.from('RFB 003.008\n\x01\x01').toString('hex');
 const hex = (...parts: string[]) => Buffer.from(parts.join(''), 'hex');
 
 t.test('requests for pictures pass, and input does not, however the bytes are split', async (t) => {
-  const [format, encodings, update] = ['00'.repeat(20), '0200000100000007', '030100000000028001e0'];
-  const [key, pointer, clipboard, extended] = [
-    '0401000000000061',
-    '050100030003',
-    '060000000000000103',
-    '06000000ffffffff03',
-  ];
+  const format = '00'.repeat(20);
+  const encodings = '0200000100000007';
+  const update = '030100000000028001e0';
+  const key = '0401000000000061';
+  const pointer = '050100030003';
+  const clipboard = '060000000000000103';
+  const extended = '06000000ffffffff03';
   const all = hex(HANDSHAKE, format, key, encodings, pointer, clipboard, update, extended, update);
   for (const size of [1, 3, 13, all.length]) {
     const filter = viewOnly();

@@ -3,7 +3,12 @@
 /** Version 3.8, no password, and a shared screen: the other choice would disconnect all other viewers. */
 const HANDSHAKE = Buffer.from('RFB 003.008\n\x01\x01');
 /** The messages of a client (RFC 6143, 7.5). */
-const [PIXEL_FORMAT, ENCODINGS, UPDATE_REQUEST, KEY, POINTER, CLIPBOARD] = [0, 2, 3, 4, 5, 6];
+const PIXEL_FORMAT = 0;
+const ENCODINGS = 2;
+const UPDATE_REQUEST = 3;
+const KEY = 4;
+const POINTER = 5;
+const CLIPBOARD = 6;
 const PASSED = [PIXEL_FORMAT, ENCODINGS, UPDATE_REQUEST];
 const MESSAGE_BYTES_MAX = 1024;
 

@@ -25,7 +25,8 @@ function failureOf(name: string, view: DrainView): CommandFailure {
     : `${goesOn}; n3xctl host undrain ${name} ends it`;
   const message = `host ${name} is not ${what}: ${isExpired ? 'the deadline passed' : stuck}, ${drainLine(view)}`;
   return new CommandFailure(ERROR_CODES.refused, message, {
-    ...{ log: stayingText(view), hint },
+    log: stayingText(view),
+    hint,
     details: { name, left: view.vms.map((vm) => ({ name: vm.name, text: vm.text })) },
   });
 }

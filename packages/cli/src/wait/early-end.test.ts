@@ -23,7 +23,15 @@ async function sluggish(t: Parameters<typeof ApiDouble.start>[0]): Promise<ApiDo
   api.on('getVm', () => (api.seen('migrateVm').length > 0 ? moving : building));
   api.on('drainHost', () => change);
   return api.on('getDrain', () => ({
-    ...{ host: 'n1', drain: DRAIN, moved: 0, moving: 1, waiting: 0, stuck: 0, volumes: [], index: 9, stale: false },
+    host: 'n1',
+    drain: DRAIN,
+    moved: 0,
+    moving: 1,
+    waiting: 0,
+    stuck: 0,
+    volumes: [],
+    index: 9,
+    stale: false,
     vms: [{ name: 'web', state: 'moving' as const, to: 'n2', text: 'runs until n2 has built it' }],
   }));
 }

@@ -8,7 +8,8 @@ import { printable } from '../output/table.ts';
 import { follow } from './poll.ts';
 
 /** Default time limits in ms: for an image, and for deleting one that has failed. */
-const [IMAGE_MS, DISCARD_MS] = [24 * 3_600_000, 3_000];
+const IMAGE_MS = 24 * 3_600_000;
+const DISCARD_MS = 3_000;
 
 /** Deletes an image that this command has added. It works after Ctrl-C too, and only says so if the image stays. */
 export async function discardImage(context: Context, { name, id }: Pick<ImageView, 'name' | 'id'>): Promise<void> {

@@ -70,7 +70,9 @@ export async function followRollout(
   };
   try {
     return await poll(context, {
-      ...{ deadline, look, pauseMs: PAUSE_MS },
+      deadline,
+      look,
+      pauseMs: PAUSE_MS,
       onTrouble: (text) => progress.update(`${name}: ${text}`),
       standing: () => ({
         what: `rollout ${name}${last === undefined ? '' : ` (${last.state}, ${stepsText(last)})`}`,

@@ -15,7 +15,8 @@ import type { Need } from './decide.ts';
 export function volumeNeed(state: ClusterState, action: string, uid: string): Need {
   const owned = volumeOf(state, uid);
   if (owned === undefined) return { action, name: uid, isLookedUp: true };
-  const [vm, { name }] = [ownerOf(owned), owned.volume];
+  const vm = ownerOf(owned);
+  const { name } = owned.volume;
   const aliases = [uid, `${vm}-${name}`];
   return { action, name: `${vm}.${name}`, vm, aliases, project: projectOf(vm), isLookedUp: true };
 }
@@ -48,7 +49,8 @@ export type NamedVolume = VolumeNames & { readonly owned: OwnedVolume; readonly 
 export function seenVolumes(state: ClusterState, sees: Sees): NamedVolume[] {
   return [...allVolumes(state)].flatMap((owned) => {
     const { volume, vm } = owned;
-    const [owner, isReplaced] = [ownerOf(owned), 'replaced' in volume && volume.replaced !== undefined];
+    const owner = ownerOf(owned);
+    const isReplaced = 'replaced' in volume && volume.replaced !== undefined;
     const named = { owned, uid: volume.uid, name: volume.name, vm: vm?.name ?? null, owner, isReplaced };
     return sees('volume', projectOf(owner)) ? [named] : [];
   });

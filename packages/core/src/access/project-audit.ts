@@ -64,7 +64,13 @@ export function lineOfProject(
   const { type, host, index, command, outcome, fields, grant, newKey } = line;
   return {
     ...common,
-    ...{ type, host, index, command, outcome, grant, newKey },
+    type,
+    host,
+    index,
+    command,
+    outcome,
+    grant,
+    newKey,
     // Clients choose it freely, and its prefix identifies the caller.
     requestId: HIDDEN,
     object: projectsNamed(line).every((one) => one === project) ? object : HIDDEN,

@@ -90,7 +90,8 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     answer: {
       type: 'json',
       schema: z.object({
-        ...{ host: z.string(), items: z.array(orphanSchema) },
+        host: z.string(),
+        items: z.array(orphanSchema),
         /** Volumes of another cluster or host, or that the cluster has forgotten; absent when an older n3xd answers. */
         left: z.array(leftVolumeSchema).optional(),
         /** Pools that have failed, and may hold more; absent when there are none. */

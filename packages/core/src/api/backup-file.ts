@@ -184,7 +184,9 @@ export class BackupReader {
     if (head === undefined) return false;
     if (this.#ended) throw this.#damaged('has extra bytes after its end');
     const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
-    const [type, length, crc] = [view.getUint8(0), view.getUint32(1), view.getUint32(5)];
+    const type = view.getUint8(0);
+    const length = view.getUint32(1);
+    const crc = view.getUint32(5);
     if (length > FRAME_BYTES_MAX) throw this.#damaged('is damaged');
     const whole = this.#peek(FRAME_HEAD_BYTES + length);
     if (whole === undefined) return false;

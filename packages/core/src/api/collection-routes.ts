@@ -34,7 +34,9 @@ export const declarationSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('device'), ...deviceFields }),
   z.strictObject({ kind: z.literal('backuptarget'), name: nameSchema, ...targetSettingsSchema.shape }),
   z.strictObject({
-    ...{ kind: z.literal('backupschedule'), name: vmNameSchema, ...scheduleSettingsSchema.shape },
+    kind: z.literal('backupschedule'),
+    name: vmNameSchema,
+    ...scheduleSettingsSchema.shape,
     select: labelsSchema.default({}),
   }),
   z.strictObject({ kind: z.literal('image'), name: vmNameSchema, ...imageRequestSchema.shape }),

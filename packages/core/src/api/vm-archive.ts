@@ -12,6 +12,7 @@ export const ARCHIVE_MEDIA_TYPE = 'application/x-tar';
 /** Protocol name of the `Upgrade` that carries an import. */
 export const IMPORT_UPGRADE = 'n3x-import';
 /** Names of the first and the last file. */
-export const [MANIFEST_FILE, INDEX_FILE] = ['vm.json', 'whole.json'];
+export const MANIFEST_FILE = 'vm.json';
+export const INDEX_FILE = 'whole.json';
 /** Largest `vm.json`, in bytes. */
 export const MANIFEST_BYTES_MAX = 4 * 1_048_576;

@@ -57,8 +57,10 @@ const quiesce = z.boolean().default(false);
 const chosen = z.strictObject({ backup: z.string().min(1).max(64), project: projectNameSchema.optional(), target });
 /** The host and the pool of the new VM, and whether it starts. `strict` refuses it instead of leaving a setting out. */
 const placed = {
-  ...{ host: nameSchema.optional(), pool: nameSchema.optional() },
-  ...{ start: z.boolean().default(true), strict: z.boolean().optional() },
+  host: nameSchema.optional(),
+  pool: nameSchema.optional(),
+  start: z.boolean().default(true),
+  strict: z.boolean().optional(),
 };
 const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
 const scheduled = {

@@ -15,7 +15,8 @@ t.test('a secret is removed from any text, also within base64', async (t) => {
     fc.stringMatching(/^[!-~]{12,40}$/),
     fc.string(),
     (before, secret, after) => {
-      const [redactor, text] = [knowing(secret), before + secret + after];
+      const redactor = knowing(secret);
+      const text = before + secret + after;
       return !redactor.clean(text).includes(secret) && redactor.places(btoa(text)).length > 0;
     },
   );

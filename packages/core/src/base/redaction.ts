@@ -140,7 +140,8 @@ export class Redactor {
       for (const { 0: all, 1: kept = '', index } of text.matchAll(form))
         places.push({ start: index + kept.length, end: index + all.length });
     }
-    let [result, at] = ['', 0];
+    let result = '';
+    let at = 0;
     for (const { start, end } of places.sort((a, b) => a.start - b.start)) {
       if (start >= at) result += text.slice(at, start) + REMOVED;
       at = Math.max(at, end);

@@ -44,7 +44,8 @@ export function ofChange(
     const notes = keepsFewerBackups(before, after.settings) ? ['deletes its existing backups sooner'] : [];
     return { restarts: false, notes };
   }
-  const [old, next] = [specOf(before), specOf(after)];
+  const old = specOf(before);
+  const next = specOf(after);
   if (!('uid' in before && 'uid' in after) || old === undefined || next === undefined || same(old, next)) {
     return { restarts: false, notes: [] };
   }

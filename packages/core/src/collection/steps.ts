@@ -58,7 +58,10 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
   const changes: NetworkChanges = {
     gateways: FAMILIES.flatMap((family) => spec[family]?.gateway ?? []),
     exclude: FAMILIES.flatMap((family) => spec[family]?.exclude ?? []),
-    ...{ dns: spec.dns ?? [], holdSeconds: spec.holdSeconds, rules: spec.rules ?? null, shape: spec.shape ?? null },
+    dns: spec.dns ?? [],
+    holdSeconds: spec.holdSeconds,
+    rules: spec.rules ?? null,
+    shape: spec.shape ?? null,
     // The VMs of a rule may come later in the plan.
     force: true,
     ...(spec.open === true ? { default: 'open' } : {}),
@@ -78,12 +81,16 @@ function beyond(these: Approved | undefined, those: Approved | undefined): Appro
 
 function projectSteps(state: ClusterState, { name, quotas, strategy, approved }: Declared<'project'>): Step[] {
   const project = findProject(state, name);
-  const [approve, withdraw] = [beyond(approved, project?.approved), beyond(project?.approved, approved)];
+  const approve = beyond(approved, project?.approved);
+  const withdraw = beyond(project?.approved, approved);
   // Earlier formats lack the quota of snapshots, so a plan names it only if it is in use.
   const named = QUOTA_RESOURCES.filter((one) => one !== 'snapshotMib' || (quotas[one] ?? project?.quotas[one]));
   const everyQuota = named.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
   const set: Step = {
-    ...{ type: 'projectSet', name, quotas: Object.fromEntries(everyQuota), strategy: strategy ?? null },
+    type: 'projectSet',
+    name,
+    quotas: Object.fromEntries(everyQuota),
+    strategy: strategy ?? null,
     ...(approve && { approve }),
     ...(withdraw && { withdraw }),
   };
@@ -94,7 +101,8 @@ function projectSteps(state: ClusterState, { name, quotas, strategy, approved }:
 /** The order of volumes is the order of the guest's disks. The state machine refuses another one without naming that. */
 function orderRefusal(before: VmSpec, after: VmSpec): string | undefined {
   const names = (spec: VmSpec) => volumeSpecs(spec).map(({ name }) => name);
-  const [old, next] = [names(before), names(after)];
+  const old = names(before);
+  const next = names(after);
   if (same(old, next) || !same(old.toSorted(), next.toSorted())) return undefined;
   return `the order of volumes cannot change: list them as ${old.join(', ')}`;
 }

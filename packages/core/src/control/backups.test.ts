@@ -5,7 +5,8 @@ import { BackupControl } from './backups.ts';
 
 /** A cluster whose leader is n1. `look` lets its controller decide at a monotonic time, and returns the active jobs. */
 function led() {
-  const [lab, control] = [new DataCluster(), new BackupControl()];
+  const lab = new DataCluster();
+  const control = new BackupControl();
   lab.run({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
   const peers = new Map([[2, { match: 0, lastHeardMs: null, heardSinceMs: null, unreachableSinceMs: 0 }]]);
   const look = (nowMs: number) => {

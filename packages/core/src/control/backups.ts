@@ -14,7 +14,8 @@ import { projectOf } from '../model/vm-name.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
 /** In ms: the time between two passes, and between two searches for overdue backups. */
-const [PASS_MS, OVERDUE_MS] = [1_000, 10_000];
+const PASS_MS = 1_000;
+const OVERDUE_MS = 10_000;
 /** Most overdue backups that one search reports. */
 const OVERDUE_MAX = 256;
 /** The delays before the prunes of a target that stays untidy. */

@@ -3,7 +3,8 @@ import { NotifyCluster } from '../machine/channel/test-cluster.ts';
 import { warningsOf } from '../machine/warning/warnings.ts';
 import { CHANNELS_MAX, NOTICES_MAX } from '../model/channel.ts';
 
-const [BEGAN, ENDED] = ['began host/n3/state', 'ended host/n3/state'];
+const BEGAN = 'began host/n3/state';
+const ENDED = 'ended host/n3/state';
 
 function reach(lab: NotifyCluster, reachable: boolean, seconds: number): void {
   lab.apply({ type: 'hostReachable', hostId: 3, reachable });

@@ -17,7 +17,8 @@ export const TAKE_OVER_MS = 30_000;
 /** The delays after failed attempts. */
 const RETRIES: BackoffLimits = [5_000, 15 * 60_000];
 /** The shortest and the longest time in ms between the starts of two looks at all warnings. */
-const [LOOK_MIN_MS, LOOK_MAX_MS] = [500, 5_000];
+const LOOK_MIN_MS = 500;
+const LOOK_MAX_MS = 5_000;
 /** Most VMs that one call looks at. A look continues in the next call. */
 const VMS_PER_CALL = 500;
 
@@ -106,7 +107,10 @@ export class ChannelControl {
       stepMs: nowMs - pastMs,
     };
     this.#memories.set(createdIndex, memory);
-    if (memory.step !== step) [memory.step, memory.stepMs] = [step, nowMs];
+    if (memory.step !== step) {
+      memory.step = step;
+      memory.stepMs = nowMs;
+    }
     return memory;
   }
 

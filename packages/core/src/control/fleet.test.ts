@@ -17,7 +17,8 @@ import { Rollouts } from './rollouts.ts';
 import { SnapshotControl } from './snapshots.ts';
 import { conf, MembershipLab, NOW } from './test-lab.ts';
 
-const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
+const OLD = sampleSystem('old');
+const NEW = sampleSystem('new');
 const range = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
 /** Three servers, and agents. */

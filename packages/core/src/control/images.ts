@@ -13,11 +13,13 @@ import { DEFAULT_POOL } from '../model/volume.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
 /** Time in ms that a host may be unreachable before another one takes over its work, and its whole copy. */
-const [WORK_AWAY_MS, HOLDER_AWAY_MS] = [15_000, 600_000];
+const WORK_AWAY_MS = 15_000;
+const HOLDER_AWAY_MS = 600_000;
 /** Shortest time in ms between two passes. */
 const PASS_MS = 100;
 /** Fetches of one image at a time: this many for each holder, and at least the second number. So it spreads like a tree. */
-const [FETCHES_PER_HOLDER, FETCHES_MIN] = [4, 16];
+const FETCHES_PER_HOLDER = 4;
+const FETCHES_MIN = 16;
 
 /** How long a host has been unreachable, in ms. */
 type Away = (hostId: number) => number;

@@ -94,7 +94,8 @@ export class RelayedAgents {
     this.#agents = state.hostCount > this.#directHosts && inForce(state, 6) ? agentsOf(state) : [];
     const sinceMs = nowMs - Math.min(SILENT_MS, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
     const waitMs = waitMsOf(state);
-    let [expected, heard] = [0, 0];
+    let expected = 0;
+    let heard = 0;
     for (const id of this.#agents) {
       if (this.#lostMs(id, nowMs) < waitMs) expected++;
       if ((this.#reportedMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs) heard++;

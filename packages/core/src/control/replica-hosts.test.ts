@@ -41,7 +41,8 @@ t.test('a full host is replaced, and keeps its replica until the new one is whol
 });
 
 t.test('a host that has room again, or another problem, stays', async (t) => {
-  const [lab, other] = [full(), full()];
+  const lab = full();
+  const other = full();
   lab.idle.clear();
   tell(other, 2, 'SourceUnreachable');
   for (const one of [lab, other]) {

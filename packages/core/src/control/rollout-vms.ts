@@ -59,7 +59,8 @@ export function overdueVms(
   timers: Timers,
 ): RolloutControl | undefined {
   const overdue = (vms: readonly Vm[], what: string): RolloutControl => ({
-    ...{ type: 'overdue', vms: vms.slice(0, OVERDUE_MAX).map(({ name }) => name) },
+    type: 'overdue',
+    vms: vms.slice(0, OVERDUE_MAX).map(({ name }) => name),
     message: `${what.slice(0, 700)}${advice(rollout, 'accepts that')}`,
   });
   const late = awaitedVms(state, rollout, all).filter((vm) => isLate(state, rollout, vm, timers));

@@ -24,8 +24,16 @@ function silentHost(change: Partial<RolloutHost>): SampleCluster {
 function view(): LeaderView {
   const peer = { match: 0, lastHeardMs: 0, heardSinceMs: 0, unreachableSinceMs: 0 };
   return {
-    ...{ selfId: 1, wallMs: 0, confChangePending: false, transferring: false, committed: 0, confSinceMs: 0 },
-    ...{ transferTriedMs: null, leaderSinceMs: 0, connected: new Set(), peers: new Map([[2, peer]]) },
+    selfId: 1,
+    wallMs: 0,
+    confChangePending: false,
+    transferring: false,
+    committed: 0,
+    confSinceMs: 0,
+    transferTriedMs: null,
+    leaderSinceMs: 0,
+    connected: new Set(),
+    peers: new Map([[2, peer]]),
     confState: { voters: [1], votersOutgoing: [], learners: [2], learnersNext: [], autoLeave: false },
     inFlight: new Set(),
   };

@@ -299,7 +299,8 @@ t.test('a drain is done when its VMs have started, and says which one does not',
   lab.lead();
   t.match(drain(), { outcome: 'stuck', message: /^a does not start on n3 \(StartFailed: no hypervisor\)$/ });
   t.match(drainProgress(lab.state, must(lab.state.host(1)), 0), {
-    ...{ moved: 0, stuck: 1 },
+    moved: 0,
+    stuck: 1,
     vms: [{ name: 'a', state: 'stuck', to: 'n3', hasLeft: true }],
   });
   lab.report('a', 'starting', { pid: 7 });

@@ -92,7 +92,8 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
   const vms: VmFate[] = [];
   for (const before of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const { name, assignment } = before;
-    const [vm, from] = [state.vm(name), state.host(assignment?.hostId ?? 0)];
+    const vm = state.vm(name);
+    const from = state.host(assignment?.hostId ?? 0);
     if (vm && from && matters(state, vm)) {
       const fate = fateOf(state, vm, from.name, play.preempted.get(name));
       vms.push(event === 'drains' ? withColdNote(state, before, fate) : fate);

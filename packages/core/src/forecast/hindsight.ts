@@ -90,7 +90,8 @@ export function hindsight(
     held: to === on,
     message: clip(`forecast: ${to === null ? `down (${reason})` : `runs on ${to}`}; in fact: ${text}`, 256),
   }));
-  const [said, did] = [pairs.filter(({ to }) => to !== null), pairs.filter(({ on }) => on !== null)];
+  const said = pairs.filter(({ to }) => to !== null);
+  const did = pairs.filter(({ on }) => on !== null);
   const exact = did.filter(({ to, on }) => to === on);
   const note: HostCommand<'hostForecastNote'> = {
     type: 'hostForecastNote',

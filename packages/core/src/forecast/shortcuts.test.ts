@@ -49,7 +49,8 @@ const withoutHistory = (state: ClusterState) =>
 
 t.test('a rehearsed command has the effect of an applied one', async (t) => {
   const property = fc.property(fc.array(arbitraryStep, { minLength: 30, maxLength: 60 }), (steps) => {
-    const [real, { state: copy }] = [new SampleCluster(), new SampleCluster()];
+    const real = new SampleCluster();
+    const { state: copy } = new SampleCluster();
     for (const step of steps) {
       if (step.type === 'conf') {
         // A change of the voters takes its time from the last event.

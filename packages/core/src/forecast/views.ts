@@ -55,7 +55,8 @@ export function coverageView(forecasts: readonly Forecast[], basis: Basis, sees:
   const hosts = forecasts.map((forecast) => briefOf(forecast, sees));
   const those = (verdict: HostCoverage['verdict']) =>
     hosts.filter((one) => one.verdict === verdict).map(({ host }) => ({ name: host }));
-  const [needed, uncovered] = [those('quorum'), those('uncovered')];
+  const needed = those('quorum');
+  const uncovered = those('uncovered');
   const dies = (some: typeof needed) => `if ${some.length > 1 ? 'one of ' : ''}${hostNames(some)} dies`;
   const bound = hosts.reduce((sum, { counts }) => sum + counts.bound, 0);
   const parts: string[] = [];

@@ -142,7 +142,8 @@ export class LeaseKeeper {
       this.#ended.delete(to);
       const { bootId, sequence } = message;
       // The grant names the end of the log, so the host applies everything proposed before it first.
-      const [holdMs, renewMs] = [holderLimitMs(timing), renewEveryMs(timing)];
+      const holdMs = holderLimitMs(timing);
+      const renewMs = renewEveryMs(timing);
       grants.push({ to, message: { type: 'leaseGrant', bootId, sequence, index: lastIndex, holdMs, renewMs } });
     }
     return grants;

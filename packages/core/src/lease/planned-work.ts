@@ -19,7 +19,8 @@ function isGoing({ restarting, shutdownIndex, reachable }: Host): boolean {
 /** Whether the cluster loses its quorum with the voters that have announced their going, and with `also`. */
 export function losesQuorum(state: ClusterState, voters: readonly NodeId[], also?: NodeId): boolean {
   if (!inForce(state, 6)) return false;
-  let [going, staying] = [0, 0];
+  let going = 0;
+  let staying = 0;
   for (const id of voters) {
     const host = state.host(id);
     if (id === also || (host !== undefined && isGoing(host))) going += 1;

@@ -130,9 +130,11 @@ t.test('the only voter stays until a host that loses the quorum with it has its 
   cluster.members([1], [2]);
   cluster.create('web');
   cluster.assign('web', 2);
-  const [voter, other] = [new RestartLease(1, 'b'), new RestartLease(2, 'b')];
+  const voter = new RestartLease(1, 'b');
+  const other = new RestartLease(2, 'b');
   const run = (id: number, nowMs: number) => {
-    const [lease, restart] = [new HostLease('b'), id === 1 ? voter : other];
+    const lease = new HostLease('b');
+    const restart = id === 1 ? voter : other;
     const { state } = cluster;
     const propose = (_key: string, command: Command) => void cluster.apply(command);
     const work = id === 2 ? plannedWork(state, id, [1]) : undefined;

@@ -19,7 +19,9 @@ function booted(spec: Partial<VmSpecInput>, tail: readonly Command[] = [], start
   const { index, cluster: { commandFormat: format = 0 } = {} } = cluster.state;
   const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   const entries = tail.map((command, at) => ({
-    ...{ type: 'normal' as const, index: index + 1 + at, term: 1 },
+    type: 'normal' as const,
+    index: index + 1 + at,
+    term: 1,
     data: encodeProposal({ format, requestId: `r${at}`, atMs: 1, command }),
   }));
   const position = { index, term: 1 };

@@ -5,8 +5,11 @@ import { Compaction, type CompactionOptions } from './compaction.ts';
 import { entryBytes, LogMirror } from './log-mirror.ts';
 
 const OPTIONS: CompactionOptions = {
-  ...{ compactAfterEntries: 100, compactAfterBytes: 10_000, keepEntries: 60 },
-  ...{ lagEntries: 200, lagBytes: 20_000 },
+  compactAfterEntries: 100,
+  compactAfterBytes: 10_000,
+  keepEntries: 60,
+  lagEntries: 200,
+  lagBytes: 20_000,
 };
 
 const EMPTY_CONF = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };

@@ -181,7 +181,8 @@ export class Consensus {
 
   /** The stored entries after the applied ones, up to `last`. */
   unapplied(last: LogIndex): readonly Entry[] {
-    const [from, to] = [this.#applied.index + 1, Math.min(last, this.#mirror.lastIndex())];
+    const from = this.#applied.index + 1;
+    const to = Math.min(last, this.#mirror.lastIndex());
     return from > to ? [] : this.#mirror.entries(from, to + 1, Number.POSITIVE_INFINITY);
   }
 

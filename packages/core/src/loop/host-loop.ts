@@ -118,9 +118,14 @@ export class HostLoop {
       isHeard: (peer) =>
         this.#nowMs - (this.#heard.at(peer) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs,
     });
-    const [replica, consensus, introductions] = [this.#replica, this.#consensus, this.#introductions];
+    const replica = this.#replica;
+    const consensus = this.#consensus;
+    const introductions = this.#introductions;
     this.#leases = new Leases(options, {
-      ...{ fence: ports.fence, journal, leadership: consensus, propose: offer },
+      fence: ports.fence,
+      journal,
+      leadership: consensus,
+      propose: offer,
       send: (to, message) => this.#relays.send(to, message),
       proveLeadership: () => this.#proveLeadership(),
     });
@@ -129,14 +134,12 @@ export class HostLoop {
     this.#alone = new Alone(consensus, replica, journal);
     this.#relays = new Relays(
       {
-        ...{
-          hostId: options.hostId,
-          directHosts: options.directHosts,
-          consensus,
-          journal,
-          transport: ports.transport,
-          random: ports.random.fork('relay'),
-        },
+        hostId: options.hostId,
+        directHosts: options.directHosts,
+        consensus,
+        journal,
+        transport: ports.transport,
+        random: ports.random.fork('relay'),
         state: () => this.state,
         readable: (data) => replica.readable(data),
         runsAlone: () => this.runsAlone,

@@ -80,7 +80,8 @@ export class Introductions {
   /** Updates the topology, and returns whether it has changed. For this host itself, a later introduction decides. */
   #arrange(state: ClusterState): boolean {
     const { hostId, directHosts } = this.#options;
-    const [before, ahead] = [this.#topology, this.#ahead(state)];
+    const before = this.#topology;
+    const ahead = this.#ahead(state);
     let next = topologyOf(state, this.#conf(), directHosts);
     if (ahead?.isRelayed) next = { relayed: new Set([hostId]), relays: ahead.members.map(({ id }) => id) };
     else if (ahead !== null && next.relayed.has(hostId)) {
@@ -188,7 +189,8 @@ export class Introductions {
     const { relayed, relays } = this.#topology;
     const isRelayed = relayed.has(to);
     const hosts = isRelayed ? relays.flatMap((id) => state.host(id) ?? []) : state.hosts();
-    const [members, leaders] = [membersOf(state, this.#conf(), hosts), this.#leaders(state)];
+    const members = membersOf(state, this.#conf(), hosts);
+    const leaders = this.#leaders(state);
     this.#transport.send(to, {
       type: 'members',
       index: state.index,

@@ -4,7 +4,8 @@ import { encodeProposal } from '../machine/proposal-codec.ts';
 import { FACTS, SETTINGS, type TestHost, TestWorld } from './test-world.ts';
 
 /** This build's newest format, and that of a later build. */
-const [NOW, NEXT] = [COMMAND_FORMATS[1], COMMAND_FORMATS[1] + 1];
+const NOW = COMMAND_FORMATS[1];
+const NEXT = COMMAND_FORMATS[1] + 1;
 
 /** Three voters whose builds read the next format, and say so only once they are told to. */
 function upgrading(): TestWorld {

@@ -131,7 +131,8 @@ export class QuorumFirst {
   }
 
   #release(to: NodeId): void {
-    const [held, heartbeat] = [this.#appends.get(to), this.#heartbeats.get(to)];
+    const held = this.#appends.get(to);
+    const heartbeat = this.#heartbeats.get(to);
     this.#appends.delete(to);
     this.#heartbeats.delete(to);
     if (held !== undefined) this.#send({ ...held.first, entries: held.entries, commit: held.commit });

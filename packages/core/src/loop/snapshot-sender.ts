@@ -51,7 +51,8 @@ export function* cutPieces(records: Iterable<readonly [string, Uint8Array]>): Ge
   for (const record of records) {
     if (room <= 0) {
       yield piece;
-      [piece, room] = [[], CHUNK_BYTES];
+      piece = [];
+      room = CHUNK_BYTES;
     }
     piece.push(record);
     room -= record[0].length + record[1].length;

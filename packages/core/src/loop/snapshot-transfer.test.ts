@@ -150,7 +150,8 @@ t.test('a large state is encoded piece by piece, as it was at the start', async 
 });
 
 t.test('a link that needs four seconds for a piece carries each one once', async (t) => {
-  const [{ sender: from, sent, ended }, to] = [sender(), new SnapshotReceiver()];
+  const { sender: from, sent, ended } = sender();
+  const to = new SnapshotReceiver();
   from.start(2, 3, META, records(100, 10_000), 0);
   let carried = 0;
   for (let nowMs = 1_000; ended.length === 0; nowMs += 1_000) {
@@ -176,7 +177,8 @@ t.test('a late answer about one piece does not count as the loss of the next', a
 
 /** How often each piece is sent over a link of 256 kbit/s. */
 function copiesOver({ roundTripMs = 100, backlogMs = 0, lostPiece = -1 }): number[] {
-  const [{ sender: from, sent, ended }, to] = [sender(), new SnapshotReceiver()];
+  const { sender: from, sent, ended } = sender();
+  const to = new SnapshotReceiver();
   const answers: { atMs: number; next: number }[] = [];
   const copies: number[] = [];
   let freeMs = backlogMs;

@@ -108,7 +108,9 @@ function withProgress(command: Command): Command[] {
 /** Only a login can invite a device, and random commands have no sender. */
 function invitesDevice(): boolean {
   const lab = new SampleCluster();
-  const [first, login, atMs] = ['a'.repeat(64), 'b'.repeat(64), 1000];
+  const first = 'a'.repeat(64);
+  const login = 'b'.repeat(64);
+  const atMs = 1000;
   lab.apply({ type: 'userInvite', name: 'ann', secretHash: first, ttlSeconds: 60 }, { atMs });
   lab.apply({ type: 'keyLogin', invitation: keyIdOf(first), secretHash: login }, { atMs });
   const by = { principal: 'ann', host: 'n1', user: 'ann', key: keyIdOf(login) };

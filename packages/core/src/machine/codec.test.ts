@@ -87,7 +87,8 @@ t.test('what is no proposal is refused and never thrown', (t) => {
   deep[0] = 2;
   const newer = encodeProposal({ format: 1, requestId: 'r', atMs: 0, command: { type: 'hostUndrain', name: 'n1' } });
   t.match(decodeProposal(newer, [1, 2]), {
-    ...{ ok: false, reason: 'malformed' },
+    ok: false,
+    reason: 'malformed',
     message: 'hostUndrain is not a command of format 1',
   });
   t.match(decodeProposal(deep), { ok: false, reason: 'malformed' });

@@ -6,7 +6,8 @@ import { COMMAND_SINCE } from './command-since.ts';
 import { SampleCluster, sampleFacts, sampleSettings } from './sample.ts';
 
 /** This build's newest format, and that of a later build. */
-const [NOW, NEXT] = [COMMAND_FORMATS[1], COMMAND_FORMATS[1] + 1];
+const NOW = COMMAND_FORMATS[1];
+const NEXT = COMMAND_FORMATS[1] + 1;
 
 /** Three hosts, of which n1 and n2 vote. */
 function cluster(): SampleCluster {
@@ -22,7 +23,10 @@ function report(made: SampleCluster, hostId: number, formats: [number, number]):
   if (host === undefined) throw new Error(`no host ${hostId}`);
   const { addresses } = host;
   made.apply({
-    ...{ type: 'hostReport', hostId, addresses, settings: sampleSettings() },
+    type: 'hostReport',
+    hostId,
+    addresses,
+    settings: sampleSettings(),
     facts: sampleFacts({ commandFormats: formats }),
   });
 }

@@ -36,7 +36,10 @@ t.test('ssh keys are left out only of a new VM, and never of a plan', async (t) 
 
 t.test('ports of a VM without user networking wait for their format', async (t) => {
   const create = (source: VmSpecInput['source']): Command => ({
-    ...{ type: 'vmCreate', name: 'web', uid: 'u', power: 'running' },
+    type: 'vmCreate',
+    name: 'web',
+    uid: 'u',
+    power: 'running',
     spec: vmSpecSchema.parse({ source }),
   });
   const forwards = [{ guestPort: 80 }];

@@ -46,7 +46,8 @@ export class GrowthCheck {
   #judge(state: ClusterState, vm: Vm, excused: NonNullable<VmStatus['evaluated']>, found: string[]): void {
     const host = state.host(vm.assignment?.hostId ?? 0);
     if (host === undefined || (state.cluster?.commandFormat ?? 0) < 3) return;
-    const [capacity, load] = [hostCapacity(host), state.load(host.id)];
+    const capacity = hostCapacity(host);
+    const load = state.load(host.id);
     if (load.vcpu - excused.vcpu <= capacity.vcpu && load.memoryMib - excused.memoryMib <= capacity.memoryMib) return;
     found.push(
       `${vm.name} needs more than requested but stays on ${host.name}, which then uses ${load.vcpu} of ${capacity.vcpu} vcpu and ${load.memoryMib} of ${capacity.memoryMib} MiB`,

@@ -4,8 +4,15 @@ import type { RolloutSpec } from '../model/rollout.ts';
 /** A spec that updates one host after the other. */
 export function sampleRolloutSpec(changes: Partial<RolloutSpec> = {}): RolloutSpec {
   return {
-    ...{ flake: 'path:/etc/nixos', action: 'switch', canary: 0, maxUnavailable: 1, soakSeconds: 0 },
-    ...{ timeoutSeconds: 600, checks: [], drainSeconds: 0, offline: 'skip' },
+    flake: 'path:/etc/nixos',
+    action: 'switch',
+    canary: 0,
+    maxUnavailable: 1,
+    soakSeconds: 0,
+    timeoutSeconds: 600,
+    checks: [],
+    drainSeconds: 0,
+    offline: 'skip',
     ...changes,
   };
 }

@@ -42,8 +42,15 @@ function newcomer(state: ClusterState, count: number): Command {
     return { type: 'tokenCreate', id, secretHash, expiresAtMs: SAMPLE_START_MS + 1e6 };
   }
   return {
-    ...{ type: 'hostJoin', tokenId: open.id, secretHash, peerId: `peer-${count + 1}`, uid: `host-${count + 1}` },
-    ...{ name: `n${count + 1}`, addresses: [], settings: sampleSettings(), facts: sampleFacts() },
+    type: 'hostJoin',
+    tokenId: open.id,
+    secretHash,
+    peerId: `peer-${count + 1}`,
+    uid: `host-${count + 1}`,
+    name: `n${count + 1}`,
+    addresses: [],
+    settings: sampleSettings(),
+    facts: sampleFacts(),
   };
 }
 
@@ -170,7 +177,10 @@ export const arbitraryMove: fc.Arbitrary<(state: ClusterState) => Command> = fc
       }
       case 'gone':
         return {
-          ...{ type: 'vmRemoved', ...of, hostId: vm?.assignment?.hostId ?? hostId, epoch },
+          type: 'vmRemoved',
+          ...of,
+          hostId: vm?.assignment?.hostId ?? hostId,
+          epoch,
           ...(vm?.deleting === true ? {} : { moveIndex: index }),
         };
       case 'copied': {
@@ -184,7 +194,9 @@ export const arbitraryMove: fc.Arbitrary<(state: ClusterState) => Command> = fc
       case 'together': {
         const group = placed.filter(({ assignment }) => assignment?.hostId === vm?.assignment?.hostId).slice(0, 2);
         const moves = group.map((one) => ({
-          ...{ name: one.name, uid: one.uid, epoch: (one.assignment?.epoch ?? 1) + stale },
+          name: one.name,
+          uid: one.uid,
+          epoch: (one.assignment?.epoch ?? 1) + stale,
         }));
         if (moves.length < 2) return { type: 'vmMove', ...of, epoch, cause: 'migrate', targetId };
         return { type: 'vmMoveTogether', cause: stale === 0 ? 'migrate' : cause, targetId, moves };
@@ -195,7 +207,9 @@ export const arbitraryMove: fc.Arbitrary<(state: ClusterState) => Command> = fc
       case 'rebalance': {
         const some = placed.slice(which % 3, (which % 3) + 2);
         const moves = some.map((one) => ({
-          ...{ name: one.name, uid: one.uid, epoch: (one.assignment?.epoch ?? 1) + stale },
+          name: one.name,
+          uid: one.uid,
+          epoch: (one.assignment?.epoch ?? 1) + stale,
           targetId: target(one),
         }));
         return { type: 'clusterRebalance', moves: moves.length > 0 ? moves : [{ ...of, epoch, targetId }] };

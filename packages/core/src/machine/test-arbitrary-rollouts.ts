@@ -25,7 +25,8 @@ export const arbitraryRollout: fc.Arbitrary<(state: ClusterState) => Command> = 
     const rollout = pick(open, which) ?? pick([...state.table('rollout').all()], which);
     if (kind === 'create' || rollout === undefined) {
       const spec = sampleRolloutSpec({
-        ...{ maxUnavailable: 1 + (which % 2), action: which % 7 === 0 ? 'test' : 'switch' },
+        maxUnavailable: 1 + (which % 2),
+        action: which % 7 === 0 ? 'test' : 'switch',
         ...(which % 3 === 0 ? { flake: 'github:me/infra' } : {}),
         ...(which % 4 === 0 ? { lock: 'deploy' } : {}),
       });

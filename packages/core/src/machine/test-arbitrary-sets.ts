@@ -42,9 +42,15 @@ function report(vm: Vm, isReady: boolean): Command {
     hostId: assignment?.hostId ?? 1,
     reports: [
       {
-        ...{ name, uid, epoch: assignment?.epoch ?? 1, ...(gate === undefined ? {} : { gate }) },
+        name,
+        uid,
+        epoch: assignment?.epoch ?? 1,
+        ...(gate === undefined ? {} : { gate }),
         status: {
-          ...{ ...status, phase: isReady ? 'running' : 'starting', bootedRunner: runner, currentRunner: runner },
+          ...status,
+          phase: isReady ? 'running' : 'starting',
+          bootedRunner: runner,
+          currentRunner: runner,
           observedRestarts: vm.restarts,
         },
       },

@@ -115,7 +115,11 @@ const create = fc.record({
 
 const always = fc.oneof(
   fc.record({
-    ...{ type: fc.constant('vmAdopt' as const), name: vmName, uid, spec, hostId },
+    type: fc.constant('vmAdopt' as const),
+    name: vmName,
+    uid,
+    spec,
+    hostId,
     power: fc.constantFrom('running' as const, 'stopped' as const),
   }),
   fc.record({ type: fc.constant('vmRelease' as const), name: vmName }),
@@ -238,7 +242,12 @@ const lock = fc
         };
       default:
         return {
-          ...{ type: 'lockAcquire', name, holder, reason: '', ttlMs: 1_000 + which, wait },
+          type: 'lockAcquire',
+          name,
+          holder,
+          reason: '',
+          ttlMs: 1_000 + which,
+          wait,
           ...(slots === undefined ? {} : { slots }),
           ...(which === 0 ? { hostId: 1 + stale } : {}),
         };
@@ -262,11 +271,9 @@ const project = fc
     switch (kind) {
       case 'create':
         return {
-          ...{
-            type: 'projectCreate',
-            name,
-            quotas: vms.maximum === undefined || vms.maximum === null ? {} : { vms: { maximum: vms.maximum } },
-          },
+          type: 'projectCreate',
+          name,
+          quotas: vms.maximum === undefined || vms.maximum === null ? {} : { vms: { maximum: vms.maximum } },
           ...(strategy === undefined ? {} : { strategy }),
         };
       case 'set':
@@ -399,8 +406,10 @@ const requestId = fc.constantFrom(undefined, undefined, undefined, 'same1', 'sam
 const NETWORKS: Readonly<Record<string, NetworkSpec>> = {
   lan: networkSpecSchema.parse({ ipv4: { subnet: '10.0.0.0/29', gateway: '10.0.0.1' } }),
   dual: networkSpecSchema.parse({
-    ...{ ipv4: { subnet: '10.1.0.0/28' }, ipv6: { subnet: 'fd00::/124' } },
-    ...{ holdSeconds: 0, link: { vxlan: 'auto' } },
+    ipv4: { subnet: '10.1.0.0/28' },
+    ipv6: { subnet: 'fd00::/124' },
+    holdSeconds: 0,
+    link: { vxlan: 'auto' },
   }),
 };
 
@@ -423,15 +432,19 @@ const network = fc
     switch (kind) {
       case 'set':
         return {
-          ...{ type: 'networkSet', name },
+          type: 'networkSet',
+          name,
           changes: holdSeconds === undefined ? { exclude: name === 'lan' ? exclude.slice(0, 1) : [] } : { holdSeconds },
         };
       case 'delete':
         return { type: 'networkDelete', name };
       case 'holdEnd':
         return {
-          ...{ type: 'networkHoldEnd', name: found?.name ?? name, createdIndex: found?.createdIndex ?? 1 },
-          ...{ generation: (found?.generation ?? 1) + stale, through: Math.max(1, (found?.released ?? 1) - stale) },
+          type: 'networkHoldEnd',
+          name: found?.name ?? name,
+          createdIndex: found?.createdIndex ?? 1,
+          generation: (found?.generation ?? 1) + stale,
+          through: Math.max(1, (found?.released ?? 1) - stale),
         };
       case 'shape': {
         const vm = [...state.vms()].find(({ allocation }) =>

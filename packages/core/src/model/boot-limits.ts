@@ -15,7 +15,8 @@ export const BOOT_DEVICES = ['disk', 'cdrom', 'net'] as const;
 /** Number of CD-ROM drives. */
 export const CDROMS = 2;
 /** Reasons in the status of a running VM whose drives do not have the images of its spec. */
-export const [CHANGING_CDROM, CDROM_FAILED] = ['ChangingCdrom', 'CdromFailed'];
+export const CHANGING_CDROM = 'ChangingCdrom';
+export const CDROM_FAILED = 'CdromFailed';
 /** Most characters of user-data. */
 export const USER_DATA_MAX = 65_536;
 /** The time that a whole system gets unless its user names another. Home Assistant OS allows itself 420 s to shut down. */

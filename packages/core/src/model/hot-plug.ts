@@ -4,7 +4,9 @@ import { machineIdOf } from './machine-id.ts';
 import type { InlineSource, Vm } from './vm.ts';
 
 /** Reasons in the status of a running VM: its host is at work, has failed, or can do no more without a restart. */
-export const [ADDING_VOLUME, VOLUME_FAILED, RESTART_NEEDED] = ['AddingVolume', 'VolumeNotAdded', 'RestartNeeded'];
+export const ADDING_VOLUME = 'AddingVolume';
+export const VOLUME_FAILED = 'VolumeNotAdded';
+export const RESTART_NEEDED = 'RestartNeeded';
 
 /** The uids of the volumes that a process of this runner was started without. */
 export function lateVolumes({ revision }: Pick<Vm, 'revision'>, runner: string | undefined): readonly string[] {

@@ -79,11 +79,15 @@ export function parseAddress(text: string): Address | undefined {
 function formatIpv6(value: bigint): string {
   const all = Array.from({ length: 8 }, (_, position) => Number((value >> BigInt(112 - 16 * position)) & 0xffffn));
   // The longest run of at least two zero groups; the first of equally long ones.
-  let [start, length] = [-1, 1];
+  let start = -1;
+  let length = 1;
   for (let from = 0; from < 8; from++) {
     let to = from;
     while (to < 8 && all[to] === 0) to += 1;
-    if (to - from > length) [start, length] = [from, to - from];
+    if (to - from > length) {
+      start = from;
+      length = to - from;
+    }
     if (to > from) from = to;
   }
   const text = (part: readonly number[]) => part.map((group) => group.toString(16)).join(':');

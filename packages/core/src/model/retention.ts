@@ -77,7 +77,8 @@ export function parseRetention(text: string): RetentionResult {
     if (digits === undefined || suffix === undefined) {
       return { ok: false, reason: `each part is a number, alone or with h, d, w, m or y, ${example}` };
     }
-    const [unit, number] = [UNITS[suffix], Number(digits)];
+    const unit = UNITS[suffix];
+    const number = Number(digits);
     if (retention[unit] !== undefined) return { ok: false, reason: `${part} repeats a unit: name each one once` };
     if (number > 1000) return { ok: false, reason: `${part} is too many: the limit is 1000` };
     if (number > 0) retention[unit] = number;

@@ -15,7 +15,9 @@ function timeOf(ref: string): number | undefined {
 
 /** The day of a time in seconds since 1970, in UTC. */
 function dayOf(seconds: number): string {
-  let [year, month, day] = [1970, 0, Math.floor(seconds / 86_400)];
+  let year = 1970;
+  let month = 0;
+  let day = Math.floor(seconds / 86_400);
   for (;;) {
     const isLeap = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);
     const days = [31, isLeap ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month] ?? 31;

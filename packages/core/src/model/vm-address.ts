@@ -87,7 +87,8 @@ export function wantedAddresses({ source }: AddressSpec): WantedAddress[] {
       ? []
       : [
           {
-            ...{ position, network },
+            position,
+            network,
             ...(ipv4 === undefined ? {} : { ipv4 }),
             ...(ipv6 === undefined ? {} : { ipv6 }),
           },

@@ -28,7 +28,8 @@ t.test('the image shows what an input changed, and is a copy', (t) => {
 });
 
 t.test('nodes that were told the same have the same image', (t) => {
-  const [a, b] = [node(), node()];
+  const a = node();
+  const b = node();
   for (const raw of [a, b]) {
     raw.campaign();
     raw.ready();

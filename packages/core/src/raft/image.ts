@@ -49,8 +49,18 @@ export function imageOf(r: NodeState, handed: Handed): NodeImage {
   const leased = r.config.readOnlyOption === 'leaseBased';
   const reads = r.reads.image();
   return {
-    ...{ id, term, vote, role, leader, leadTransferee, leaseForfeited, pendingConfIndex, uncommittedBytes },
-    ...{ electionElapsed, heartbeatElapsed, randomizedElectionTimeout },
+    id,
+    term,
+    vote,
+    role,
+    leader,
+    leadTransferee,
+    leaseForfeited,
+    pendingConfIndex,
+    uncommittedBytes,
+    electionElapsed,
+    heartbeatElapsed,
+    randomizedElectionTimeout,
     promisedTicks: Math.max(r.promisedUntil - clock, 0),
     config: r.tracker.confState(),
     log: r.log.image(),

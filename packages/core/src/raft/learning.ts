@@ -19,7 +19,8 @@ function follow(r: NodeState, term: Term): void {
 export function learnEntries(r: NodeState, term: Term, given: readonly Entry[]): void {
   const index = r.log.committed;
   const entries = given.filter((entry) => entry.index > index);
-  const [logTerm, commit] = [r.log.term(index) ?? 0, index + entries.length];
+  const logTerm = r.log.term(index) ?? 0;
+  const commit = index + entries.length;
   if (entries.length === 0 || r.role === 'leader' || !isAppend({ term, index, logTerm, entries, commit })) return;
   follow(r, term);
   r.log.maybeAppend(index, logTerm, entries, commit);

@@ -15,8 +15,14 @@ function compactedLeader(): NodeUnderTest {
 }
 
 const refusal = (from: number, index: number, hint: number): MsgAppResp => ({
-  ...{ type: 'MsgAppResp', from, to: 1, term: 1, index },
-  ...{ reject: true, rejectHint: hint, logTerm: 0 },
+  type: 'MsgAppResp',
+  from,
+  to: 1,
+  term: 1,
+  index,
+  reject: true,
+  rejectHint: hint,
+  logTerm: 0,
 });
 
 const answer = (from: number): Message => ({ type: 'MsgHeartbeatResp', from, to: 1, term: 1, context: '' });

@@ -67,7 +67,8 @@ function termAt(report: RecoveryReport, index: number): number | undefined {
 export function commonUpTo(a: RecoveryReport, b: RecoveryReport): number {
   const bothCommitted = Math.min(a.commit, b.commit, a.last.index, b.last.index);
   for (let index = Math.min(a.last.index, b.last.index); index > bothCommitted; index--) {
-    const [inA, inB] = [termAt(a, index), termAt(b, index)];
+    const inA = termAt(a, index);
+    const inB = termAt(b, index);
     // A dropped entry was applied, so it is committed and nothing of it is lost.
     if (inA === inB || inA === undefined || inB === undefined) return index;
   }

@@ -10,7 +10,11 @@ import { renew } from './renew.ts';
 /** The cluster that is restored from a backup of this moment. */
 function restored({ state, wallMs }: DataCluster): SampleCluster {
   const { meta, records } = renew(ClusterState.fromRecords(state.index, [...state.records()]), {
-    ...{ clusterId: 'fe'.repeat(16), cause: 'restored', atMs: wallMs, lastIndex: state.index, term: 9 },
+    clusterId: 'fe'.repeat(16),
+    cause: 'restored',
+    atMs: wallMs,
+    lastIndex: state.index,
+    term: 9,
     successor: { type: 'member', hostId: 1 },
   });
   return new SampleCluster(undefined, ClusterState.fromRecords(meta.index, records));
@@ -20,8 +24,14 @@ function restored({ state, wallMs }: DataCluster): SampleCluster {
 function look(cluster: SampleCluster, hostId: number, image: Omit<ObservedVolume, 'pool' | 'usedBytes'>): string[] {
   const observed = new Map([[image.uid, { ...image, pool: 'default', usedBytes: 0 }]]);
   const { actions, proposals } = reconcileVolumes({
-    ...{ state: cluster.state, hostId, observed, copies: new Map(), trouble: () => undefined },
-    ...{ isBusy: () => false, mayTell: () => false, mayReport: () => false },
+    state: cluster.state,
+    hostId,
+    observed,
+    copies: new Map(),
+    trouble: () => undefined,
+    isBusy: () => false,
+    mayTell: () => false,
+    mayReport: () => false,
   });
   for (const { command } of proposals) cluster.apply(command);
   return actions.map(({ type }) => type);

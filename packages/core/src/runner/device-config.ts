@@ -64,7 +64,8 @@ function* sections({ pci, usb, shares, hasPorts }: PreparedDevices): Generator<s
   if (usb.length > 0) yield section('device', 'n3x-usb', { driver: 'qemu-xhci', p2: 8, p3: 8, ...place(SLOTS.usb) });
   for (const { id, properties } of usb.map((node, at) => usbDevice(at, node))) yield section('device', id, properties);
   for (const [at, { functions, rom }] of pci.entries()) {
-    const [bus, slot] = [`n3x-pci${at}`, SLOTS.pci + at];
+    const bus = `n3x-pci${at}`;
+    const slot = SLOTS.pci + at;
     if (hasPorts) yield section('device', bus, { driver: 'pcie-root-port', chassis: 200 + at, ...place(slot) });
     for (const [number, one] of functions.toSorted((a, b) => (a.address < b.address ? -1 : 1)).entries()) {
       const where = hasPorts ? { bus, ...place(0, number) } : place(slot, number);

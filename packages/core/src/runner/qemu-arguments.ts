@@ -34,7 +34,9 @@ export interface Machine {
 export type QemuOption = readonly [flag: string, value?: string];
 
 /** Files in the VM's state directory. */
-export const [SEED_DIRECTORY, CONTROL_SOCKET, TPM_SOCKET] = ['seed', 'qmp.sock', 'tpm.sock'];
+export const SEED_DIRECTORY = 'seed';
+export const CONTROL_SOCKET = 'qmp.sock';
+export const TPM_SOCKET = 'tpm.sock';
 /** Slots of the root bus. Disks use the functions of two. Network cards are where Proxmox has them on i440fx. */
 const SLOTS = {
   vga: 2,

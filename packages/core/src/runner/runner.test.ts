@@ -71,7 +71,8 @@ t.test('a machine type is one that all hosts have, and binds later hosts', async
 });
 
 t.test('CD-ROMs and user-data are no part of a runner', async (t) => {
-  const [plain, loaded] = [machine(), machine({ cdroms: ['tools'], userData: '#!/bin/sh' })];
+  const plain = machine();
+  const loaded = machine({ cdroms: ['tools'], userData: '#!/bin/sh' });
   t.same(writeRunner(loaded), writeRunner(plain));
   t.notOk(needsBuild(plain.spec, loaded.spec));
   t.ok(needsBuild(plain.spec, machine({ nic: 'e1000' }).spec));

@@ -34,7 +34,8 @@ function bootHook({ source, spec, allocation, instanceId, isClone }: Seeded): st
   const lines = mounted
     .sort((a, b) => a.mountPoint.length - b.mountPoint.length)
     .map(({ serial, mountPoint, fsType }) => {
-      const [disk, path] = [`"$(disk ${serial})"`, `'${mountPoint}'`];
+      const disk = `"$(disk ${serial})"`;
+      const path = `'${mountPoint}'`;
       const grow = { xfs: `xfs_growfs ${path}`, btrfs: `btrfs filesystem resize max ${path}`, vfat: 'true' };
       const growth = fsType === 'xfs' || fsType === 'btrfs' || fsType === 'vfat' ? grow[fsType] : `resize2fs ${disk}`;
       const mount = `mount ${fsType === 'xfs' ? '-o nouuid ' : ''}${disk} ${path}`;

@@ -358,7 +358,8 @@ class ByLooking implements Candidates {
   next(vm: Vm, chosen: Host): Host[] {
     const others = this.#fitting.filter((host) => host !== chosen);
     if (this.#strategy === 'round-robin') {
-      const [later, earlier] = [others.filter(({ id }) => id > chosen.id), others.filter(({ id }) => id < chosen.id)];
+      const later = others.filter(({ id }) => id > chosen.id);
+      const earlier = others.filter(({ id }) => id < chosen.id);
       return [...later, ...earlier].slice(0, NEXT_BEST);
     }
     const needs = needsOf(vm);

@@ -44,7 +44,10 @@ t.test('of few hosts each is kept as it was seen, whatever became of it since', 
   cluster.apply({ type: 'hostSet', name: 'n1', cordoned: true });
   const found = then(cluster, 'a');
   t.match(found, {
-    ...{ host: 'n2', choice: 'n2', strategy: 'most-available', summary: 'was placed on n2' },
+    host: 'n2',
+    choice: 'n2',
+    strategy: 'most-available',
+    summary: 'was placed on n2',
     decision: {
       index: from + 1,
       by: 'n1',
@@ -123,7 +126,9 @@ t.test('hosts that fill up in the same pass count as ruled out once that was met
   const last = then(cluster, 'v19');
   t.match(last, { decision: { excluded: [{ rule: 'vcpu', hosts: 19 }], others: 0 }, hosts: [{ fits: true }] });
   t.match(then(cluster, 'v29'), {
-    ...{ choice: null, host: null, summary: /^was given no host: needs 6 vcpu; n1 has .* To make it fit:/ },
+    choice: null,
+    host: null,
+    summary: /^was given no host: needs 6 vcpu; n1 has .* To make it fit:/,
     hosts: { length: 0 },
     decision: { excluded: [{ rule: 'vcpu', hosts: 20 }], others: 0 },
   });
@@ -135,7 +140,8 @@ t.test('what waits says what was against each of few hosts', (t) => {
   cluster.create('big', { memoryMib: 20_480 });
   pass(cluster);
   t.match(then(cluster, 'big'), {
-    ...{ choice: null, summary: /^was given no host: needs 20G/ },
+    choice: null,
+    summary: /^was given no host: needs 20G/,
     hosts: [
       { host: 'n1', fits: false, score: null, rules: [{ rule: 'memory', text: /16G/ }] },
       { host: 'n2', fits: false },
@@ -161,8 +167,12 @@ t.test('what was decided by others says so', (t) => {
   const { index } = cluster.state;
   cluster.apply({ type: 'vmMoveBuilt', hostId: 1, name: 'hand', uid, index });
   cluster.apply({
-    ...{ type: 'vmRemoved', hostId: 2, name: 'hand', uid },
-    ...{ epoch: move.epoch, moveIndex: index },
+    type: 'vmRemoved',
+    hostId: 2,
+    name: 'hand',
+    uid,
+    epoch: move.epoch,
+    moveIndex: index,
   });
   t.match(then(cluster, 'hand'), { host: 'n1', summary: `was moved to n1 as a user asked${named}` });
   t.end();

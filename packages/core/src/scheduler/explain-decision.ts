@@ -105,7 +105,11 @@ function facts(state: ClusterState, decision: PlacementDecision, listed: number)
   const considered = weighing?.hosts ?? 0;
   const known = excluded.reduce((sum, { hosts }) => sum + hosts, listed);
   return {
-    ...{ index, atMs, maker, considered, excluded },
+    index,
+    atMs,
+    maker,
+    considered,
+    excluded,
     by: weighing === undefined ? null : nameOf(state, weighing.by),
     from: weighing?.from ?? null,
     others: Math.max(0, considered - known),

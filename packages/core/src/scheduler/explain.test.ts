@@ -52,7 +52,10 @@ t.test('who would make room, and who makes it, is told', (t) => {
   pass(cluster);
   cluster.create('king', { memoryMib: 8192, priority: 7 });
   t.match(explain(cluster, 'king'), {
-    ...{ priority: 7, choice: 'n2', displaces: ['b'], summary: 'will be placed on n2, once b made room' },
+    priority: 7,
+    choice: 'n2',
+    displaces: ['b'],
+    summary: 'will be placed on n2, once b made room',
     hosts: [{ fits: false }, { fits: false, score: null }],
   });
   pass(cluster);

@@ -7,7 +7,9 @@ import { explainPlacement } from './explain.ts';
 import { pass } from './test-pass.ts';
 
 const pool = (name: string, changes: Partial<PoolSettings> = {}): PoolSettings => ({
-  ...{ name, path: `/pools/${name}`, reserveMib: 0 },
+  name,
+  path: `/pools/${name}`,
+  reserveMib: 0,
   ...changes,
 });
 

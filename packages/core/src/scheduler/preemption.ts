@@ -31,7 +31,8 @@ function byHarm(a: Vm, b: Vm): number {
 function isLessHarm(a: readonly Vm[], b: readonly Vm[]): boolean {
   if (a.length !== b.length) return a.length < b.length;
   for (let at = a.length - 1; at >= 0; at--) {
-    const [one, other] = [a[at], b[at]];
+    const one = a[at];
+    const other = b[at];
     const order = one === undefined || other === undefined ? 0 : byHarm(one, other);
     if (order !== 0) return order < 0;
   }

@@ -125,7 +125,8 @@ export function mayMove(state: ClusterState, vm: Vm): boolean {
 function bestMove(state: ClusterState, vm: Vm, from: Host, hosts: readonly Host[], held: Loads, later: Loads) {
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const at = { hostId: from.id, zone: hostZone(from) };
-  const [fit, weigh] = [withoutVm(held, vm, at), withoutVm(later, vm, at)];
+  const fit = withoutVm(held, vm, at);
+  const weigh = withoutVm(later, vm, at);
   const needs = needsOf(vm);
   const points = (host: Host) =>
     hostPoints(strategy, needs, host, weigh.of(host.id)) + zonePoints(vm, hostZone(host), weigh);
@@ -157,7 +158,8 @@ export function planRebalance(state: ClusterState, max: number): RebalancePlan {
     .sort((a, b) => b.taken - a.taken || a.host.id - b.host.id);
   const held = new PassLoads(state);
   const later = new Later(state.indexes);
-  let [pairs, considered] = [0, 0];
+  let pairs = 0;
+  let considered = 0;
   const isDue = (vm: Vm) => vm.moving !== undefined || moves.some(({ name }) => name === vm.name);
   for (const { host: from } of sources) {
     for (const vm of [...state.vmsOnHost(from.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {

@@ -21,13 +21,33 @@ import { hostPoints, zonePoints } from './score.ts';
 type Takes = 'now' | 'room' | 'back' | 'never';
 
 const BY_RULE: Readonly<Record<Misfit['rule'], Takes>> = {
-  ...{ pinned: 'never', leaving: 'never', taken: 'never', labels: 'never', system: 'never', features: 'never' },
-  ...{ data: 'never', pool: 'never', snapshots: 'never', qemu: 'never' },
-  ...{ device: 'never', claim: 'room' },
-  ...{ joining: 'back', unreachable: 'back', cordoned: 'back', unreported: 'back', fence: 'back', network: 'back' },
-  ...{ vcpu: 'room', memory: 'room', disk: 'room', apart: 'room', limit: 'room', hostPort: 'room' },
+  pinned: 'never',
+  leaving: 'never',
+  taken: 'never',
+  labels: 'never',
+  system: 'never',
+  features: 'never',
+  data: 'never',
+  pool: 'never',
+  snapshots: 'never',
+  qemu: 'never',
+  device: 'never',
+  claim: 'room',
+  joining: 'back',
+  unreachable: 'back',
+  cordoned: 'back',
+  unreported: 'back',
+  fence: 'back',
+  network: 'back',
+  vcpu: 'room',
+  memory: 'room',
+  disk: 'room',
+  apart: 'room',
+  limit: 'room',
+  hostPort: 'room',
   // A restart of n3xd is over in seconds. The VMs that this one must be near share its host, and leave with it.
-  ...{ restarting: 'now', near: 'now' },
+  restarting: 'now',
+  near: 'now',
 };
 const WORST_FIRST: readonly Takes[] = ['never', 'back', 'room'];
 
@@ -126,7 +146,8 @@ const GOOD_ENOUGH = 32;
 /** Hosts that are not chosen yet, best first. */
 function candidates(state: ClusterState, vm: Vm, home: Host, judge: StandbyJudge, kept: readonly Judged[]) {
   const found: { id: number; isGood: boolean; points: number; isApart: boolean; lot: number }[] = [];
-  let [looks, good] = [0, 0];
+  let looks = 0;
+  let good = 0;
   for (const host of rotated([...state.hosts()], lot(vm, home))) {
     if (good >= GOOD_ENOUGH) break;
     looks += 1;
@@ -168,7 +189,8 @@ export function chooseStandbyHosts(state: ClusterState, vm: Vm): ChosenHosts | u
   if (shared.length > 0) return { hostIds: shared.map(({ hostId }) => hostId), looks };
 
   let kept = (vm.standbyHosts ?? []).flatMap((entry): Judged[] => {
-    const [when, refuses] = [takes(entry.hostId), problemWith(entry, runner) !== undefined];
+    const when = takes(entry.hostId);
+    const refuses = problemWith(entry, runner) !== undefined;
     const isReady = holdsRunner(entry, runner);
     return when === 'never' ? [] : [{ id: entry.hostId, isGood: when === 'now' && !refuses, isReady, refuses }];
   });

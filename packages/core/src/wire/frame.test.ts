@@ -82,7 +82,8 @@ t.test('garbage ends in a typed error or waits for more', async (t) => {
 });
 
 t.test('an incomplete payload keeps no view of its piece', async (t) => {
-  const [decoder, payloads] = [new FrameDecoder(), [] as number[][]];
+  const decoder = new FrameDecoder();
+  const payloads = [] as number[][];
   const first = Buffer.from([0, 0, 0, 2, 7]);
   decoder.push(first, (payload) => void payloads.push([...payload]));
   first.fill(0);

@@ -131,7 +131,8 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
   }
   if (code === MESSAGE_CODES.members || code === MESSAGE_CODES.relays) {
     if (fields !== 3) expectFields(fields, 2);
-    const [index, members] = [r.uint(), readList(r, WIRE_LIMITS.introduced, readIntroduced)];
+    const index = r.uint();
+    const members = readList(r, WIRE_LIMITS.introduced, readIntroduced);
     const leaders = fields === 3 ? { leaders: readList(r, WIRE_LIMITS.introduced, readMember) } : {};
     return {
       type: 'members',
@@ -173,7 +174,8 @@ function readSlowLeader(r: PayloadReader, fields: number): PeerMessage {
 
 function readReport(r: PayloadReader): AgentReport {
   const fields = r.arrayLength(5);
-  const [id, applied] = [r.positive(), r.uint()];
+  const id = r.positive();
+  const applied = r.uint();
   return fields === 2 ? { id, applied } : { id, applied, renewal: readRenewal(r, fields - 2) };
 }
 

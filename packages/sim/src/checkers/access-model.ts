@@ -98,7 +98,8 @@ export class AccessModel {
   has(sender: Exclude<Sender, 'socket'>, power: Power, project?: string): boolean {
     const gives = (grant: Grant): boolean =>
       (grant.project ?? project) === project && POWERS[grant.role].includes(power);
-    const [key, user] = [this.keyOf(sender), this.userOf(sender)];
+    const key = this.keyOf(sender);
+    const user = this.userOf(sender);
     if (key?.type === 'invitation' || (key?.grant !== undefined && !gives(key.grant))) return false;
     return user === undefined || this.grantsOf(user).some(gives);
   }

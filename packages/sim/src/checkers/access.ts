@@ -29,8 +29,13 @@ export function senderText(sender: Sender): string {
 export class AccessRules {
   /** `revokedInFlight` counts the outdated permits whose sender had really lost the right. */
   readonly counts = {
-    ...{ permittedChanges: 0, outdatedPermits: 0, revokedInFlight: 0 },
-    ...{ logins: 0, secondLogins: 0, escalationsRefused: 0, lastAdminsKept: 0 },
+    permittedChanges: 0,
+    outdatedPermits: 0,
+    revokedInFlight: 0,
+    logins: 0,
+    secondLogins: 0,
+    escalationsRefused: 0,
+    lastAdminsKept: 0,
   };
   readonly #model = new AccessModel();
   readonly #senders = new Map<string, Sender>();
@@ -102,7 +107,8 @@ export class AccessRules {
       case 'vmDelete':
         return [['delete', projectOf(command.name)]];
       case 'vmCreate': {
-        const [project, { source }] = [projectOf(command.name), command.spec];
+        const project = projectOf(command.name);
+        const { source } = command.spec;
         const isApproved = source.kind !== 'flake' || this.#model.approves(project, source.ref);
         return [[isApproved ? 'deploy' : 'run any flake', project]];
       }

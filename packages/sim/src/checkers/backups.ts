@@ -138,7 +138,8 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   written(job: string, backup?: Kept): void {
-    const [asked, now] = [this.#asked.get(job), this.#state()?.table('backup').get(job)];
+    const asked = this.#asked.get(job);
+    const now = this.#state()?.table('backup').get(job);
     if (asked === undefined) return;
     asked.isLate ||= now === undefined || !isActive(now);
     if (backup?.isWhole !== true) return;

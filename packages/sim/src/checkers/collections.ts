@@ -57,7 +57,8 @@ export class CollectionRules {
   /** An entry was applied for the first time on any host, and gave `state`. Objects exist only after the first plan. */
   applied({ index, proposal: { command }, result }: AppliedProposal, state: ClusterState): void {
     if (this.#shown.size === 0) return;
-    const [before, after] = [this.#before, objectsOf(state)];
+    const before = this.#before;
+    const after = objectsOf(state);
     this.#before = after;
     if (command.type !== 'collectionApply' || result.index !== index) return;
     const shown = this.#shown.get(keyOf(command));
@@ -68,7 +69,8 @@ export class CollectionRules {
     const { request, view, seen } = shown;
     const plan = new Map(result.ok ? view.objects.map((one) => [referenceText(one), one]) : []);
     for (const key of new Set([...before.keys(), ...after.keys(), ...plan.keys()])) {
-      const [old, next] = [before.get(key), after.get(key)];
+      const old = before.get(key);
+      const next = after.get(key);
       const fail = (rule: string, what: string): never => {
         throw new Violation(rule, `the ${result.ok ? '' : 'refused '}apply at index ${index} ${what}: ${key}`);
       };

@@ -35,8 +35,14 @@ function isAccepted(proposal: Proposal): boolean {
 /** Judges failovers with data, and counts the requests that a wrong cluster would have carried out. */
 export class FailoverRules implements WorldObserver {
   readonly counts = {
-    ...{ failoversByThemselves: 0, failoversByHand: 0, failoversInARow: 0, failoversAmongSeveral: 0 },
-    ...{ refusedWhileRunning: 0, refusedOlderReplica: 0, refusedBeyondLimit: 0, failoversAfterStop: 0 },
+    failoversByThemselves: 0,
+    failoversByHand: 0,
+    failoversInARow: 0,
+    failoversAmongSeveral: 0,
+    refusedWhileRunning: 0,
+    refusedOlderReplica: 0,
+    refusedBeyondLimit: 0,
+    failoversAfterStop: 0,
   };
   readonly #history: DataHistory;
   readonly #isLeaseTrusted: boolean;
@@ -96,7 +102,8 @@ export class FailoverRules implements WorldObserver {
   refused(state: ClusterState, vm: Vm, named: string, replicas: readonly Usable[], proposal: Proposal): void {
     const replica = replicas.find(({ id }) => id === named);
     if (replica === undefined || state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0)?.reachable === true) return;
-    const [runs, isOlder] = [this.#runsOn(state, vm) !== undefined, replica !== replicas[0]];
+    const runs = this.#runsOn(state, vm) !== undefined;
+    const isOlder = replica !== replicas[0];
     const isBeyond = this.#excess(vm, replica, proposal) !== undefined;
     if (runs && !isOlder && !isBeyond) this.counts.refusedWhileRunning += 1;
     if (vm.assignment !== null) return;

@@ -6,10 +6,22 @@ import { FencedResource, LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS, LockRules } from
 /** A change after which these hold the lock, by token. */
 function holds(index: number, holders: Readonly<Record<string, number>>): ObjectChange[] {
   const lock: Lock = lockSchema.parse({
-    ...{ kind: 'lock', name: 'l', modifiedIndex: index, createdAtMs: 0, slots: 1, waiters: [] },
+    kind: 'lock',
+    name: 'l',
+    modifiedIndex: index,
+    createdAtMs: 0,
+    slots: 1,
+    waiters: [],
     holders: Object.entries(holders).map(([holder, token]) => ({
-      ...{ holder, token, ticket: token, reason: '', ttlMs: 1_000, renewedIndex: token },
-      ...{ requestedAtMs: 0, renewedAtMs: 0, acquiredAtMs: 0 },
+      holder,
+      token,
+      ticket: token,
+      reason: '',
+      ttlMs: 1_000,
+      renewedIndex: token,
+      requestedAtMs: 0,
+      renewedAtMs: 0,
+      acquiredAtMs: 0,
     })),
   });
   const object = lock.holders.length === 0 ? null : lock;

@@ -55,7 +55,9 @@ export class MirrorRules implements MirrorObserver {
 
   /** Without `isLeaseTrusted`, clocks are so wrong that a guest may still run after its failover. */
   constructor(state: () => ClusterState | undefined, drivers: () => SimulatedMirrors, isLeaseTrusted: boolean) {
-    [this.#state, this.#drivers, this.#isLeaseTrusted] = [state, drivers, isLeaseTrusted];
+    this.#state = state;
+    this.#drivers = drivers;
+    this.#isLeaseTrusted = isLeaseTrusted;
   }
 
   opened(writer: Writer): void {
@@ -85,7 +87,8 @@ export class MirrorRules implements MirrorObserver {
     if (isAway && failedFrom !== host.id && story.acknowledged.length > 0) this.counts.mirrorFailovers++;
     if (this.#known(name)?.link.peer?.inSync === false) this.counts.mirrorWritesAlone++;
     this.counts.mirrorWrites++;
-    [story.failedFrom, story.isWritten] = [undefined, true];
+    story.failedFrom = undefined;
+    story.isWritten = true;
     story.acknowledged.push(id);
     this.#need(name, [id]);
   }

@@ -39,7 +39,8 @@ function hasReason(state: ClusterState, { host, vm: started, restarts }: Run): b
 
 /** Whether a VM without a host could not come back to this one, even though the host is there. */
 function hasNoRoom(state: ClusterState, { host: { id }, vm: { name } }: Run): boolean {
-  const [vm, host] = [state.vm(name), state.host(id)];
+  const vm = state.vm(name);
+  const host = state.host(id);
   if (vm === undefined || host === undefined) return true;
   const against = vm.assignment === null ? misfits(vm, host, state.indexes) : [];
   return against.some(({ rule }) => !['unreachable', 'restarting', 'fence'].includes(rule));

@@ -104,7 +104,8 @@ export class PoolRules {
   }
 
   #checkNew(state: ClusterState, before: Vm, vm: Vm): void {
-    const [old, now] = [before.replication?.hostIds ?? [], vm.replication?.hostIds ?? []];
+    const old = before.replication?.hostIds ?? [];
+    const now = vm.replication?.hostIds ?? [];
     const placed = vmVolumes(vm).flatMap(({ uid, place, created, origin }) => {
       const known = vmVolumes(before).find((one) => one.uid === uid);
       // A volume that a user attaches is there already, and one that is made anew stays with its VM.

@@ -127,7 +127,9 @@ export class SingleFaults implements WorldObserver {
 
   /** Call this once a second. Throws the violation that it finds. */
   look(): void {
-    const [episode, state, before] = [this.#episode, this.#state(), this.#down];
+    const episode = this.#episode;
+    const state = this.#state();
+    const before = this.#down;
     this.#down = new Map();
     if (episode === undefined || state === undefined || this.#world().timeline.nowMs >= episode.endMs) return;
     if (episode.fault.type === 'shutdown' && episode.hit.length === 1) needVoter(state, episode.hit);

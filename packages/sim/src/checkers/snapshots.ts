@@ -71,7 +71,8 @@ export class SnapshotRules implements WorldObserver {
     const { history } = this.#view;
     const wrong = (what: string) => new Violation(SNAPSHOT_MOMENT, `${host.name} takes snapshot ${id} ${what}`);
     if (moment !== undefined) throw wrong('a second time');
-    let [fromMs, untilMs] = [0, Number.POSITIVE_INFINITY];
+    let fromMs = 0;
+    let untilMs = Number.POSITIVE_INFINITY;
     for (const { uid } of parts) {
       const content = contents.get(uid);
       if (content === undefined) throw wrong(`without volume ${uid}`);
@@ -87,7 +88,8 @@ export class SnapshotRules implements WorldObserver {
 
   #fetched(host: ObservedHost, { id, parts }: Snapshot, contents: ReadonlyMap<string, number>): void {
     for (const { uid } of parts) {
-      const [got, due] = [contents.get(uid), this.#view.history.taken(id)?.contents.get(uid)];
+      const got = contents.get(uid);
+      const due = this.#view.history.taken(id)?.contents.get(uid);
       if (got !== undefined && got === due) continue;
       throw new Violation(SNAPSHOT_MOMENT, `${host.name} has volume ${uid} of snapshot ${id} at ${got}, not at ${due}`);
     }
@@ -134,7 +136,8 @@ export class SnapshotRules implements WorldObserver {
 
   #checkCopy(state: ClusterState, now: Snapshot, was: Snapshot | undefined): void {
     const { id, purpose, parts, moment, of } = now;
-    const [host, vm] = [state.host(now.hostId), of && state.vm(now.vm)];
+    const host = state.host(now.hostId);
+    const vm = of && state.vm(now.vm);
     if (host === undefined || !parts.some(({ pool }) => poolAbilities(host, pool)?.snapshots === 'copy')) return;
     if (was?.moment === undefined && (moment?.consistency ?? 'stopped') !== 'stopped') this.counts.liveCopies += 1;
     if (was !== undefined || purpose === 'user' || purpose === 'backup' || purpose === 'clone') return;

@@ -88,8 +88,12 @@ export class UpkeepRules {
 
   #rollout(state: ClusterState, { name, state: now }: Rollout, isLeaders: boolean): void {
     const doings = this.#rollouts.get(name) ?? {
-      ...{ state: now, hasAsked: false },
-      ...{ homes: new Map(), sent: new Set(), down: new Set(), owed: new Set() },
+      state: now,
+      hasAsked: false,
+      homes: new Map(),
+      sent: new Set(),
+      down: new Set(),
+      owed: new Set(),
     };
     if (now === 'done') this.#needRest(state, name, doings, `${name} is done`, true);
     if (now === 'paused' && doings.state !== now && isLeaders) {

@@ -53,7 +53,12 @@ export function formatCase({ request, violation }: Case): string {
 export function caseJson({ request, violation }: Case): Record<string, unknown> {
   const { seed, hosts, durationMs, profile, workload, planted, membership, calm, faults, operations } = request;
   return {
-    ...{ n3xSimCase: VERSION, seed, hosts, duration: `${durationMs}ms`, profile, workload },
+    n3xSimCase: VERSION,
+    seed,
+    hosts,
+    duration: `${durationMs}ms`,
+    profile,
+    workload,
     ...(planted === undefined ? {} : { planted }),
     ...(membership === undefined ? {} : { membership }),
     ...(calm === undefined || calm.length === 0 ? {} : { calm }),
@@ -63,7 +68,10 @@ export function caseJson({ request, violation }: Case): Record<string, unknown> 
       ? {}
       : {
           operations: operations.map(({ atMs, client, requestId, operation }) => ({
-            ...{ at: `${atMs}ms`, client, id: requestId, ...operation },
+            at: `${atMs}ms`,
+            client,
+            id: requestId,
+            ...operation,
           })),
         }),
   };

@@ -14,8 +14,16 @@ import { parseCount, parseDuration } from './run-options.ts';
 
 /** Budgets by the names of their flags. */
 const BUDGET_FLAGS: Readonly<Record<Budget, string>> = {
-  ...{ elections: 'terms', proposals: 'proposals', beats: 'beats', duplicates: 'duplicates', drops: 'drops' },
-  ...{ crashes: 'crashes', changes: 'changes', reads: 'reads', compactions: 'compactions', transfers: 'transfers' },
+  elections: 'terms',
+  proposals: 'proposals',
+  beats: 'beats',
+  duplicates: 'duplicates',
+  drops: 'drops',
+  crashes: 'crashes',
+  changes: 'changes',
+  reads: 'reads',
+  compactions: 'compactions',
+  transfers: 'transfers',
 };
 
 /** Flags of `explore`. */
@@ -64,7 +72,9 @@ export async function runExplore(flags: ExploreFlags, args: readonly string[], o
     const began = performance.now();
     const limitMs = flags.time === undefined ? Number.POSITIVE_INFINITY : parseDuration(flags.time);
     const result = explore({
-      ...{ scenario, defect, maxStates: parseCount(flags.maxStates, '--max-states') },
+      scenario,
+      defect,
+      maxStates: parseCount(flags.maxStates, '--max-states'),
       depth: flags.depth === undefined ? undefined : parseCount(flags.depth, '--depth'),
       stop: () => performance.now() - began > limitMs,
     });

@@ -58,7 +58,8 @@ export function requestOf(flags: RunFlags): Omit<RunRequest, 'seed'> {
   return {
     hosts: count,
     durationMs: parseDuration(duration),
-    ...{ profile, workload },
+    profile,
+    workload,
     ...(schedule === undefined ? {} : { faults: schedule }),
     ...(planted === undefined ? {} : { planted }),
   };

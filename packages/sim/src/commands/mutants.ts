@@ -36,7 +36,10 @@ export async function searchMutant(mutation: Mutation, searches: number): Promis
   }
   const { name, summary, budget, profile = 'hostile', workload } = mutation;
   return {
-    ...{ name, summary, budget, where: `${profile}, ${workload}` },
+    name,
+    summary,
+    budget,
+    where: `${profile}, ${workload}`,
     seeds: hunts.map(({ found, seeds }) => (found === undefined ? null : seeds)),
     rules: [...broken].sort(([, a], [, b]) => b - a).map(([rule]) => rule),
   };
@@ -103,7 +106,8 @@ const END = '<!-- planted bugs: end -->';
 /** The text of a file before and after the table. Throws `N3X_INVALID` when the file has no marks for one. */
 function aroundTable(path: string): readonly [before: string, after: string] {
   const text = readInput(path);
-  const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
+  const begin = text.indexOf(BEGIN);
+  const end = text.indexOf(END);
   if (begin < 0 || end < begin) {
     throw new N3xError(ERROR_CODES.invalid, `${path} has no place for the table: add the lines ${BEGIN} and ${END}`);
   }
@@ -157,7 +161,8 @@ const USUAL_PART = '1/8';
 /** `2/6`. Throws `N3X_INVALID`. */
 export function parsePart(check: string): readonly [part: number, parts: number] {
   const match = /^(\d+)\/(\d+)$/.exec(check);
-  const [part, parts] = [Number(match?.[1]), Number(match?.[2])];
+  const part = Number(match?.[1]);
+  const parts = Number(match?.[2]);
   if (match === null || part < 1 || part > parts) {
     throw new N3xError(ERROR_CODES.invalid, `${check} is not a part: write it like 2/6`);
   }

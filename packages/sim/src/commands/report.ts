@@ -37,8 +37,11 @@ export function resultJson(
   const named = { ...options, ...(planted === undefined ? {} : { planted }) };
   return {
     ...rest,
-    ...{ hosts: options.hosts, profile: options.profile.name, workload: options.workload.name },
-    ...{ realMs: Math.round(realMs), speed: speed(result, realMs) },
+    hosts: options.hosts,
+    profile: options.profile.name,
+    workload: options.workload.name,
+    realMs: Math.round(realMs),
+    speed: speed(result, realMs),
     ...(result.verdict === 'passed' ? {} : { faults: faults.map(formatFault), replay: replayCommand(named) }),
   };
 }

@@ -85,7 +85,9 @@ export function resolveRequest(request: RunRequest): RunOptions {
   if (bug !== undefined && needsThread(bug)) throw new Error(`${bug.name} is not planted in this thread`);
   const tampering = bug?.make?.();
   return {
-    ...{ seed, hosts, durationMs },
+    seed,
+    hosts,
+    durationMs,
     profile: calmed(profile, calm),
     workload: membership === false ? { ...workload, membership } : workload,
     ...(faults === undefined ? {} : { faults }),

@@ -3,7 +3,11 @@ import { describeProgress, describeSummary, describeViolation, type SoakResult, 
 
 function result(seed: number, rule?: string): SoakResult {
   return {
-    ...{ seed, profile: seed % 2 === 0 ? 'lossy' : 'calm', workload: 'mixed', virtualMs: 60_000, realMs: 100 },
+    seed,
+    profile: seed % 2 === 0 ? 'lossy' : 'calm',
+    workload: 'mixed',
+    virtualMs: 60_000,
+    realMs: 100,
     counts: { faults: 3, operations: 10, elections: 1, entries: 20, unanswered: 0, vmCopiesAtOnce: 0 },
     ...(rule === undefined
       ? { verdict: 'passed' }
@@ -20,7 +24,11 @@ const RESULTS = [result(4, 'S1 log-matching'), result(1), result(2, 'L1 converge
 t.test('a soak is summed up by rule and by profile', async (t) => {
   const summary = summarise(RESULTS, 10, 2_000, 'time');
   t.match(summary, {
-    ...{ seeds: 4, wanted: 10, end: 'time', passed: 1, virtualMs: 240_000 },
+    seeds: 4,
+    wanted: 10,
+    end: 'time',
+    passed: 1,
+    virtualMs: 240_000,
     counts: { faults: 12, entries: 80 },
     rules: [
       { rule: 'S1 log-matching', seeds: [3, 4] },

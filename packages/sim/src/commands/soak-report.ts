@@ -53,7 +53,11 @@ export function summarise(results: readonly SoakResult[], wanted: number, realMs
     of.reduce((total, result) => total + figure(result), 0);
   const names = [...new Set(results.flatMap(({ counts }) => Object.keys(counts)))];
   return {
-    ...{ seeds: results.length, wanted, end, passed: results.length - violated.length, realMs: Math.round(realMs) },
+    seeds: results.length,
+    wanted,
+    end,
+    passed: results.length - violated.length,
+    realMs: Math.round(realMs),
     virtualMs: sum(results, ({ virtualMs }) => virtualMs),
     rules: [...byRule]
       .map(([rule, of]) => ({ rule, seeds: of.map(({ seed }) => seed) }))
@@ -62,10 +66,15 @@ export function summarise(results: readonly SoakResult[], wanted: number, realMs
       const of = byProfile.get(profile) ?? [];
       const count = (name: string): number => sum(of, ({ counts }) => counts[name] ?? 0);
       return {
-        ...{ profile, runs: of.length },
-        ...{ virtualMs: sum(of, ({ virtualMs }) => virtualMs), realMs: sum(of, (result) => result.realMs) },
-        ...{ faults: count('faults'), elections: count('elections'), entries: count('entries') },
-        ...{ operations: count('operations'), unanswered: count('unanswered') },
+        profile,
+        runs: of.length,
+        virtualMs: sum(of, ({ virtualMs }) => virtualMs),
+        realMs: sum(of, (result) => result.realMs),
+        faults: count('faults'),
+        elections: count('elections'),
+        entries: count('entries'),
+        operations: count('operations'),
+        unanswered: count('unanswered'),
         vmCopiesAtOnce: count('vmCopiesAtOnce'),
       };
     }),

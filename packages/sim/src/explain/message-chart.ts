@@ -31,7 +31,8 @@ function marks(count: number, mark: (at: number) => string): string {
  */
 function arrow(count: number, from: number, to: number, arrives: boolean): string {
   const line = [...marks(count, () => '│')];
-  const [left, right] = [Math.min(from, to) * COLUMN, Math.max(from, to) * COLUMN];
+  const left = Math.min(from, to) * COLUMN;
+  const right = Math.max(from, to) * COLUMN;
   for (let at = left + 1; at < right; at++) line[at] = at % COLUMN === 0 ? '┼' : '─';
   line[from * COLUMN] = from < to ? '├' : '┤';
   line[from < to ? right - 1 : left + 1] = arrives ? (from < to ? '▶' : '◀') : '✗';
@@ -49,7 +50,8 @@ function row(hosts: readonly string[], nameOf: NameOf, { atMs, event, sentMs }: 
     return { atMs, lanes, text: `${host} ${event.type} ${text}`.trim() };
   }
   const { from, to, type, message } = event.event;
-  const [a, b] = [hosts.indexOf(nameOf(from)), hosts.indexOf(nameOf(to))];
+  const a = hosts.indexOf(nameOf(from));
+  const b = hosts.indexOf(nameOf(to));
   if (a < 0 || b < 0 || message === undefined) return undefined;
   const lateMs = sentMs === undefined ? 0 : atMs - sentMs;
   const late = lateMs > LATE_MS ? `, ${lateMs.toFixed(0)} ms on the way` : '';

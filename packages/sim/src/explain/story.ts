@@ -93,7 +93,11 @@ export class StoryTeller {
     const { rule, message, atMs } = this.#violation;
     const names = [...this.#recorder.hosts.keys()];
     return {
-      ...{ rule, message, atMs, happenedMs: this.#focus.atMs, meaning },
+      rule,
+      message,
+      atMs,
+      happenedMs: this.#focus.atMs,
+      meaning,
       votes: this.#votes(),
       leaders: this.#leaders(),
       faults: this.#faults(),
@@ -108,7 +112,8 @@ export class StoryTeller {
       if (event.type !== 'message' || event.event.message?.type !== 'raft') continue;
       const { message } = event.event.message;
       if (message.type !== 'MsgVoteResp' || message.reject || !this.#focus.terms.includes(message.term)) continue;
-      const [voter, to] = [this.#recorder.nameOf(event.event.from), this.#recorder.nameOf(event.event.to)];
+      const voter = this.#recorder.nameOf(event.event.from);
+      const to = this.#recorder.nameOf(event.event.to);
       const key = `${voter} ${message.term}`;
       const vote = votes.get(key) ?? { voter, term: message.term, given: [] };
       vote.given.push(`${to} at ${seconds(sentMs ?? atMs)}`);
@@ -169,7 +174,8 @@ export class StoryTeller {
     }
     const { from, to, type, message } = event.event;
     if (message === undefined || isIdle(message)) return undefined;
-    const [sender, receiver] = [this.#recorder.nameOf(from), this.#recorder.nameOf(to)];
+    const sender = this.#recorder.nameOf(from);
+    const receiver = this.#recorder.nameOf(to);
     const text = describeMessage(message);
     if (receiver === name && type === 'delivered') return `${seconds(atMs)}  got from ${sender}: ${text}`;
     if (sender !== name) return undefined;

@@ -16,36 +16,39 @@ function acknowledged(raw: RawNode, from: NodeId, index: LogIndex): LogIndex {
 /** Each of them is a mistake that a Raft implementation has had, or could have in one line. */
 export const DEFECTS: readonly Defect[] = [
   {
-    ...{ name: 'vote-twice', summary: 'a node grants every requested vote', scenario: 'elections' },
+    name: 'vote-twice',
+    summary: 'a node grants every requested vote',
+    scenario: 'elections',
     send: (message) => (message.type === 'MsgVoteResp' && message.reject ? { ...message, reject: false } : message),
   },
   {
-    ...{ name: 'vote-forgotten', summary: 'a restarted node has forgotten whom it voted for', scenario: 'elections' },
+    name: 'vote-forgotten',
+    summary: 'a restarted node has forgotten whom it voted for',
+    scenario: 'elections',
     readHardState: (hardState) => ({ ...hardState, vote: 0 }),
   },
   {
-    ...{ name: 'term-forgotten', summary: 'a restarted node returns to the previous term', scenario: 'elections' },
+    name: 'term-forgotten',
+    summary: 'a restarted node returns to the previous term',
+    scenario: 'elections',
     readHardState: ({ term, commit }) => ({ term: Math.max(0, term - 1), vote: 0, commit }),
   },
   {
-    ...{
-      name: 'send-before-sync',
-      summary: 'answers leave before the data that they promise is on disk',
-      scenario: 'replication',
-    },
+    name: 'send-before-sync',
+    summary: 'answers leave before the data that they promise is on disk',
+    scenario: 'replication',
     sendsBeforeSync: true,
   },
   {
     name: 'ask-before-sync',
     summary: 'a candidate requests votes before its term and log are on disk',
-    ...{ scenario: 'elections', asksBeforeSync: true },
+    scenario: 'elections',
+    asksBeforeSync: true,
   },
   {
-    ...{
-      name: 'old-term-by-count',
-      summary: "an older term's entry is committed by count alone",
-      scenario: 'old-terms',
-    },
+    name: 'old-term-by-count',
+    summary: "an older term's entry is committed by count alone",
+    scenario: 'old-terms',
     receive: (message, raw) => {
       if (message.type !== 'MsgAppResp' || message.reject || raw.softState.role !== 'leader') return [message];
       const index = Math.min(acknowledged(raw, message.from, message.index), raw.lastIndex);

@@ -97,7 +97,8 @@ t.test('nodes with the same image answer every input alike', (t) => {
     const { steps } = walk(space, 25, random);
     const inputs = steps.filter(({ node }) => node === 2).map(({ input }) => input);
     for (let length = 1; length < inputs.length; length++) {
-      const [one, next] = [inputs.slice(0, length), inputs[length]];
+      const one = inputs.slice(0, length);
+      const next = inputs[length];
       const node = new ExploredNode(2, each);
       for (const input of one) node.take(input);
       const image = canonical(node.image(), AS_IT_IS);
@@ -106,7 +107,8 @@ t.test('nodes with the same image answer every input alike', (t) => {
       if (other === undefined || next === undefined || JSON.stringify(other) === JSON.stringify(one)) continue;
       const twin = new ExploredNode(2, each);
       for (const input of other) twin.take(input);
-      const [a, b] = [node.take(next), twin.take(next)];
+      const a = node.take(next);
+      const b = twin.take(next);
       if (canonical(a, AS_IT_IS) !== canonical(b, AS_IT_IS)) t.fail('the answers differ');
       if (canonical(node.image(), AS_IT_IS) !== canonical(twin.image(), AS_IT_IS)) t.fail('the states differ');
       compared++;

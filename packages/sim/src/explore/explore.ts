@@ -127,8 +127,12 @@ class Search {
   #result(isComplete: boolean, found?: { error: Violation; path: readonly Step[] }): Exploration {
     return {
       scenario: this.#options.scenario.name,
-      ...{ states: this.#visited.size, steps: this.#steps, depth: this.#depth, isComplete },
-      ...{ cut: this.#space.cut, nodeStates: this.#space.table.size },
+      states: this.#visited.size,
+      steps: this.#steps,
+      depth: this.#depth,
+      isComplete,
+      cut: this.#space.cut,
+      nodeStates: this.#space.table.size,
       ...(found === undefined
         ? {}
         : {

@@ -186,8 +186,10 @@ function mismatch(a: NodeView, b: NodeView): string | null {
   const last = Math.min(a.beforeIndex + a.log.length, b.beforeIndex + b.log.length);
   let shared = false;
   for (let index = last; index >= first; index--) {
-    const [x, y] = [a.log[index - a.beforeIndex - 1], b.log[index - b.beforeIndex - 1]];
-    const [xTerm, yTerm] = [a.logTerms[index - a.beforeIndex - 1], b.logTerms[index - b.beforeIndex - 1]];
+    const x = a.log[index - a.beforeIndex - 1];
+    const y = b.log[index - b.beforeIndex - 1];
+    const xTerm = a.logTerms[index - a.beforeIndex - 1];
+    const yTerm = b.logTerms[index - b.beforeIndex - 1];
     if (x === y) {
       shared = true;
       continue;

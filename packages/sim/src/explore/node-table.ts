@@ -181,8 +181,16 @@ export class NodeTable {
     const last = disk.lastIndex();
     const stored = last < first ? [] : disk.entries(first, last + 1, Number.POSITIVE_INFINITY);
     return {
-      ...{ id, role, leader, writes, beforeIndex, beforeTerm },
-      ...{ term: raw.term, committed: raw.committed, applied: raw.applied, firstIndex: raw.firstIndex },
+      id,
+      role,
+      leader,
+      writes,
+      beforeIndex,
+      beforeTerm,
+      term: raw.term,
+      committed: raw.committed,
+      applied: raw.applied,
+      firstIndex: raw.firstIndex,
       isVoter: voters.includes(id) || votersOutgoing.includes(id),
       log: entries.map((entry) => this.entry(entry)),
       logTerms: entries.map((entry) => entry.term),

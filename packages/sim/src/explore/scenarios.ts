@@ -2,15 +2,28 @@
 import type { Budgets, Scenario } from './scenario.ts';
 
 const NONE: Budgets = {
-  ...{ elections: 0, proposals: 0, beats: 0, duplicates: 0, drops: 0 },
-  ...{ crashes: 0, changes: 0, reads: 0, compactions: 0, transfers: 0 },
+  elections: 0,
+  proposals: 0,
+  beats: 0,
+  duplicates: 0,
+  drops: 0,
+  crashes: 0,
+  changes: 0,
+  reads: 0,
+  compactions: 0,
+  transfers: 0,
 };
 
 /** Elections by the term alone. They need fewer messages than in production, and more can go wrong. */
 const PLAIN = { preVote: false, checkQuorum: false } as const;
 
 const THREE: Pick<Scenario, 'nodes' | 'voters' | 'changes' | 'inFlight' | 'opening' | 'raft'> = {
-  ...{ nodes: 3, voters: [1, 2, 3], changes: [], inFlight: 12, opening: ['elect 1'], raft: PLAIN },
+  nodes: 3,
+  voters: [1, 2, 3],
+  changes: [],
+  inFlight: 12,
+  opening: ['elect 1'],
+  raft: PLAIN,
 };
 
 const ALL: readonly Scenario[] = [
@@ -19,7 +32,8 @@ const ALL: readonly Scenario[] = [
     name: 'elections',
     summary: 'no leader; three timeouts, a crash, a duplicate message, delayed writes',
     budgets: { ...NONE, elections: 3, duplicates: 1, crashes: 1 },
-    ...{ atomicWrites: false, opening: [] },
+    atomicWrites: false,
+    opening: [],
   },
   {
     ...THREE,
@@ -33,20 +47,24 @@ const ALL: readonly Scenario[] = [
     name: 'old-terms',
     summary: 'commitment of entries from earlier terms (Raft figure 8): one entry per message, three elections',
     budgets: { ...NONE, elections: 3, proposals: 1 },
-    ...{ raft: { ...PLAIN, maxSizePerMsg: 0 }, atomicWrites: true, inFlight: 10 },
+    raft: { ...PLAIN, maxSizePerMsg: 0 },
+    atomicWrites: true,
+    inFlight: 10,
   },
   {
     ...THREE,
     name: 'pre-vote',
     summary: 'elections as in production, with pre-votes and leases, a crash and heartbeats',
     budgets: { ...NONE, elections: 3, beats: 2, crashes: 1 },
-    ...{ raft: {}, atomicWrites: true },
+    raft: {},
+    atomicWrites: true,
   },
   {
     ...THREE,
     name: 'joint-enter',
     summary: 'one voter replaces another through a joint configuration, with another election',
-    ...{ nodes: 4, changes: ['v4 r1 explicit', 'v4 r1', ''] },
+    nodes: 4,
+    changes: ['v4 r1 explicit', 'v4 r1', ''],
     budgets: { ...NONE, elections: 1, changes: 2 },
     atomicWrites: true,
   },
@@ -54,7 +72,9 @@ const ALL: readonly Scenario[] = [
     ...THREE,
     name: 'joint-leave',
     summary: 'leaving a joint configuration in which one voter replaces another, with two more elections',
-    ...{ nodes: 4, changes: ['', 'v4 r1 explicit'], opening: ['elect 1', 'change 1 v4 r1 explicit'] },
+    nodes: 4,
+    changes: ['', 'v4 r1 explicit'],
+    opening: ['elect 1', 'change 1 v4 r1 explicit'],
     budgets: { ...NONE, elections: 2, changes: 1 },
     atomicWrites: true,
   },
@@ -62,7 +82,8 @@ const ALL: readonly Scenario[] = [
     ...THREE,
     name: 'membership',
     summary: 'voters are added and removed one at a time, with two elections',
-    ...{ nodes: 4, changes: ['v4', 'r3'] },
+    nodes: 4,
+    changes: ['v4', 'r3'],
     budgets: { ...NONE, elections: 2, changes: 2 },
     atomicWrites: true,
   },
@@ -92,7 +113,9 @@ const ALL: readonly Scenario[] = [
     name: 'appends',
     summary: 'entries replaced before their writes finish, one entry per message, two elections',
     budgets: { ...NONE, elections: 2, proposals: 1 },
-    ...{ raft: { ...PLAIN, maxSizePerMsg: 0 }, atomicWrites: false, inFlight: 8 },
+    raft: { ...PLAIN, maxSizePerMsg: 0 },
+    atomicWrites: false,
+    inFlight: 8,
   },
 ];
 

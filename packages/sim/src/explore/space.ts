@@ -155,7 +155,8 @@ export class Space {
     for (const view of views) {
       for (const [input, budget] of this.#inputs(row, view)) yield this.#own(view.id, input, budget);
     }
-    const [doubles, losses] = [this.#left(row, 'duplicates') > 0, this.#left(row, 'drops') > 0];
+    const doubles = this.#left(row, 'duplicates') > 0;
+    const losses = this.#left(row, 'drops') > 0;
     for (let at = nodes + 2; at < row.length; at++) {
       const number = row[at] ?? 0;
       // One of several equal messages is enough.

@@ -63,7 +63,9 @@ export class Visited {
   }
 
   #grow(): void {
-    const [high, low, slot] = [this.#high, this.#low, this.#slot];
+    const high = this.#high;
+    const low = this.#low;
+    const slot = this.#slot;
     this.#high = new Uint32Array(high.length * 2);
     this.#low = new Uint32Array(high.length * 2);
     this.#slot = new Uint32Array(high.length * 2);

@@ -165,7 +165,8 @@ function takeTime(words: readonly string[], keyword: string): readonly [rest: re
 }
 
 function parseLink([first, way, second, ...rest]: readonly string[]): FaultLink | undefined {
-  const [from, to] = [target(first), target(second)];
+  const from = target(first);
+  const to = target(second);
   if (from === undefined || to === undefined || rest.length > 0 || (way !== '>' && way !== '-')) return undefined;
   return { from, to, both: way === '-' };
 }

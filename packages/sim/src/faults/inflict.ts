@@ -253,7 +253,8 @@ export class Nemesis {
 
   /** The directions of a link between existing hosts. */
   #ways({ from, to, both }: FaultLink): (readonly [NodeId, NodeId])[] {
-    const [one, other] = [this.#find(from)?.id, this.#find(to)?.id];
+    const one = this.#find(from)?.id;
+    const other = this.#find(to)?.id;
     if (one === undefined || other === undefined || one === other) return [];
     return both ? [[one, other] as const, [other, one] as const] : [[one, other]];
   }

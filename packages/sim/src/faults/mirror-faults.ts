@@ -19,7 +19,9 @@ export class MirrorFaults {
 
   /** `later` schedules a fault. */
   constructor(random: Random, nowMs: () => number, later: (delayMs: number, fault: Fault) => void) {
-    [this.#random, this.#nowMs, this.#later] = [random, nowMs, later];
+    this.#random = random;
+    this.#nowMs = nowMs;
+    this.#later = later;
   }
 
   /** Call this often, with the state of any host. */
@@ -48,7 +50,8 @@ export class MirrorFaults {
 
   /** Schedules one of these faults after a pause. Returns the time in ms until it is over. */
   #plan(forMs: number, faults: readonly Fault[]): number {
-    const [fault, pauseMs] = [this.#pick(faults), this.#between(PAUSE_MS)];
+    const fault = this.#pick(faults);
+    const pauseMs = this.#between(PAUSE_MS);
     if (fault !== undefined) this.#later(pauseMs, fault);
     return pauseMs + forMs;
   }

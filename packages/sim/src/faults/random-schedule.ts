@@ -98,7 +98,8 @@ const KINDS: Readonly<Record<keyof FaultRates, (draw: Draw) => Fault>> = {
   isolate: (draw) => ({ type: anyOf(draw, ['isolate', 'deaf', 'mute']), host: someone(draw), forMs: lasting(draw) }),
   cut: (draw) => ({ type: 'cut', ...way(draw, draw.random.below(2) === 0), forMs: lasting(draw) }),
   flap: (draw) => ({
-    ...{ type: 'flap', ...way(draw, draw.random.below(2) === 0) },
+    type: 'flap',
+    ...way(draw, draw.random.below(2) === 0),
     everyMs: 50 + draw.random.below(1_000),
     forMs: 2 * lasting(draw),
   }),
@@ -138,7 +139,10 @@ export function drawSchedule(
     const rate = profile.faults[kind];
     if (rate === undefined) continue;
     const draw: Draw = {
-      ...{ random: random.fork(kind), names, driftPpm: profile.driftPpm, lastsMs: profile.lastsMs ?? LASTS_MS },
+      random: random.fork(kind),
+      names,
+      driftPpm: profile.driftPpm,
+      lastsMs: profile.lastsMs ?? LASTS_MS,
     };
     // One chance per step, so that faults can come at any distance from each other.
     const stepMs = 100;

@@ -1,46 +1,33 @@
 /** Planted bugs in adopting VMs that existed before n3x, and in handing them back. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** Settings in which microVMs are adopted and handed back while daemons end and hosts are cut off. */
 const COMMON = { budget: 20, workload: 'adoption', profile: 'default', durationMs: 40_000 } as const;
 
 /** The planted bugs of adoption. */
 export const ADOPTION_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'adopted-without-its-host', summary: 'what is adopted waits for a host as a new VM does', ...COMMON },
-    rewrites: [
-      {
-        find: 'const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: told };',
-        replace: 'const vm = { ...settled, assignment: null, decision: told };',
-      },
-    ],
-  },
-  {
-    ...{ name: 'adopted-built-anew', summary: 'a host builds what it was to take over', ...COMMON },
-    rewrites: [
-      {
-        find: 'if (vm.adoptedAt === epoch && observed?.managed === undefined) {',
-        replace: 'if (epoch < 0) {',
-      },
-      {
-        file: 'host/vm/want',
-        find: 'if (observed !== undefined && observed.managed === undefined) {',
-        replace: 'if (epoch < 0) {',
-      },
-    ],
-  },
-  {
-    ...{ name: 'released-as-deleted', summary: 'what is handed back is stopped and removed', ...COMMON },
-    rewrites: [{ find: '} else if (vm.releasing === true) {', replace: '} else if (epoch < 0) {' }],
-  },
-  {
-    ...{ name: 'released-still-held', summary: 'a host that hands a VM back goes on looking after it', ...COMMON },
-    rewrites: [
-      {
-        find: "if (found?.managed === undefined) removed.push({ type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch });",
-        replace:
-          "if (found?.managed === undefined) actions.push({ type: 'stop', name: vm.name, uid: vm.uid, timeoutSeconds: 1 });",
-      },
-    ],
-  },
+  bug('adopted-without-its-host', 'what is adopted waits for a host as a new VM does', COMMON, {
+    find: 'const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: told };',
+    replace: 'const vm = { ...settled, assignment: null, decision: told };',
+  }),
+  bug(
+    'adopted-built-anew',
+    'a host builds what it was to take over',
+    COMMON,
+    { find: 'if (vm.adoptedAt === epoch && observed?.managed === undefined) {', replace: 'if (epoch < 0) {' },
+    {
+      file: 'host/vm/want',
+      find: 'if (observed !== undefined && observed.managed === undefined) {',
+      replace: 'if (epoch < 0) {',
+    },
+  ),
+  bug('released-as-deleted', 'what is handed back is stopped and removed', COMMON, {
+    find: '} else if (vm.releasing === true) {',
+    replace: '} else if (epoch < 0) {',
+  }),
+  bug('released-still-held', 'a host that hands a VM back goes on looking after it', COMMON, {
+    find: "if (found?.managed === undefined) removed.push({ type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch });",
+    replace:
+      "if (found?.managed === undefined) actions.push({ type: 'stop', name: vm.name, uid: vm.uid, timeoutSeconds: 1 });",
+  }),
 ];

@@ -1,90 +1,92 @@
 /** Planted bugs of backups. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 const BACKUPS = { workload: 'backups', profile: 'calm', budget: 40, hosts: 3, durationMs: 30_000 } as const;
 
-function bug(name: string, summary: string, ...edits: (readonly [find: string, replace: string])[]): Mutation {
-  return { name, summary, ...BACKUPS, rewrites: edits.map(([find, replace]) => ({ find, replace })) };
-}
-
 /** The planted bugs of backups. */
 export const BACKUP_MUTATIONS: readonly Mutation[] = [
-  bug('future-slot-stops-backups', 'after a clock was far ahead, a schedule waits for that day', [
-    'slotMs > latest(clockMs, [last.slotMs])',
-    'slotMs > last.slotMs',
-  ]),
-  bug('future-creation-stops-backups', 'a VM or schedule that was created under a wrong clock gets no backups', [
-    'latest(clockMs, [schedule.createdAtMs, vm.createdAtMs])',
-    'Math.max(schedule.createdAtMs, vm.createdAtMs)',
-  ]),
-  bug('future-counts-as-fresh', 'a time in the future keeps a backup from being overdue', [
-    'withoutBackupSinceMs(schedule, vm, judgeMs(state, nowMs))',
-    'withoutBackupSinceMs(schedule, vm, Infinity)',
-  ]),
-  bug('overdue-untold', 'the leader reports no overdue backups', [
-    '[...decisions, ...planOverdue(state, view.wallMs)]',
-    'decisions',
-  ]),
-  bug('backups-ordered-by-clock', 'wall clocks decide which backup is the newest', [
-    'order: inForce(state, 6) ? index : undefined,',
-    '',
-  ]),
-  bug('namesake-schedule-prunes', 'a new schedule deletes the backups of a removed one with its name', [
-    'if (backup.scheduleIndex !== createdIndex) return false;',
-    '',
-  ]),
-  bug('foreign-steps-pruned', "a prune deletes another cluster's steps", [
-    'newestFirst(state, stored).filter((backup) => isOwn(state, backup))',
-    'newestFirst(state, stored)',
-  ]),
-  bug('good-backup-pruned', 'a backup that was never reported pushes out the last good one', [
-    ' && !needed.has(backup.id)',
-    '',
-  ]),
+  bug('future-slot-stops-backups', 'after a clock was far ahead, a schedule waits for that day', BACKUPS, {
+    find: 'slotMs > latest(clockMs, [last.slotMs])',
+    replace: 'slotMs > last.slotMs',
+  }),
+  bug(
+    'future-creation-stops-backups',
+    'a VM or schedule that was created under a wrong clock gets no backups',
+    BACKUPS,
+    {
+      find: 'latest(clockMs, [schedule.createdAtMs, vm.createdAtMs])',
+      replace: 'Math.max(schedule.createdAtMs, vm.createdAtMs)',
+    },
+  ),
+  bug('future-counts-as-fresh', 'a time in the future keeps a backup from being overdue', BACKUPS, {
+    find: 'withoutBackupSinceMs(schedule, vm, judgeMs(state, nowMs))',
+    replace: 'withoutBackupSinceMs(schedule, vm, Infinity)',
+  }),
+  bug('overdue-untold', 'the leader reports no overdue backups', BACKUPS, {
+    find: '[...decisions, ...planOverdue(state, view.wallMs)]',
+    replace: 'decisions',
+  }),
+  bug('backups-ordered-by-clock', 'wall clocks decide which backup is the newest', BACKUPS, {
+    find: 'order: inForce(state, 6) ? index : undefined,',
+    replace: '',
+  }),
+  bug('namesake-schedule-prunes', 'a new schedule deletes the backups of a removed one with its name', BACKUPS, {
+    find: 'if (backup.scheduleIndex !== createdIndex) return false;',
+    replace: '',
+  }),
+  bug('foreign-steps-pruned', "a prune deletes another cluster's steps", BACKUPS, {
+    find: 'newestFirst(state, stored).filter((backup) => isOwn(state, backup))',
+    replace: 'newestFirst(state, stored)',
+  }),
+  bug('good-backup-pruned', 'a backup that was never reported pushes out the last good one', BACKUPS, {
+    find: ' && !needed.has(backup.id)',
+    replace: '',
+  }),
   bug(
     'retention-never-runs',
     'no prune follows a scheduled backup',
-    ["if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);", ''],
-    ["if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);", ''],
+    BACKUPS,
+    { find: "if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);", replace: '' },
+    { find: "if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);", replace: '' },
   ),
-  bug('failed-backup-not-pruned', 'the data of a failed backup stays in its target', [
-    'const mayHaveUnused = results.length === 1 && (job.full || isRepeated);',
-    'const mayHaveUnused = false;',
-  ]),
-  bug('gap-counts-as-deleted', 'a backup that a listing leaves out is reported as deleted', [
-    'ids.length === 0 && listing.gap !== undefined',
-    'false',
-  ]),
-  bug('good-until-deletion-ends', 'a backup counts as good while it is being deleted', [
-    "if (job.type === 'delete' && inForce(tx.state, 6)) forgetGood(tx, job);",
-    '',
-  ]),
-  bug('silent-target-blocks-others', 'a host runs one job for all targets', [
-    'other.target === job.target || !inForce(state, 6)',
-    'true',
-  ]),
-  bug('base-of-other-target', "a backup reads the changes since another target's last backup", [
-    "base: state.table('snapshot').get(good.base ?? '') };",
-    "base: state.table('snapshot').get(state.vm(manifest.name)?.backups?.good[0]?.base ?? '') };",
-  ]),
-  bug('restore-ends-early', 'a restore ends before the log knows its volumes', [
-    "if (volumes.some(({ origin }) => origin?.type === 'outside'))\n    return { type: 'wait'",
-    "if (false)\n    return { type: 'wait'",
-  ]),
-  bug('failed-restore-stays', 'the VM of a failed restore waits for its data for ever', [
-    'if (vm !== undefined && !isWhole) takeBack(tx, vm);',
-    '',
-  ]),
-  bug('test-vm-stays', 'the VM of a test stays after it has booted', [
-    'if (copy !== undefined) takeBack(tx, copy);',
-    'if (copy !== undefined && !ok) takeBack(tx, copy);',
-  ]),
-  bug('old-bases-stay', 'the snapshots of earlier backups stay', [
-    'if (vm === undefined || good === undefined || dataHostId(vm) !== hostId) return true;',
-    'if (vm === undefined || good === undefined) return false;',
-  ]),
-  bug('failure-untold', 'a VM does not say that its backup has failed', [
-    'noteFailure(tx, found, target, message);',
-    '',
-  ]),
+  bug('failed-backup-not-pruned', 'the data of a failed backup stays in its target', BACKUPS, {
+    find: 'const mayHaveUnused = results.length === 1 && (job.full || isRepeated);',
+    replace: 'const mayHaveUnused = false;',
+  }),
+  bug('gap-counts-as-deleted', 'a backup that a listing leaves out is reported as deleted', BACKUPS, {
+    find: 'ids.length === 0 && listing.gap !== undefined',
+    replace: 'false',
+  }),
+  bug('good-until-deletion-ends', 'a backup counts as good while it is being deleted', BACKUPS, {
+    find: "if (job.type === 'delete' && inForce(tx.state, 6)) forgetGood(tx, job);",
+    replace: '',
+  }),
+  bug('silent-target-blocks-others', 'a host runs one job for all targets', BACKUPS, {
+    find: 'other.target === job.target || !inForce(state, 6)',
+    replace: 'true',
+  }),
+  bug('base-of-other-target', "a backup reads the changes since another target's last backup", BACKUPS, {
+    find: "base: state.table('snapshot').get(good.base ?? '') };",
+    replace: "base: state.table('snapshot').get(state.vm(manifest.name)?.backups?.good[0]?.base ?? '') };",
+  }),
+  bug('restore-ends-early', 'a restore ends before the log knows its volumes', BACKUPS, {
+    find: "if (volumes.some(({ origin }) => origin?.type === 'outside'))\n    return { type: 'wait'",
+    replace: "if (false)\n    return { type: 'wait'",
+  }),
+  bug('failed-restore-stays', 'the VM of a failed restore waits for its data for ever', BACKUPS, {
+    find: 'if (vm !== undefined && !isWhole) takeBack(tx, vm);',
+    replace: '',
+  }),
+  bug('test-vm-stays', 'the VM of a test stays after it has booted', BACKUPS, {
+    find: 'if (copy !== undefined) takeBack(tx, copy);',
+    replace: 'if (copy !== undefined && !ok) takeBack(tx, copy);',
+  }),
+  bug('old-bases-stay', 'the snapshots of earlier backups stay', BACKUPS, {
+    find: 'if (vm === undefined || good === undefined || dataHostId(vm) !== hostId) return true;',
+    replace: 'if (vm === undefined || good === undefined) return false;',
+  }),
+  bug('failure-untold', 'a VM does not say that its backup has failed', BACKUPS, {
+    find: 'noteFailure(tx, found, target, message);',
+    replace: '',
+  }),
 ];

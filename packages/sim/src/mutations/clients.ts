@@ -1,7 +1,7 @@
 /** Planted bugs in answers to clients. */
 import type { Ports } from '@n3x/core/ports/ports';
 import type { Tampering } from '../world/tampering.ts';
-import { type Mutation, withClient } from './mutation.ts';
+import { bug, type Mutation, withClient } from './mutation.ts';
 
 /** Ticks after which a write is abandoned. */
 const GIVE_UP_TICKS = 2;
@@ -31,8 +31,8 @@ function givesUpEarly(): Tampering {
 
 /** The planted bugs of answers. */
 export const CLIENT_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'stale-read', summary: 'a host answers reads from its own state, without asking anybody', budget: 20 },
+  bug('stale-read', 'a host answers reads from its own state, without asking anybody', {
+    budget: 20,
     workload: 'tokens',
     make: () => {
       const clients = new Map<number, Ports['client']>();
@@ -48,13 +48,9 @@ export const CLIENT_MUTATIONS: readonly Mutation[] = [
         },
       };
     },
-  },
-  {
-    ...{
-      name: 'read-index-of-its-own',
-      summary: 'a follower takes what it knows as committed for the read index',
-      budget: 20,
-    },
+  }),
+  bug('read-index-of-its-own', 'a follower takes what it knows as committed for the read index', {
+    budget: 20,
     workload: 'tokens',
     make: () => ({
       ports: (host, ports, deliver) => ({
@@ -79,18 +75,14 @@ export const CLIENT_MUTATIONS: readonly Mutation[] = [
         },
       }),
     }),
-  },
-  {
-    ...{ name: 'unknown-told-as-none', summary: 'a host gives a write up after 100 ms and says that it had no effect' },
-    ...{ budget: 20, workload: 'tokens' },
+  }),
+  bug('unknown-told-as-none', 'a host gives a write up after 100 ms and says that it had no effect', {
+    budget: 20,
+    workload: 'tokens',
     make: givesUpEarly,
-  },
-  {
-    ...{
-      name: 'failure-told-as-success',
-      summary: 'a client whose write got no answer is told that it took effect',
-      budget: 20,
-    },
+  }),
+  bug('failure-told-as-success', 'a client whose write got no answer is told that it took effect', {
+    budget: 20,
     workload: 'writes',
     make: () => ({
       ports: (_host, ports) =>
@@ -102,9 +94,9 @@ export const CLIENT_MUTATIONS: readonly Mutation[] = [
             ),
         }),
     }),
-  },
-  {
-    ...{ name: 'retry-takes-effect-again', summary: 'each attempt at a request gets an id of its own', budget: 10 },
+  }),
+  bug('retry-takes-effect-again', 'each attempt at a request gets an id of its own', {
+    budget: 10,
     workload: 'writes',
     make: () => {
       let attempt = 0;
@@ -115,5 +107,5 @@ export const CLIENT_MUTATIONS: readonly Mutation[] = [
             : [input],
       };
     },
-  },
+  }),
 ];

@@ -1,56 +1,40 @@
 /** Planted bugs of `n3xctl apply`. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 40, workload: 'collections', profile: 'calm', hosts: 3 } as const;
 
 /** The planted bugs. */
 export const COLLECTION_MUTATIONS: readonly Mutation[] = [
-  {
-    ...WHERE,
-    name: 'apply-ignores-its-base',
-    summary: 'an apply takes effect although its plan is outdated',
-    rewrites: [{ find: 'baseOf(tx.state, name, items) !== base', replace: 'false' }],
-  },
-  {
-    ...WHERE,
-    name: 'base-without-members',
-    summary: 'a plan holds although its collection has a new member',
-    rewrites: [{ find: ', ...membersOf(state, collection)]', replace: ']' }],
-  },
-  {
-    ...WHERE,
-    name: 'half-an-apply',
-    summary: 'a refused apply keeps its first steps',
-    rewrites: [{ find: 'attempt.steps.toReversed()', replace: 'attempt.steps.slice(0, 0)' }],
-  },
-  {
-    ...WHERE,
-    name: 'undo-in-wrong-order',
-    summary: 'a refused apply takes its steps back in the wrong order',
-    rewrites: [{ find: 'attempt.steps.toReversed()', replace: 'attempt.steps' }],
-  },
-  {
-    ...WHERE,
-    name: 'volumes-share-a-uid',
-    summary: 'two new VMs of one apply get the same volume',
-    rewrites: [{ find: 'tx.newVolumes += vmVolumes(draft.vm).length;', replace: '' }],
-  },
-  {
-    ...WHERE,
-    name: 'prune-deletes-data',
-    summary: 'a pruned VM loses its volumes',
-    rewrites: [{ find: "'vmSetDelete', name, keepVolumes: true", replace: "'vmSetDelete', name" }],
-  },
-  {
-    ...WHERE,
-    name: 'prune-all-collections',
-    summary: 'an apply prunes the objects of other collections',
-    rewrites: [{ find: 'object.collection?.name === collection)', replace: 'object.collection !== undefined)' }],
-  },
-  {
-    ...WHERE,
-    name: 'takes-unasked',
-    summary: 'an apply changes a foreign object without --take',
-    rewrites: [{ find: 'isForeign && !take', replace: 'false' }],
-  },
+  bug('apply-ignores-its-base', 'an apply takes effect although its plan is outdated', WHERE, {
+    find: 'baseOf(tx.state, name, items) !== base',
+    replace: 'false',
+  }),
+  bug('base-without-members', 'a plan holds although its collection has a new member', WHERE, {
+    find: ', ...membersOf(state, collection)]',
+    replace: ']',
+  }),
+  bug('half-an-apply', 'a refused apply keeps its first steps', WHERE, {
+    find: 'attempt.steps.toReversed()',
+    replace: 'attempt.steps.slice(0, 0)',
+  }),
+  bug('undo-in-wrong-order', 'a refused apply takes its steps back in the wrong order', WHERE, {
+    find: 'attempt.steps.toReversed()',
+    replace: 'attempt.steps',
+  }),
+  bug('volumes-share-a-uid', 'two new VMs of one apply get the same volume', WHERE, {
+    find: 'tx.newVolumes += vmVolumes(draft.vm).length;',
+    replace: '',
+  }),
+  bug('prune-deletes-data', 'a pruned VM loses its volumes', WHERE, {
+    find: "'vmSetDelete', name, keepVolumes: true",
+    replace: "'vmSetDelete', name",
+  }),
+  bug('prune-all-collections', 'an apply prunes the objects of other collections', WHERE, {
+    find: 'object.collection?.name === collection)',
+    replace: 'object.collection !== undefined)',
+  }),
+  bug('takes-unasked', 'an apply changes a foreign object without --take', WHERE, {
+    find: 'isForeign && !take',
+    replace: 'false',
+  }),
 ];

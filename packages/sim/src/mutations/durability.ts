@@ -3,7 +3,7 @@ import { requestKey } from '@n3x/core/machine/state/record';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { ConfState } from '@n3x/core/raft/types';
 import type { Tampering } from '../world/tampering.ts';
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 const ALONE: ConfState = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
@@ -51,17 +51,13 @@ const early = new Map<number, Set<number>>();
 
 /** The planted bugs of storage. */
 export const DURABILITY_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'vote-lost-at-restart', summary: 'a restarted host has forgotten whom it voted for', budget: 200 },
+  bug('vote-lost-at-restart', 'a restarted host has forgotten whom it voted for', {
+    budget: 200,
     workload: 'idle',
     make: () => atRestart((stored) => ({ ...stored, hardState: { ...stored.hardState, vote: 0 } })),
-  },
-  {
-    ...{
-      name: 'term-lost-at-restart',
-      summary: 'a restarted host has forgotten terms after its last entry',
-      budget: 200,
-    },
+  }),
+  bug('term-lost-at-restart', 'a restarted host has forgotten terms after its last entry', {
+    budget: 200,
     workload: 'idle',
     make: () =>
       atRestart((stored) => {
@@ -70,13 +66,14 @@ export const DURABILITY_MUTATIONS: readonly Mutation[] = [
           ? stored
           : { ...stored, hardState: { ...stored.hardState, term, vote: 0 } };
       }),
-  },
-  {
-    ...{ name: 'send-before-sync', summary: 'writes count as durable when they are handed over', budget: 20 },
-    ...{ workload: 'writes', make: sendBeforeSync },
-  },
-  {
-    ...{ name: 'tail-lost-at-restart', summary: 'a restarted host has lost its last three entries', budget: 40 },
+  }),
+  bug('send-before-sync', 'writes count as durable when they are handed over', {
+    budget: 20,
+    workload: 'writes',
+    make: sendBeforeSync,
+  }),
+  bug('tail-lost-at-restart', 'a restarted host has lost its last three entries', {
+    budget: 40,
     workload: 'writes',
     make: () =>
       atRestart((stored) => {
@@ -86,9 +83,9 @@ export const DURABILITY_MUTATIONS: readonly Mutation[] = [
         const commit = Math.min(hardState.commit, compacted.index + entries.length);
         return { ...stored, entries, hardState: { ...hardState, commit } };
       }),
-  },
-  {
-    ...{ name: 'apply-twice', summary: 'a restarted host applies its last entry once more', budget: 10 },
+  }),
+  bug('apply-twice', 'a restarted host applies its last entry once more', {
+    budget: 10,
     workload: 'writes',
     make: () =>
       atRestart((stored) => {
@@ -98,35 +95,32 @@ export const DURABILITY_MUTATIONS: readonly Mutation[] = [
         records.delete(requestKey(stored.applied.index));
         return moved === stored ? stored : { ...moved, records };
       }),
-  },
-  {
-    ...{ name: 'skip-an-entry', summary: 'a restarted host passes over the next entry', budget: 40 },
-    ...{ workload: 'writes', make: () => atRestart((stored) => movedApplied(stored, 1)) },
-  },
-  {
-    ...{ name: 'configuration-lost', summary: 'a restarted host believes that the first host votes alone', budget: 20 },
+  }),
+  bug('skip-an-entry', 'a restarted host passes over the next entry', {
+    budget: 40,
+    workload: 'writes',
+    make: () => atRestart((stored) => movedApplied(stored, 1)),
+  }),
+  bug('configuration-lost', 'a restarted host believes that the first host votes alone', {
+    budget: 20,
     workload: 'writes',
     make: () => atRestart((stored) => ({ ...stored, applied: { ...stored.applied, confState: ALONE } })),
-  },
-  {
-    ...{
-      name: 'request-ids-forgotten',
-      summary: 'a restarted host has forgotten which requests took effect',
-      budget: 10,
-    },
+  }),
+  bug('request-ids-forgotten', 'a restarted host has forgotten which requests took effect', {
+    budget: 10,
     workload: 'writes',
     make: () =>
       atRestart((stored) => ({
         ...stored,
         records: new Map([...stored.records].filter(([key]) => !key.startsWith('request/'))),
       })),
-  },
-  {
-    ...{ name: 'completion-lost', summary: 'a host is not told of every hundredth write', budget: 10 },
+  }),
+  bug('completion-lost', 'a host is not told of every hundredth write', {
+    budget: 10,
     workload: 'writes',
     make: () => {
       let count = 0;
       return { input: (_host, input) => (input.type === 'stored' && ++count % 100 === 0 ? [] : [input]) };
     },
-  },
+  }),
 ];

@@ -25,8 +25,11 @@ export function hunt(mutation: Mutation, first: number): Hunt {
   const profile = PROFILES[mutation.profile ?? 'hostile'] ?? never(name);
   for (let seeds = 1; seeds <= budget; seeds++) {
     const { violation, crashedBy = '' } = simulate({
-      ...{ seed: first + seeds - 1, hosts: mutation.hosts ?? HUNT_HOSTS },
-      ...{ durationMs: mutation.durationMs ?? HUNT_MS, profile, workload },
+      seed: first + seeds - 1,
+      hosts: mutation.hosts ?? HUNT_HOSTS,
+      durationMs: mutation.durationMs ?? HUNT_MS,
+      profile,
+      workload,
       ...(make === undefined ? {} : { tampering: make() }),
     });
     if (violation === undefined) continue;

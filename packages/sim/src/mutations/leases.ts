@@ -1,6 +1,6 @@
 /** Planted bugs of leases and of the dead-man's switch: on the host, on the leader, and in the log. */
 import { TIGHT_LEASES } from './circumstances.ts';
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** Settings in which a VM runs twice soonest. */
 const CONGESTED = { budget: 30, workload: 'congestion', profile: 'calm', hosts: 3, durationMs: 50_000 } as const;
@@ -8,110 +8,78 @@ const COMMON = { budget: 40, workload: 'failover', profile: 'leases', durationMs
 
 /** The planted bugs of leases. */
 export const LEASE_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'lease-counted-from-reply', summary: 'a host counts its lease from the answer', ...COMMON, budget: 300 },
-    rewrites: [
-      TIGHT_LEASES,
-      { find: '  #sequence = 0;', replace: '  #sequence = 0;\n  clockMs = 0;' },
-      { find: 'sentAtMs + holdMs', replace: 'this.clockMs + holdMs' },
-      {
-        find: 'this.#keeper.clock(nowMs);',
-        replace: 'this.#keeper.clock(nowMs);\n    this.#own.clockMs = nowMs;',
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'lease-granted-without-proof',
-      summary: 'a deposed leader goes on granting leases',
-      ...COMMON,
-      budget: 240,
+  bug(
+    'lease-counted-from-reply',
+    'a host counts its lease from the answer',
+    { ...COMMON, budget: 300 },
+    TIGHT_LEASES,
+    { find: '  #sequence = 0;', replace: '  #sequence = 0;\n  clockMs = 0;' },
+    { find: 'sentAtMs + holdMs', replace: 'this.clockMs + holdMs' },
+    { find: 'this.#keeper.clock(nowMs);', replace: 'this.#keeper.clock(nowMs);\n    this.#own.clockMs = nowMs;' },
+  ),
+  bug(
+    'lease-granted-without-proof',
+    'a deposed leader goes on granting leases',
+    { ...COMMON, budget: 240 },
+    TIGHT_LEASES,
+    {
+      find: 'this.#keeper.wantsProof(leadership.node.term)) proveLeadership();',
+      replace: 'this.#keeper.wantsProof(leadership.node.term)) this.proved(state, new Set());',
     },
-    rewrites: [
-      TIGHT_LEASES,
-      {
-        find: 'this.#keeper.wantsProof(leadership.node.term)) proveLeadership();',
-        replace: 'this.#keeper.wantsProof(leadership.node.term)) this.proved(state, new Set());',
-      },
-    ],
-  },
-  {
-    ...{ name: 'lease-new-leader-does-not-wait', summary: 'a new leader takes all leases for ended', ...COMMON },
-    rewrites: [
-      {
-        find: 'this.#officeSinceMs ??= nowMs;',
-        replace: 'this.#officeSinceMs ??= nowMs - 60_000;',
-      },
-    ],
-  },
-  {
-    ...{ name: 'lease-of-the-silent-forgotten', summary: 'a host that is not heard from is taken for dead', ...COMMON },
-    rewrites: [
-      TIGHT_LEASES,
-      {
-        find: 'if (endsMs === null || this.#nowMs < endsMs || restarting !== undefined) continue;',
-        replace: 'if (endsMs === null || (this.#nowMs < endsMs && state.host(id)?.reachable !== false)) continue;',
-      },
-      {
-        find: 'if (this.#nowMs < Math.max(endsMs, this.#promisedMs.get(id) ?? 0) + graceSeconds * 1000) continue;',
-        replace: '',
-      },
-    ],
-  },
-  {
-    ...{ name: 'lease-renewals-not-counted', summary: 'a leader counts leases from its election only', ...COMMON },
-    rewrites: [
-      {
-        find: 'Math.max(this.#renewedMs.get(hostId) ?? 0, this.#officeSinceMs)',
-        replace: 'this.#officeSinceMs',
-      },
-    ],
-  },
-  {
-    ...{ name: 'lease-clock-error-reversed', summary: 'the host counts long and the leader short', ...COMMON },
-    rewrites: [
-      {
-        find: 'Math.floor(ttlMs * (1 - clockError)) - fenceMarginMs',
-        replace: 'ttlMs * (1 + clockError)',
-      },
-      { find: 'Math.ceil(ttlMs * (1 + clockError))', replace: 'ttlMs * (1 - clockError)' },
-    ],
-  },
-  {
-    ...{ name: 'fence-armed-too-late', summary: 'the switch is armed for later than the lease ends', ...COMMON },
-    rewrites: [
-      {
-        find: 'this.#parts.fence.arm(deadlineMs);',
-        replace: 'this.#parts.fence.arm(deadlineMs + 4_000);',
-      },
-      { find: 'this.#own.armed(deadlineMs,', replace: 'this.#own.armed(deadlineMs - 4_000,' },
-    ],
-  },
-  {
-    ...{ name: 'failover-of-what-stays', summary: 'a VM that runs on without a lease is started elsewhere', ...COMMON },
-    rewrites: [
-      { file: 'lease/lease-keeper', find: '|| !isFenced(spec) ||', replace: '||' },
-      { find: 'if (!isFenced(vm.spec)) {', replace: 'if (term < 0) {' },
-    ],
-  },
-  {
-    ...{ name: 'slow-leader-stays', summary: 'voters keep a leader whose grants come too late', ...CONGESTED },
-    rewrites: [{ find: 'return this.#lateGrants >= 2;', replace: 'return false;' }],
-  },
-  {
-    ...{
-      name: 'slow-voter-campaigns',
-      summary: 'a voter with late grants asks nobody before it campaigns',
-      ...CONGESTED,
+  ),
+  bug('lease-new-leader-does-not-wait', 'a new leader takes all leases for ended', COMMON, {
+    find: 'this.#officeSinceMs ??= nowMs;',
+    replace: 'this.#officeSinceMs ??= nowMs - 60_000;',
+  }),
+  bug(
+    'lease-of-the-silent-forgotten',
+    'a host that is not heard from is taken for dead',
+    COMMON,
+    TIGHT_LEASES,
+    {
+      find: 'if (endsMs === null || this.#nowMs < endsMs || restarting !== undefined) continue;',
+      replace: 'if (endsMs === null || (this.#nowMs < endsMs && state.host(id)?.reachable !== false)) continue;',
     },
-    rewrites: [{ find: 'this.#agreed.has(id)).length * 2', replace: 'true).length * 2' }],
-  },
-  {
-    ...{
-      name: 'slow-voters-agree',
-      summary: 'voters depose a leader although their own links are as slow',
-      ...CONGESTED,
+    {
+      find: 'if (this.#nowMs < Math.max(endsMs, this.#promisedMs.get(id) ?? 0) + graceSeconds * 1000) continue;',
+      replace: '',
     },
-    rewrites: [{ find: 'Math.ceil(electionTicks * 0.4) * tickMs', replace: '3_000' }],
-  },
+  ),
+  bug('lease-renewals-not-counted', 'a leader counts leases from its election only', COMMON, {
+    find: 'Math.max(this.#renewedMs.get(hostId) ?? 0, this.#officeSinceMs)',
+    replace: 'this.#officeSinceMs',
+  }),
+  bug(
+    'lease-clock-error-reversed',
+    'the host counts long and the leader short',
+    COMMON,
+    { find: 'Math.floor(ttlMs * (1 - clockError)) - fenceMarginMs', replace: 'ttlMs * (1 + clockError)' },
+    { find: 'Math.ceil(ttlMs * (1 + clockError))', replace: 'ttlMs * (1 - clockError)' },
+  ),
+  bug(
+    'fence-armed-too-late',
+    'the switch is armed for later than the lease ends',
+    COMMON,
+    { find: 'this.#parts.fence.arm(deadlineMs);', replace: 'this.#parts.fence.arm(deadlineMs + 4_000);' },
+    { find: 'this.#own.armed(deadlineMs,', replace: 'this.#own.armed(deadlineMs - 4_000,' },
+  ),
+  bug(
+    'failover-of-what-stays',
+    'a VM that runs on without a lease is started elsewhere',
+    COMMON,
+    { file: 'lease/lease-keeper', find: '|| !isFenced(spec) ||', replace: '||' },
+    { find: 'if (!isFenced(vm.spec)) {', replace: 'if (term < 0) {' },
+  ),
+  bug('slow-leader-stays', 'voters keep a leader whose grants come too late', CONGESTED, {
+    find: 'return this.#lateGrants >= 2;',
+    replace: 'return false;',
+  }),
+  bug('slow-voter-campaigns', 'a voter with late grants asks nobody before it campaigns', CONGESTED, {
+    find: 'this.#agreed.has(id)).length * 2',
+    replace: 'true).length * 2',
+  }),
+  bug('slow-voters-agree', 'voters depose a leader although their own links are as slow', CONGESTED, {
+    find: 'Math.ceil(electionTicks * 0.4) * tickMs',
+    replace: '3_000',
+  }),
 ];

@@ -1,30 +1,27 @@
 /** Planted bugs of hosts under load. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** The planted bugs of work that waits for a tick. */
 export const LOAD_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{
-      name: 'appends-joined-wrongly',
-      summary: 'a leader repeats a command when it joins the messages for a follower',
+  bug(
+    'appends-joined-wrongly',
+    'a leader repeats a command when it joins the messages for a follower',
+    { budget: 30, workload: 'loaded-writes', profile: 'default' },
+    {
+      find: 'for (const entry of entries) held.entries.push(entry);',
+      replace: 'for (const entry of entries) held.entries.push({ ...(held.entries[0] ?? entry), index: entry.index });',
     },
-    ...{ budget: 30, workload: 'loaded-writes', profile: 'default' },
-    rewrites: [
-      {
-        find: 'for (const entry of entries) held.entries.push(entry);',
-        replace:
-          'for (const entry of entries) held.entries.push({ ...(held.entries[0] ?? entry), index: entry.index });',
-      },
-    ],
-  },
-  {
-    ...{ name: 'held-entries-reordered', summary: 'a follower applies the entries of a tick in the wrong order' },
-    ...{ budget: 30, workload: 'loaded-writes', profile: 'default' },
-    rewrites: [{ find: 'this.#toApply.push(apply);', replace: 'this.#toApply.unshift(apply);' }],
-  },
-  {
-    ...{ name: 'held-entries-forgotten', summary: 'a follower applies held entries only when a client waits' },
-    ...{ budget: 30, workload: 'loaded-failover', profile: 'default' },
-    rewrites: [{ find: 'this.load.tick();\n    this.#apply();', replace: 'this.load.tick();' }],
-  },
+  ),
+  bug(
+    'held-entries-reordered',
+    'a follower applies the entries of a tick in the wrong order',
+    { budget: 30, workload: 'loaded-writes', profile: 'default' },
+    { find: 'this.#toApply.push(apply);', replace: 'this.#toApply.unshift(apply);' },
+  ),
+  bug(
+    'held-entries-forgotten',
+    'a follower applies held entries only when a client waits',
+    { budget: 30, workload: 'loaded-failover', profile: 'default' },
+    { find: 'this.load.tick();\n    this.#apply();', replace: 'this.load.tick();' },
+  ),
 ];

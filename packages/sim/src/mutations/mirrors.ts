@@ -1,7 +1,7 @@
 /** Planted bugs of mirrors. */
 import { proposedTypes } from '../world/mirrors/late-reports.ts';
 import type { Tampering } from '../world/tampering.ts';
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 const DRBD = { workload: 'drbd', profile: 'calm', budget: 60, hosts: 3, durationMs: 45_000 } as const;
 const CEPH = { ...DRBD, workload: 'ceph' } as const;
@@ -17,70 +17,67 @@ function lostOpenings(): Tampering {
 
 /** The planted bugs of mirrors. */
 export const MIRROR_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'peer-behind-takes-over', summary: 'a peer that is behind takes over', ...DRBD },
-    rewrites: [{ find: ' && mirror.peer.inSync)', replace: ')' }],
-  },
-  {
-    ...{ name: 'alone-before-the-log', summary: 'a primary goes on alone before the log knows', ...DRBD },
-    rewrites: [{ find: 'if (known.mirror.granted === ask) return', replace: 'return' }],
-  },
-  {
-    ...{ name: 'late-in-sync-counts', summary: 'a late report declares the peer in sync', ...DRBD, budget: 200 },
-    rewrites: [{ find: ' || found.mirror.revision !== command.revision', replace: '' }],
-  },
-  {
-    ...{ name: 'owner-discards', summary: 'the owner offers to lose a split brain', ...DRBD },
-    rewrites: [{ find: "type: 'connect', discards: false", replace: "type: 'connect', discards: true" }],
-  },
-  {
-    ...{ name: 'filled-from-behind', summary: 'a lost image is filled from a peer that is behind', ...DRBD },
-    rewrites: [{ find: '!volume.created || inSync', replace: 'true' }],
-  },
-  {
-    ...{ name: 'former-primary-frozen', summary: 'a host that was taken over stays frozen', ...DRBD },
-    rewrites: [{ file: 'host/mirrors/drbd-step', find: 'isTakenOver: true', replace: 'isTakenOver: false' }],
-  },
-  {
-    ...{ name: 'former-client-writes', summary: 'the former client of Ceph is not shut out', ...CEPH },
-    rewrites: [{ file: 'host/mirrors/rbd-step', find: ', ...former }', replace: ' }' }],
-  },
-  {
-    ...{ name: 'client-not-recorded', summary: 'a guest starts before its client of Ceph is recorded', ...CEPH },
-    ...{ make: lostOpenings, hosts: 5 },
-    rewrites: [{ file: 'host/mirrors/gate', find: 'isRecorded(known, found)', replace: 'volume.created' }],
-  },
-  {
-    ...{ name: 'filled-image-unstamped', summary: 'an image that the peer has filled counts as old', ...DRBD },
-    rewrites: [{ find: "{ work: { type: 'stamp', epoch }, ...step }", replace: 'step' }],
-  },
-  {
-    ...{ name: 'deleted-image-mapped', summary: 'a host that was away keeps a deleted image mapped', ...CEPH },
-    budget: 150,
-    rewrites: [{ find: 'actions: closeForgotten(input)', replace: 'actions: []' }],
-  },
-  {
-    ...{ name: 'mirrored-guest-frozen', summary: 'the switch only freezes a guest on a mirror', ...DRBD },
-    rewrites: [{ file: 'model/frozen', find: '({ mirror }) => mirror === undefined', replace: '() => true' }],
-  },
-  {
-    ...{ name: 'mirrored-guest-unfenced', summary: 'a guest on a mirror runs on without a lease', ...CEPH },
-    rewrites: [
-      {
-        file: 'host/vm/want',
-        find: 'fenced: isFenced(spec)',
-        replace: 'fenced: isFenced(spec) && !volumes[0]?.mirror',
-      },
-    ],
-  },
-  {
-    ...{ name: 'takeover-within-lease', summary: 'a mirror is taken from a silent host within its lease', ...DRBD },
-    rewrites: [
-      {
-        find: 'const endsMs = this.endsMs(state, id);\n      if (restarting',
-        replace:
-          "const endsMs = !reachable && state.table('mirror').size > 0 ? 0 : this.endsMs(state, id);\n      if (restarting",
-      },
-    ],
-  },
+  bug('peer-behind-takes-over', 'a peer that is behind takes over', DRBD, {
+    find: ' && mirror.peer.inSync)',
+    replace: ')',
+  }),
+  bug('alone-before-the-log', 'a primary goes on alone before the log knows', DRBD, {
+    find: 'if (known.mirror.granted === ask) return',
+    replace: 'return',
+  }),
+  bug(
+    'late-in-sync-counts',
+    'a late report declares the peer in sync',
+    { ...DRBD, budget: 200 },
+    { find: ' || found.mirror.revision !== command.revision', replace: '' },
+  ),
+  bug('owner-discards', 'the owner offers to lose a split brain', DRBD, {
+    find: "type: 'connect', discards: false",
+    replace: "type: 'connect', discards: true",
+  }),
+  bug('filled-from-behind', 'a lost image is filled from a peer that is behind', DRBD, {
+    find: '!volume.created || inSync',
+    replace: 'true',
+  }),
+  bug('former-primary-frozen', 'a host that was taken over stays frozen', DRBD, {
+    file: 'host/mirrors/drbd-step',
+    find: 'isTakenOver: true',
+    replace: 'isTakenOver: false',
+  }),
+  bug('former-client-writes', 'the former client of Ceph is not shut out', CEPH, {
+    file: 'host/mirrors/rbd-step',
+    find: ', ...former }',
+    replace: ' }',
+  }),
+  bug(
+    'client-not-recorded',
+    'a guest starts before its client of Ceph is recorded',
+    { ...CEPH, make: lostOpenings, hosts: 5 },
+    { file: 'host/mirrors/gate', find: 'isRecorded(known, found)', replace: 'volume.created' },
+  ),
+  bug('filled-image-unstamped', 'an image that the peer has filled counts as old', DRBD, {
+    find: "{ work: { type: 'stamp', epoch }, ...step }",
+    replace: 'step',
+  }),
+  bug(
+    'deleted-image-mapped',
+    'a host that was away keeps a deleted image mapped',
+    { ...CEPH, budget: 150 },
+    { find: 'actions: closeForgotten(input)', replace: 'actions: []' },
+  ),
+  bug('mirrored-guest-frozen', 'the switch only freezes a guest on a mirror', DRBD, {
+    file: 'model/frozen',
+    find: '({ mirror }) => mirror === undefined',
+    replace: '() => true',
+  }),
+  bug('mirrored-guest-unfenced', 'a guest on a mirror runs on without a lease', CEPH, {
+    file: 'host/vm/want',
+    find: 'fenced: isFenced(spec)',
+    replace: 'fenced: isFenced(spec) && !volumes[0]?.mirror',
+  }),
+  bug('takeover-within-lease', 'a mirror is taken from a silent host within its lease', DRBD, {
+    find: 'const endsMs = this.endsMs(state, id);\n      if (restarting',
+    replace:
+      "const endsMs = !reachable && state.table('mirror').size > 0 ? 0 : this.endsMs(state, id);\n      if (restarting",
+  }),
 ];

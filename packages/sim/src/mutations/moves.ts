@@ -1,114 +1,91 @@
 /** Planted bugs of moves and drains. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** Settings in which VMs move most of the time. */
 const MOVES = { workload: 'moves', hosts: 3 } as const;
 
 /** The planted bugs of moves. */
 export const MOVE_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{
-      name: 'moved-before-stopped',
-      summary: 'a VM belongs to its target as soon as that has built it, and not when its host has stopped it',
+  bug(
+    'moved-before-stopped',
+    'a VM belongs to its target as soon as that has built it, and not when its host has stopped it',
+    { budget: 20, ...MOVES, profile: 'default' },
+    {
+      find: '  leave(tx, vm, move);\n  return done();',
+      replace: '  finishMove(tx, tx.state.cluster, vm);\n  return done();',
     },
-    ...{ budget: 20, ...MOVES, profile: 'default' },
-    rewrites: [
-      {
-        find: '  leave(tx, vm, move);\n  return done();',
-        replace: '  finishMove(tx, tx.state.cluster, vm);\n  return done();',
-      },
-    ],
-  },
-  {
-    ...{ name: 'target-room-not-asked', summary: 'a VM is moved to a host whatever room there is on it' },
-    ...{ budget: 20, ...MOVES, profile: 'calm' },
-    rewrites: [
-      {
-        find: 'if (misfit !== undefined) return misfit;',
-        replace: 'if (misfit !== undefined && !target.reachable) return misfit;',
-      },
-    ],
-  },
-  {
-    ...{ name: 'target-room-not-held', summary: 'the room that a move was promised is given to others' },
-    ...{ budget: 20, ...MOVES, profile: 'calm' },
-    rewrites: [
-      {
-        find: '      this.#host(targetId).incoming.add(vm.name);\n      this.#take(targetId, vm);',
-        replace: '      this.#host(targetId).incoming.add(vm.name);',
-      },
-      {
-        find: '      this.#host(targetId).incoming.delete(vm.name);\n      this.#give(targetId, vm);',
-        replace: '      this.#host(targetId).incoming.delete(vm.name);',
-      },
-    ],
-  },
-  {
-    ...{ name: 'drain-forgotten', summary: 'a new leader knows nothing of drains that were asked for before its time' },
-    ...{ budget: 40, ...MOVES, profile: 'hostile' },
-    rewrites: [
-      {
-        find: '...planMoves(state, view),',
-        replace: '...planMoves(state, { ...view, bornMs: view.wallMs - (nowMs - view.leaderSinceMs) }),',
-      },
-      {
-        find: "if (!isDraining(drain) || host.membership === 'leaving') continue;",
-        replace: 'if (!isDraining(drain) || drain.startedAtMs < view.bornMs) continue;',
-      },
-    ],
-  },
-  {
-    ...{ name: 'moved-vm-lost', summary: 'a VM that has left its host is taken for one that nobody wants to run' },
-    ...{ budget: 20, ...MOVES, profile: 'calm' },
-    rewrites: [
-      {
-        find: '{ ...unsettleVolumes(withoutMove(vm)), assignment: null }',
-        replace: '{ ...unsettleVolumes(withoutMove(vm)), power: "stopped", assignment: null }',
-      },
-    ],
-  },
-  {
-    ...{ name: 'drain-beyond-its-limit', summary: 'more VMs leave a host at the same time than were asked for' },
-    ...{ budget: 20, ...MOVES, profile: 'calm' },
-    rewrites: [
-      {
-        find: 'let room = drain.parallel - emptying(state, host.id) - starting;',
-        replace: 'let room = 99;',
-      },
-      {
-        find: 'if (emptying(state, host.id) < drain.parallel) return undefined;',
-        replace: 'if (emptying(state, host.id) < 99) return undefined;',
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'cancel-lets-go',
-      summary: 'a move that is taken back leaves the VM without a host, and another takes it',
+  ),
+  bug(
+    'target-room-not-asked',
+    'a VM is moved to a host whatever room there is on it',
+    { budget: 20, ...MOVES, profile: 'calm' },
+    {
+      find: 'if (misfit !== undefined) return misfit;',
+      replace: 'if (misfit !== undefined && !target.reachable) return misfit;',
     },
-    ...{ budget: 40, ...MOVES, profile: 'hostile', durationMs: 40_000 },
-    rewrites: [
-      {
-        find: "giveUp(tx, vm, 'its move was taken back');",
-        replace: 'tx.put({ ...vm, moving: undefined, assignment: null });',
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'together-beyond-the-limit',
-      summary: 'VMs that leave together do not count those that are on their way',
+  ),
+  bug(
+    'target-room-not-held',
+    'the room that a move was promised is given to others',
+    { budget: 20, ...MOVES, profile: 'calm' },
+    {
+      find: '      this.#host(targetId).incoming.add(vm.name);\n      this.#take(targetId, vm);',
+      replace: '      this.#host(targetId).incoming.add(vm.name);',
     },
-    ...{ budget: 60, ...MOVES, profile: 'calm', durationMs: 60_000 },
-    rewrites: [
-      {
-        find: 'if (isEmptied && before > 0 && before + group.length > most) {',
-        replace: 'if (isEmptied && before > 99) {',
-      },
-      {
-        find: 'if (goal.vms.length > room && room < drain.parallel) continue;',
-        replace: '',
-      },
-    ],
-  },
+    {
+      find: '      this.#host(targetId).incoming.delete(vm.name);\n      this.#give(targetId, vm);',
+      replace: '      this.#host(targetId).incoming.delete(vm.name);',
+    },
+  ),
+  bug(
+    'drain-forgotten',
+    'a new leader knows nothing of drains that were asked for before its time',
+    { budget: 40, ...MOVES, profile: 'hostile' },
+    {
+      find: '...planMoves(state, view),',
+      replace: '...planMoves(state, { ...view, bornMs: view.wallMs - (nowMs - view.leaderSinceMs) }),',
+    },
+    {
+      find: "if (!isDraining(drain) || host.membership === 'leaving') continue;",
+      replace: 'if (!isDraining(drain) || drain.startedAtMs < view.bornMs) continue;',
+    },
+  ),
+  bug(
+    'moved-vm-lost',
+    'a VM that has left its host is taken for one that nobody wants to run',
+    { budget: 20, ...MOVES, profile: 'calm' },
+    {
+      find: '{ ...unsettleVolumes(withoutMove(vm)), assignment: null }',
+      replace: '{ ...unsettleVolumes(withoutMove(vm)), power: "stopped", assignment: null }',
+    },
+  ),
+  bug(
+    'drain-beyond-its-limit',
+    'more VMs leave a host at the same time than were asked for',
+    { budget: 20, ...MOVES, profile: 'calm' },
+    { find: 'let room = drain.parallel - emptying(state, host.id) - starting;', replace: 'let room = 99;' },
+    {
+      find: 'if (emptying(state, host.id) < drain.parallel) return undefined;',
+      replace: 'if (emptying(state, host.id) < 99) return undefined;',
+    },
+  ),
+  bug(
+    'cancel-lets-go',
+    'a move that is taken back leaves the VM without a host, and another takes it',
+    { budget: 40, ...MOVES, profile: 'hostile', durationMs: 40_000 },
+    {
+      find: "giveUp(tx, vm, 'its move was taken back');",
+      replace: 'tx.put({ ...vm, moving: undefined, assignment: null });',
+    },
+  ),
+  bug(
+    'together-beyond-the-limit',
+    'VMs that leave together do not count those that are on their way',
+    { budget: 60, ...MOVES, profile: 'calm', durationMs: 60_000 },
+    {
+      find: 'if (isEmptied && before > 0 && before + group.length > most) {',
+      replace: 'if (isEmptied && before > 99) {',
+    },
+    { find: 'if (goal.vms.length > room && room < drain.parallel) continue;', replace: '' },
+  ),
 ];

@@ -30,6 +30,16 @@ export interface Mutation {
   readonly rewrites?: readonly Rewrite[];
 }
 
+/** A planted bug. `setting` says where to search for it, and how it tampers with a host's ports, if it does. */
+export function bug(
+  name: string,
+  summary: string,
+  setting: Omit<Mutation, 'name' | 'summary' | 'rewrites'>,
+  ...rewrites: readonly Rewrite[]
+): Mutation {
+  return { name, summary, ...setting, ...(rewrites.length > 0 && { rewrites }) };
+}
+
 /** Number of hosts in a search for planted bugs. */
 export const HUNT_HOSTS = 5;
 

@@ -1,5 +1,5 @@
 /** Planted bugs that make n3x the cause of an outage, and those that the remedies could bring. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** One long fault at a time. */
 const SINGLE = { budget: 60, workload: 'failover', profile: 'one-by-one', hosts: 3, durationMs: 120_000 } as const;
@@ -9,99 +9,98 @@ const GRACE = { ...AWAY, workload: 'grace', hosts: 5, budget: 120 } as const;
 
 /** The planted bugs of rule L2. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'switch-kills', summary: "the dead-man's switch kills VMs that it could freeze", ...AWAY },
-    rewrites: [{ find: 'inForce(state, 6) && freezes(vm);', replace: 'false;' }],
-  },
-  {
-    ...{ name: 'thaw-of-what-is-gone', summary: 'a host thaws a VM that another host has got', ...AWAY },
-    rewrites: [
-      {
-        find: '    if (!isExpected) clear(found);',
-        replace: '    if (!isExpected && found.frozen) thaw.push(found.name);\n    if (!isExpected) clear(found);',
-      },
-    ],
-  },
-  {
-    ...{ name: 'return-under-new-epoch', summary: 'a VM that comes back to its host is started again', ...AWAY },
-    workload: 'crowded',
-    rewrites: [{ find: 'formerEpoch(vm, host.id) ?? tx.index;', replace: 'tx.index;' }],
-  },
-  {
-    ...{ name: 'return-not-awaited', summary: 'a host ends a frozen VM that no other host has taken', ...AWAY },
-    workload: 'crowded',
-    rewrites: [{ find: ' || awaitsReturn(state, hostId, found)) return;', replace: ') return;' }],
-  },
-  {
-    ...{ name: 'leader-keeps-hanging-disk', summary: 'a leader whose disk hangs stays in office', ...SINGLE },
-    rewrites: [{ find: 'return isLeader && isDiskSlow &&', replace: 'return false && isDiskSlow &&' }],
-  },
-  {
-    ...{ name: 'lease-for-host-behind', summary: 'a host that cannot use its lease goes on getting one', ...SINGLE },
-    rewrites: [{ find: 'if (this.#control.keepingUp.isBehind(from)) return;', replace: '' }],
-  },
-  {
-    ...{ name: 'heard-is-reachable', summary: 'a host that is heard but falls behind gets its VMs back', ...SINGLE },
-    rewrites: [{ find: "if (behind !== undefined) return behind === 'unknown' ? undefined : behind;", replace: '' }],
-  },
-  {
-    ...{ name: 'broken-switch-keeps-vms', summary: 'a host that cannot arm its switch renews its lease', ...SINGLE },
-    rewrites: [{ find: ' || this.#givesUp(state) ?', replace: ' ?' }],
-  },
-  {
-    ...{ name: 'only-voter-shuts-down', summary: 'the only voter keeps its vote when it shuts down', ...SINGLE },
-    hosts: 2,
-    rewrites: [{ find: 'if (state.host(hostId)?.shutdownIndex !== undefined) return true;', replace: '' }],
-  },
-  {
-    ...{ name: 'shutdown-unannounced', summary: 'a host that shuts down relies on its normal lease', ...SINGLE },
-    rewrites: [{ find: "const isShutdown = cause === 'shutdown' &&", replace: 'const isShutdown = false &&' }],
-  },
-  {
-    ...{
-      name: 'quorum-loss-unprepared',
-      summary: 'a host takes no longer lease when the quorum is about to go',
-      ...SINGLE,
+  bug('switch-kills', "the dead-man's switch kills VMs that it could freeze", AWAY, {
+    find: 'inForce(state, 6) && freezes(vm);',
+    replace: 'false;',
+  }),
+  bug('thaw-of-what-is-gone', 'a host thaws a VM that another host has got', AWAY, {
+    find: '    if (!isExpected) clear(found);',
+    replace: '    if (!isExpected && found.frozen) thaw.push(found.name);\n    if (!isExpected) clear(found);',
+  }),
+  bug(
+    'return-under-new-epoch',
+    'a VM that comes back to its host is started again',
+    { ...AWAY, workload: 'crowded' },
+    { find: 'formerEpoch(vm, host.id) ?? tx.index;', replace: 'tx.index;' },
+  ),
+  bug(
+    'return-not-awaited',
+    'a host ends a frozen VM that no other host has taken',
+    { ...AWAY, workload: 'crowded' },
+    { find: ' || awaitsReturn(state, hostId, found)) return;', replace: ') return;' },
+  ),
+  bug('leader-keeps-hanging-disk', 'a leader whose disk hangs stays in office', SINGLE, {
+    find: 'return isLeader && isDiskSlow &&',
+    replace: 'return false && isDiskSlow &&',
+  }),
+  bug('lease-for-host-behind', 'a host that cannot use its lease goes on getting one', SINGLE, {
+    find: 'if (this.#control.keepingUp.isBehind(from)) return;',
+    replace: '',
+  }),
+  bug('heard-is-reachable', 'a host that is heard but falls behind gets its VMs back', SINGLE, {
+    find: "if (behind !== undefined) return behind === 'unknown' ? undefined : behind;",
+    replace: '',
+  }),
+  bug('broken-switch-keeps-vms', 'a host that cannot arm its switch renews its lease', SINGLE, {
+    find: ' || this.#givesUp(state) ?',
+    replace: ' ?',
+  }),
+  bug(
+    'only-voter-shuts-down',
+    'the only voter keeps its vote when it shuts down',
+    { ...SINGLE, hosts: 2 },
+    { find: 'if (state.host(hostId)?.shutdownIndex !== undefined) return true;', replace: '' },
+  ),
+  bug('shutdown-unannounced', 'a host that shuts down relies on its normal lease', SINGLE, {
+    find: "const isShutdown = cause === 'shutdown' &&",
+    replace: 'const isShutdown = false &&',
+  }),
+  bug(
+    'quorum-loss-unprepared',
+    'a host takes no longer lease when the quorum is about to go',
+    { ...SINGLE, hosts: 2 },
+    { find: "if (losesQuorum(state, voters)) return 'quorum';", replace: '' },
+  ),
+  bug(
+    'replica-used-at-shutdown',
+    'an orderly shutdown costs a VM its last writes',
+    { ...AWAY, workload: 'replicated', profile: 'one-by-one', hosts: 5, durationMs: 90_000 },
+    { find: 'from?.reachable === true || isPlanned;', replace: 'from?.reachable === true;' },
+  ),
+  bug(
+    'data-host-lost-at-shutdown',
+    'a VM loses its place while its host reboots',
+    { ...SINGLE, workload: 'replicated' },
+    { find: 'if (awaitsBoot(vm, host)) continue;', replace: '' },
+  ),
+  bug(
+    'never-alone',
+    'a host without a quorum restarts no VM',
+    { ...SINGLE, budget: 300 },
+    { find: 'const alone = !current && this.#alone.mayAct;', replace: 'const alone = false;' },
+  ),
+  bug(
+    'guests-off-too-early',
+    'a host gives its lease back while its guests shut down',
+    { ...AWAY, profile: 'shutdowns' },
+    {
+      find: 'if (this.#areGuestsOff && look.current) this.#release(look);',
+      replace: 'if (look.current) this.#release(look);',
     },
-    hosts: 2,
-    rewrites: [{ find: "if (losesQuorum(state, voters)) return 'quorum';", replace: '' }],
-  },
-  {
-    ...{ name: 'replica-used-at-shutdown', summary: 'an orderly shutdown costs a VM its last writes', ...AWAY },
-    ...{ workload: 'replicated', profile: 'one-by-one', hosts: 5, durationMs: 90_000 },
-    rewrites: [{ find: 'from?.reachable === true || isPlanned;', replace: 'from?.reachable === true;' }],
-  },
-  {
-    ...{ name: 'data-host-lost-at-shutdown', summary: 'a VM loses its place while its host reboots', ...SINGLE },
-    workload: 'replicated',
-    rewrites: [{ find: 'if (awaitsBoot(vm, host)) continue;', replace: '' }],
-  },
-  {
-    ...{ name: 'never-alone', summary: 'a host without a quorum restarts no VM', ...SINGLE, budget: 300 },
-    rewrites: [{ find: 'const alone = !current && this.#alone.mayAct;', replace: 'const alone = false;' }],
-  },
-  {
-    ...{ name: 'guests-off-too-early', summary: 'a host gives its lease back while its guests shut down', ...AWAY },
-    profile: 'shutdowns',
-    rewrites: [
-      {
-        find: 'if (this.#areGuestsOff && look.current) this.#release(look);',
-        replace: 'if (look.current) this.#release(look);',
-      },
-      { find: 'runsAlone || this.#givesUp(state) ?', replace: "this.#restart.state === 'held' ?" },
-    ],
-  },
-  {
-    ...{ name: 'grace-shortened-at-once', summary: 'a shorter grace counts before the host knows of it', ...GRACE },
-    rewrites: [{ find: 'return isShorter && inForce(state, 6) ?', replace: 'return false ?' }],
-  },
-  {
-    ...{ name: 'grace-skipped-by-evacuation', summary: 'an evacuation takes a VM that runs on in its grace', ...GRACE },
-    rewrites: [{ find: 'inForce(state, 6) ? drain?.isOff === true : drain', replace: 'drain' }],
-  },
-  {
-    ...{ name: 'grace-within-restart-lease', summary: 'a grace counts from the last normal lease', ...GRACE },
-    profile: 'restarting',
-    rewrites: [{ find: 'if (restarting !== undefined) this.#promisedMs.set(id, this.#nowMs);', replace: '' }],
-  },
+    { find: 'runsAlone || this.#givesUp(state) ?', replace: "this.#restart.state === 'held' ?" },
+  ),
+  bug('grace-shortened-at-once', 'a shorter grace counts before the host knows of it', GRACE, {
+    find: 'return isShorter && inForce(state, 6) ?',
+    replace: 'return false ?',
+  }),
+  bug('grace-skipped-by-evacuation', 'an evacuation takes a VM that runs on in its grace', GRACE, {
+    find: 'inForce(state, 6) ? drain?.isOff === true : drain',
+    replace: 'drain',
+  }),
+  bug(
+    'grace-within-restart-lease',
+    'a grace counts from the last normal lease',
+    { ...GRACE, profile: 'restarting' },
+    { find: 'if (restarting !== undefined) this.#promisedMs.set(id, this.#nowMs);', replace: '' },
+  ),
 ];

@@ -1,111 +1,82 @@
 /** Planted bugs of linearizable reads, with heartbeats and with leases. */
 import type { Tampering } from '../world/tampering.ts';
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** The planted bugs of reads. */
 export const READ_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'read-without-a-round', summary: 'a leader answers reads without asking whether it still leads' },
-    ...{ budget: 60, workload: 'reads', profile: 'sleepers' },
-    rewrites: [
-      {
-        find: 'else r.reads.add(read, r.log.committed);',
-        replace: 'else respond(r, read, r.log.committed);',
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'read-before-the-first-commit',
-      summary: 'a new leader answers reads before it has committed an entry of its term',
+  bug(
+    'read-without-a-round',
+    'a leader answers reads without asking whether it still leads',
+    { budget: 60, workload: 'reads', profile: 'sleepers' },
+    { find: 'else r.reads.add(read, r.log.committed);', replace: 'else respond(r, read, r.log.committed);' },
+  ),
+  bug(
+    'read-before-the-first-commit',
+    'a new leader answers reads before it has committed an entry of its term',
+    { budget: 100, workload: 'reads', profile: 'sleepers' },
+    {
+      find: 'if (!committedInTerm(r)) r.reads.postpone(read);',
+      replace: "if (r.role !== 'leader') r.reads.postpone(read);",
     },
-    ...{ budget: 100, workload: 'reads', profile: 'sleepers' },
-    rewrites: [
-      {
-        find: 'if (!committedInTerm(r)) r.reads.postpone(read);',
-        replace: "if (r.role !== 'leader') r.reads.postpone(read);",
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'only-voter-answers-at-once',
-      summary: 'who votes alone answers reads before it has committed an entry of its term',
+  ),
+  bug(
+    'only-voter-answers-at-once',
+    'who votes alone answers reads before it has committed an entry of its term',
+    { budget: 20, workload: 'alone', profile: 'disk' },
+    {
+      find: 'if (!committedInTerm(r)) r.reads.postpone(read);',
+      replace: 'if (!committedInTerm(r) && !r.tracker.isSingleton()) r.reads.postpone(read);',
     },
-    ...{ budget: 20, workload: 'alone', profile: 'disk' },
-    rewrites: [
-      {
-        find: 'if (!committedInTerm(r)) r.reads.postpone(read);',
-        replace: 'if (!committedInTerm(r) && !r.tracker.isSingleton()) r.reads.postpone(read);',
-      },
-    ],
-  },
-  {
-    ...{ name: 'one-answer-confirms-a-read', summary: 'one follower that answers is enough for a read' },
-    ...{ budget: 60, workload: 'reads', profile: 'sleepers' },
-    rewrites: [
-      {
-        find: 'const round = r.tracker.quorumReached((id) => r.reads.ackedBy(id, r.id));',
-        replace:
-          'const round = Math.max(0, ...[...r.tracker.progress.keys()].filter((id) => id !== r.id).map((id) => r.reads.ackedBy(id, r.id)));',
-      },
-    ],
-  },
-  {
-    ...{ name: 'read-before-it-is-applied', summary: 'a read is answered before the host has applied its index' },
-    ...{ budget: 40, workload: 'reads', profile: 'slow-disks' },
-    rewrites: [
-      {
-        find: 'if (group.index > index) rest.push(group);',
-        replace: 'if (group.index < 0) rest.push(group);',
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'lease-without-an-end',
-      summary: 'a leader that once had a lease has it as long as it takes itself for the leader',
+  ),
+  bug(
+    'one-answer-confirms-a-read',
+    'one follower that answers is enough for a read',
+    { budget: 60, workload: 'reads', profile: 'sleepers' },
+    {
+      find: 'const round = r.tracker.quorumReached((id) => r.reads.ackedBy(id, r.id));',
+      replace:
+        'const round = Math.max(0, ...[...r.tracker.progress.keys()].filter((id) => id !== r.id).map((id) => r.reads.ackedBy(id, r.id)));',
     },
-    ...{ budget: 100, workload: 'reads', profile: 'lease-reads' },
-    rewrites: [
-      {
-        find: 'return r.clock - sentAt + 2 <= r.config.electionTick - r.config.leaseMarginTicks;',
-        replace: 'return sentAt >= 0;',
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'lease-counted-in-ticks',
-      summary: 'leases are counted in ticks, which stand still while a process sleeps',
+  ),
+  bug(
+    'read-before-it-is-applied',
+    'a read is answered before the host has applied its index',
+    { budget: 40, workload: 'reads', profile: 'slow-disks' },
+    { find: 'if (group.index > index) rest.push(group);', replace: 'if (group.index < 0) rest.push(group);' },
+  ),
+  bug(
+    'lease-without-an-end',
+    'a leader that once had a lease has it as long as it takes itself for the leader',
+    { budget: 100, workload: 'reads', profile: 'lease-reads' },
+    {
+      find: 'return r.clock - sentAt + 2 <= r.config.electionTick - r.config.leaseMarginTicks;',
+      replace: 'return sentAt >= 0;',
     },
-    ...{ budget: 100, workload: 'reads', profile: 'lease-reads' },
-    rewrites: [
-      {
-        find: "if (this.#options.reads === 'lease') this.#node.setClock(nowMs / this.#options.tickMs);",
-        replace: 'void nowMs;',
-      },
-    ],
-  },
-  {
-    ...{ name: 'lease-by-one-answer', summary: 'one follower that answers is enough for a lease' },
-    ...{ budget: 100, workload: 'reads', profile: 'lease-reads' },
-    rewrites: [
-      {
-        find: 'const sentAt = r.tracker.quorumReached((id) => (id === r.id ? r.clock : (r.leaseAcks.get(id) ?? -Infinity)));',
-        replace: 'const sentAt = Math.max(...r.leaseAcks.values());',
-      },
-    ],
-  },
-  {
-    ...{
-      name: 'lease-kept-in-a-transfer',
-      summary: 'a leader reads by its lease after it has told another host to campaign',
+  ),
+  bug(
+    'lease-counted-in-ticks',
+    'leases are counted in ticks, which stand still while a process sleeps',
+    { budget: 100, workload: 'reads', profile: 'lease-reads' },
+    {
+      find: "if (this.#options.reads === 'lease') this.#node.setClock(nowMs / this.#options.tickMs);",
+      replace: 'void nowMs;',
     },
-    ...{ budget: 100, workload: 'reads', profile: 'lease-reads', hosts: 3, durationMs: 30_000 },
-    make: handOverNowAndThen,
-    rewrites: [{ find: 'r.leaseForfeited = true;', replace: '' }],
-  },
+  ),
+  bug(
+    'lease-by-one-answer',
+    'one follower that answers is enough for a lease',
+    { budget: 100, workload: 'reads', profile: 'lease-reads' },
+    {
+      find: 'const sentAt = r.tracker.quorumReached((id) => (id === r.id ? r.clock : (r.leaseAcks.get(id) ?? -Infinity)));',
+      replace: 'const sentAt = Math.max(...r.leaseAcks.values());',
+    },
+  ),
+  bug(
+    'lease-kept-in-a-transfer',
+    'a leader reads by its lease after it has told another host to campaign',
+    { budget: 100, workload: 'reads', profile: 'lease-reads', hosts: 3, durationMs: 30_000, make: handOverNowAndThen },
+    { find: 'r.leaseForfeited = true;', replace: '' },
+  ),
 ];
 
 /** Ticks of a leader between two orders to hand over leadership. */

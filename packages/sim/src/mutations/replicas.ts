@@ -1,123 +1,113 @@
 /** Planted bugs of replicas and of failover with data. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** Settings in which VMs with replicas lose their hosts. */
 const REPLICAS = { workload: 'replicas', profile: 'calm', hosts: 5, durationMs: 30_000 } as const;
 
 /** The planted bugs of replicas. */
 export const REPLICA_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'oldest-replica-used', summary: 'the oldest replica in the log counts as the newest' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [{ find: 'of replicaRounds(state, vm)) {', replace: 'of replicaRounds(state, vm).reverse()) {' }],
-  },
-  {
-    ...{
-      name: 'restored-from-first-volume',
-      summary: 'all volumes of a VM are restored from the first one in the snapshot',
+  bug(
+    'oldest-replica-used',
+    'the oldest replica in the log counts as the newest',
+    { budget: 40, ...REPLICAS },
+    { find: 'of replicaRounds(state, vm)) {', replace: 'of replicaRounds(state, vm).reverse()) {' },
+  ),
+  bug(
+    'restored-from-first-volume',
+    'all volumes of a VM are restored from the first one in the snapshot',
+    { budget: 40, ...REPLICAS },
+    {
+      find: 'snapshot: snapshot.id, uid: part.uid },\n    };',
+      replace: 'snapshot: snapshot.id, uid: snapshot.parts[0].uid },\n    };',
     },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: 'snapshot: snapshot.id, uid: part.uid },\n    };',
-        replace: 'snapshot: snapshot.id, uid: snapshot.parts[0].uid },\n    };',
-      },
-    ],
-  },
-  {
-    ...{ name: 'newer-data-deleted', summary: 'the old host deletes its volumes after a failover' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: '    if (origin === undefined) {\n      const why',
-        replace: "    if (origin === undefined && by.by === 'restore') {\n      const why",
-      },
-    ],
-  },
-  {
-    ...{ name: 'last-replica-expires', summary: 'a replica is deleted as soon as the next one is requested' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: 'return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];',
-        replace: 'return [rounds[0]];',
-      },
-    ],
-  },
-  {
-    ...{ name: 'replica-of-one-volume', summary: 'a replica has only the first volume of its VM' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: 'unchanged() : requestSnapshot(tx, { vm, purpose });',
-        replace: 'unchanged() : requestSnapshot(tx, { vm, volumes: [volume], purpose });',
-      },
-    ],
-  },
-  {
-    ...{ name: 'never-fails-over-by-itself', summary: 'the leader leaves every failover with data to a user' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [{ find: 'const failover = ownFailover(state, vm, wallMs);', replace: 'const failover = undefined;' }],
-  },
-  {
-    ...{ name: 'no-limit-means-any-loss', summary: 'a VM without a limit of loss fails over automatically' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      { find: 'loss > (vm.spec.maxLossSeconds ?? 0) * 1000', replace: 'loss > (vm.spec.maxLossSeconds ?? 1e9) * 1000' },
-      { find: '!isFenced(spec) || spec.maxLossSeconds === undefined)', replace: '!isFenced(spec))' },
-    ],
-  },
-  {
-    ...{ name: 'any-named-replica-used', summary: 'a failover uses the replica that it names, even an older one' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: 'const { snapshot } = replica;\n  if (snapshot.id !== command.snapshot) {',
-        replace: `const named = snapshotsOf(tx.state, vmVolumes(vm)[0], 'replica').find(({ id }) => id === command.snapshot);
+  ),
+  bug(
+    'newer-data-deleted',
+    'the old host deletes its volumes after a failover',
+    { budget: 40, ...REPLICAS },
+    {
+      find: '    if (origin === undefined) {\n      const why',
+      replace: "    if (origin === undefined && by.by === 'restore') {\n      const why",
+    },
+  ),
+  bug(
+    'last-replica-expires',
+    'a replica is deleted as soon as the next one is requested',
+    { budget: 40, ...REPLICAS },
+    {
+      find: 'return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];',
+      replace: 'return [rounds[0]];',
+    },
+  ),
+  bug(
+    'replica-of-one-volume',
+    'a replica has only the first volume of its VM',
+    { budget: 40, ...REPLICAS },
+    {
+      find: 'unchanged() : requestSnapshot(tx, { vm, purpose });',
+      replace: 'unchanged() : requestSnapshot(tx, { vm, volumes: [volume], purpose });',
+    },
+  ),
+  bug(
+    'never-fails-over-by-itself',
+    'the leader leaves every failover with data to a user',
+    { budget: 40, ...REPLICAS },
+    { find: 'const failover = ownFailover(state, vm, wallMs);', replace: 'const failover = undefined;' },
+  ),
+  bug(
+    'no-limit-means-any-loss',
+    'a VM without a limit of loss fails over automatically',
+    { budget: 40, ...REPLICAS },
+    { find: 'loss > (vm.spec.maxLossSeconds ?? 0) * 1000', replace: 'loss > (vm.spec.maxLossSeconds ?? 1e9) * 1000' },
+    { find: '!isFenced(spec) || spec.maxLossSeconds === undefined)', replace: '!isFenced(spec))' },
+  ),
+  bug(
+    'any-named-replica-used',
+    'a failover uses the replica that it names, even an older one',
+    { budget: 40, ...REPLICAS },
+    {
+      find: 'const { snapshot } = replica;\n  if (snapshot.id !== command.snapshot) {',
+      replace: `const named = snapshotsOf(tx.state, vmVolumes(vm)[0], 'replica').find(({ id }) => id === command.snapshot);
   const isReplica = named?.holders.some(({ hostId, missing }) => hostId !== dataHostId(vm) && missing !== true);
   const snapshot = isReplica && named.parts.length === vmVolumes(vm).length ? named : replica.snapshot;
   if (snapshot.id !== command.snapshot) {`,
-      },
-    ],
-  },
-  {
-    ...{ name: 'max-loss-ignored', summary: 'a VM fails over automatically, however old its replica is' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: 'const choice = chooseFailover(state, vm, wallMs);',
-        replace: 'const choice = chooseFailover(state, vm, wallMs, { acceptLoss: true });',
-        file: 'control/snapshots',
-      },
-      {
-        find: 'snapshot: choice.replica.snapshot.id }',
-        replace: 'snapshot: choice.replica.snapshot.id, acceptLoss: true }',
-      },
-    ],
-  },
-  {
-    ...{ name: 'failover-within-lease', summary: 'a VM fails over with its data as soon as its host is unreachable' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: 'if (isFenced(vm.spec)) return `it may still',
-        replace: 'if (isFenced(vm.spec)) return;\n  if (!host) return `it may still',
-      },
-      {
-        find: "if (assignment !== null || power !== 'running' ||",
-        replace: "if (power !== 'running' ||",
-        file: 'control/snapshots',
-      },
-    ],
-  },
-  {
-    ...{ name: 'max-loss-not-applied', summary: 'only the leader looks at the limit of loss, and the log does not' },
-    ...{ budget: 40, ...REPLICAS },
-    rewrites: [
-      {
-        find: 'tx.atMs, { acceptLoss, host: asked }',
-        replace: 'tx.atMs, { acceptLoss: acceptLoss || vm.spec.maxLossSeconds !== undefined, host: asked }',
-      },
-    ],
-  },
+    },
+  ),
+  bug(
+    'max-loss-ignored',
+    'a VM fails over automatically, however old its replica is',
+    { budget: 40, ...REPLICAS },
+    {
+      find: 'const choice = chooseFailover(state, vm, wallMs);',
+      replace: 'const choice = chooseFailover(state, vm, wallMs, { acceptLoss: true });',
+      file: 'control/snapshots',
+    },
+    {
+      find: 'snapshot: choice.replica.snapshot.id }',
+      replace: 'snapshot: choice.replica.snapshot.id, acceptLoss: true }',
+    },
+  ),
+  bug(
+    'failover-within-lease',
+    'a VM fails over with its data as soon as its host is unreachable',
+    { budget: 40, ...REPLICAS },
+    {
+      find: 'if (isFenced(vm.spec)) return `it may still',
+      replace: 'if (isFenced(vm.spec)) return;\n  if (!host) return `it may still',
+    },
+    {
+      find: "if (assignment !== null || power !== 'running' ||",
+      replace: "if (power !== 'running' ||",
+      file: 'control/snapshots',
+    },
+  ),
+  bug(
+    'max-loss-not-applied',
+    'only the leader looks at the limit of loss, and the log does not',
+    { budget: 40, ...REPLICAS },
+    {
+      find: 'tx.atMs, { acceptLoss, host: asked }',
+      replace: 'tx.atMs, { acceptLoss: acceptLoss || vm.spec.maxLossSeconds !== undefined, host: asked }',
+    },
+  ),
 ];

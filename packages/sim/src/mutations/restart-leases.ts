@@ -1,5 +1,5 @@
 /** Planted bugs of the longer lease for an orderly restart of n3xd. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 import type { Rewrite } from './rewrite.ts';
 
 /** Settings with orderly stops of daemons, shorter and longer than that lease. */
@@ -20,47 +20,34 @@ const AS_BY_DEFAULT: Rewrite = {
 
 /** The planted bugs of restart leases. */
 export const RESTART_LEASE_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'restart-lease-not-waited-for', summary: 'VMs of a host that restarts fail over at once', ...COMMON },
-    budget: 40,
-    rewrites: [
-      {
-        find: '|| this.#nowMs < endsMs || restarting !== undefined) continue;',
-        replace: '|| this.#nowMs < endsMs) continue;',
-      },
-      { find: 'if (host?.restarting !== undefined) {', replace: 'if (term < 0) {' },
-    ],
-  },
-  {
-    ...{ name: 'restart-lease-counted-short', summary: 'a leader counts a restart like other leases', ...COMMON },
-    budget: 40,
-    rewrites: [
-      {
-        find: 'this.#nowMs < sinceMs + waitMs',
-        replace: 'this.#nowMs < sinceMs + 3_000',
-      },
-    ],
-  },
-  {
-    ...{ name: 'restart-over-before-armed', summary: 'a daemon that is back says so before its switch is armed anew' },
-    ...{ ...COMMON, budget: 150 },
-    rewrites: [
-      SLOW_TO_RENEW,
-      AS_BY_DEFAULT,
-      {
-        find: 'if (lease.isFormer || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;',
-        replace: '',
-      },
-    ],
-  },
-  {
-    ...{ name: 'restart-lease-not-armed', summary: 'a daemon goes without arming its switch for the longer lease' },
-    ...{ ...COMMON, budget: 40 },
-    rewrites: [
-      {
-        find: 'lease.promised(restarting.index, request.deadlineMs);',
-        replace: "this.#state = 'held';",
-      },
-    ],
-  },
+  bug(
+    'restart-lease-not-waited-for',
+    'VMs of a host that restarts fail over at once',
+    { ...COMMON, budget: 40 },
+    {
+      find: '|| this.#nowMs < endsMs || restarting !== undefined) continue;',
+      replace: '|| this.#nowMs < endsMs) continue;',
+    },
+    { find: 'if (host?.restarting !== undefined) {', replace: 'if (term < 0) {' },
+  ),
+  bug(
+    'restart-lease-counted-short',
+    'a leader counts a restart like other leases',
+    { ...COMMON, budget: 40 },
+    { find: 'this.#nowMs < sinceMs + waitMs', replace: 'this.#nowMs < sinceMs + 3_000' },
+  ),
+  bug(
+    'restart-over-before-armed',
+    'a daemon that is back says so before its switch is armed anew',
+    { ...COMMON, budget: 150 },
+    SLOW_TO_RENEW,
+    AS_BY_DEFAULT,
+    { find: 'if (lease.isFormer || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;', replace: '' },
+  ),
+  bug(
+    'restart-lease-not-armed',
+    'a daemon goes without arming its switch for the longer lease',
+    { ...COMMON, budget: 40 },
+    { find: 'lease.promised(restarting.index, request.deadlineMs);', replace: "this.#state = 'held';" },
+  ),
 ];

@@ -1,95 +1,62 @@
 /** Planted bugs of secrets. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 40, workload: 'secrets', profile: 'leases', hosts: 3 } as const;
 
 /** The planted bugs. */
 export const SECRET_MUTATIONS: readonly Mutation[] = [
-  {
-    ...WHERE,
-    name: 'secret-for-every-agent',
-    summary: 'the secret of a VM is wrapped for all agents',
-    rewrites: [
-      { find: '[...ofVms].map((id) => state.host(id ?? 0))', replace: '(ofVms.size > 0 ? state.hosts() : [])' },
-    ],
-  },
-  {
-    ...WHERE,
-    name: 'secret-for-no-agent',
-    summary: 'an agent gets no wrap for its VM',
-    rewrites: [{ find: '[...ofVms].map((id) => state.host(id ?? 0))', replace: '[]' }],
-  },
-  {
-    ...WHERE,
-    name: 'wrap-outlives-vm',
-    summary: 'an agent keeps a wrap after its VM has gone',
-    rewrites: [{ find: 'next.wraps.filter(({ hostId }) => kept.has(hostId))', replace: 'next.wraps' }],
-  },
-  {
-    ...WHERE,
-    name: 'starts-before-its-secret',
-    summary: 'a VM starts before its host can read its secret',
-    rewrites: [{ find: '??\n    secretHold(state, vm, hostId)', replace: '' }],
-  },
-  {
-    ...WHERE,
-    name: 'old-key-dropped-early',
-    summary: 'a host drops its old key before its wraps are replaced',
-    rewrites: [{ find: 'neededKeys(state, host.id, keys)', replace: 'keys.slice(0, 1)' }],
-  },
-  {
-    ...WHERE,
-    name: 'old-key-kept',
-    summary: 'a host never drops a replaced key',
-    rewrites: [{ find: 'neededKeys(state, host.id, keys)', replace: 'keys' }],
-  },
-  {
-    ...WHERE,
-    name: 'new-key-not-announced',
-    summary: 'the cluster hears only of the first key of a host',
-    rewrites: [{ find: '!isAnnounced(host, found.keys)', replace: 'host.sealKeys === undefined' }],
-  },
-  {
-    ...WHERE,
-    name: 'secret-file-on-every-reader',
-    summary: 'a host writes a file of each secret that it can read',
-    rewrites: [{ find: '(secret) => isForHost(secret, host.name)', replace: '() => true' }],
-  },
-  {
-    ...WHERE,
-    name: 'secret-file-not-renewed',
-    summary: 'a file keeps its first value',
-    rewrites: [{ find: 'files.get(name) !== valueIndex', replace: '!files.has(name)' }],
-  },
-  {
-    ...WHERE,
-    name: 'secret-file-not-removed',
-    summary: 'a file stays after its delivery has ended',
-    rewrites: [{ find: '!names.has(name) && mayChange(name)', replace: 'false' }],
-  },
-  {
-    ...WHERE,
-    name: 'disk-of-starting-vm-swept',
-    summary: 'a VM loses its disk with secrets before it runs',
-    rewrites: [
-      {
-        find: "!== host.id || vm.power !== 'running' || isHalted(vm)",
-        replace: "!== host.id || vm.status.phase !== 'running'",
-      },
-    ],
-  },
-  {
-    ...WHERE,
-    profile: 'crashing',
-    hosts: 2,
-    name: 'only-leader-wraps',
-    summary: 'followers make no wraps, even for a leader that cannot read',
-    rewrites: [{ find: 'isLeader === true || isLate', replace: 'isLeader === true' }],
-  },
-  {
-    ...WHERE,
-    name: 'secret-action-tried-once',
-    summary: 'a failed change of keys or removal of values is not repeated',
-    rewrites: [{ find: "'', nowMs, { failure })", replace: "'', nowMs, { failure, retriable: false })" }],
-  },
+  bug('secret-for-every-agent', 'the secret of a VM is wrapped for all agents', WHERE, {
+    find: '[...ofVms].map((id) => state.host(id ?? 0))',
+    replace: '(ofVms.size > 0 ? state.hosts() : [])',
+  }),
+  bug('secret-for-no-agent', 'an agent gets no wrap for its VM', WHERE, {
+    find: '[...ofVms].map((id) => state.host(id ?? 0))',
+    replace: '[]',
+  }),
+  bug('wrap-outlives-vm', 'an agent keeps a wrap after its VM has gone', WHERE, {
+    find: 'next.wraps.filter(({ hostId }) => kept.has(hostId))',
+    replace: 'next.wraps',
+  }),
+  bug('starts-before-its-secret', 'a VM starts before its host can read its secret', WHERE, {
+    find: '??\n    secretHold(state, vm, hostId)',
+    replace: '',
+  }),
+  bug('old-key-dropped-early', 'a host drops its old key before its wraps are replaced', WHERE, {
+    find: 'neededKeys(state, host.id, keys)',
+    replace: 'keys.slice(0, 1)',
+  }),
+  bug('old-key-kept', 'a host never drops a replaced key', WHERE, {
+    find: 'neededKeys(state, host.id, keys)',
+    replace: 'keys',
+  }),
+  bug('new-key-not-announced', 'the cluster hears only of the first key of a host', WHERE, {
+    find: '!isAnnounced(host, found.keys)',
+    replace: 'host.sealKeys === undefined',
+  }),
+  bug('secret-file-on-every-reader', 'a host writes a file of each secret that it can read', WHERE, {
+    find: '(secret) => isForHost(secret, host.name)',
+    replace: '() => true',
+  }),
+  bug('secret-file-not-renewed', 'a file keeps its first value', WHERE, {
+    find: 'files.get(name) !== valueIndex',
+    replace: '!files.has(name)',
+  }),
+  bug('secret-file-not-removed', 'a file stays after its delivery has ended', WHERE, {
+    find: '!names.has(name) && mayChange(name)',
+    replace: 'false',
+  }),
+  bug('disk-of-starting-vm-swept', 'a VM loses its disk with secrets before it runs', WHERE, {
+    find: "!== host.id || vm.power !== 'running' || isHalted(vm)",
+    replace: "!== host.id || vm.status.phase !== 'running'",
+  }),
+  bug(
+    'only-leader-wraps',
+    'followers make no wraps, even for a leader that cannot read',
+    { ...WHERE, profile: 'crashing', hosts: 2 },
+    { find: 'isLeader === true || isLate', replace: 'isLeader === true' },
+  ),
+  bug('secret-action-tried-once', 'a failed change of keys or removal of values is not repeated', WHERE, {
+    find: "'', nowMs, { failure })",
+    replace: "'', nowMs, { failure, retriable: false })",
+  }),
 ];

@@ -1,27 +1,25 @@
 /** Planted bugs of volumes: VMs started without their data, recreated volumes, and wrong assumptions about them. */
-import type { Mutation } from './mutation.ts';
+import { bug, type Mutation } from './mutation.ts';
 
 /** The planted bugs of volumes. */
 export const VOLUME_MUTATIONS: readonly Mutation[] = [
-  {
-    ...{ name: 'missing-volume-not-missed', summary: 'a VM is started although its volume is not on its host' },
-    ...{ budget: 40, workload: 'volumes' },
-    rewrites: [
-      {
-        file: 'host/volumes/gate',
-        find: 'if (found === undefined) {',
-        replace: 'if (found === undefined) return undefined;\n  if (found === undefined) {',
-      },
-    ],
-  },
-  {
-    ...{ name: 'goes-where-its-data-is-not', summary: 'a VM with data is placed on another host, with new volumes' },
-    ...{ budget: 120, workload: 'volumes', profile: 'leases', durationMs: 45_000 },
-    rewrites: [
-      {
-        find: 'if (isElsewhere(volume, host.id) && !comes) add',
-        replace: 'if (isElsewhere(volume, -1) && host.id < 0) add',
-      },
-    ],
-  },
+  bug(
+    'missing-volume-not-missed',
+    'a VM is started although its volume is not on its host',
+    { budget: 40, workload: 'volumes' },
+    {
+      file: 'host/volumes/gate',
+      find: 'if (found === undefined) {',
+      replace: 'if (found === undefined) return undefined;\n  if (found === undefined) {',
+    },
+  ),
+  bug(
+    'goes-where-its-data-is-not',
+    'a VM with data is placed on another host, with new volumes',
+    { budget: 120, workload: 'volumes', profile: 'leases', durationMs: 45_000 },
+    {
+      find: 'if (isElsewhere(volume, host.id) && !comes) add',
+      replace: 'if (isElsewhere(volume, -1) && host.id < 0) add',
+    },
+  ),
 ];

@@ -10,7 +10,8 @@ const SEEDS = [1, 2, 3];
 
 /** The leader's clock gets another rate; then it is cut off from the others, who elect another leader. */
 function cutOffAt(seed: number, ppm: number): RunResult {
-  const [profile, workload] = [PROFILES['lease-reads'], WORKLOADS['reads']];
+  const profile = PROFILES['lease-reads'];
+  const workload = WORKLOADS['reads'];
   if (profile === undefined || workload === undefined) throw new Error('there is no such profile or workload');
   const faults = parseSchedule(`
     at 2s drift leader ${ppm}ppm

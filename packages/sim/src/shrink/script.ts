@@ -12,7 +12,10 @@ export function scriptOf({ history, workAtMs }: Pick<RunResult, 'history' | 'wor
       .sort((a, b) => a.invokedAt - b.invokedAt)
       .map(({ invokedAtMs, client, requestId, operation }) => ({
         // Removes the rounding error of the subtraction, which is below a millionth of a ms.
-        ...{ atMs: Number((invokedAtMs - workAtMs).toFixed(9)), client, requestId, operation },
+        atMs: Number((invokedAtMs - workAtMs).toFixed(9)),
+        client,
+        requestId,
+        operation,
       }))
   );
 }

@@ -58,7 +58,8 @@ export function shrink(request: FixedRequest, { maxRuns, limitMs, onStep }: Shri
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const before = JSON.stringify(current.request);
     for (const reduction of REDUCTIONS) {
-      const [size, runs] = [reduction.size(current.request), current.runs];
+      const size = reduction.size(current.request);
+      const runs = current.runs;
       if (size === 0) continue;
       reduction.reduce(current);
       const after = reduction.size(current.request);

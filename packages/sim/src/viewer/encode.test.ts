@@ -4,15 +4,16 @@ import { encodeRun } from './encode.ts';
 import { COLUMNS, decodeRun, type RecordedRun, type Tables } from './page/recording.ts';
 
 const RECORDING: RecordedRun['recording'] = {
-  ...{
-    title: 'a title with ünïcode',
-    command: 'x',
-    facts: [['a', 'b']],
-    hosts: ['n1'],
-    types: ['MsgApp'],
-    texts: ['t'],
-  },
-  ...{ endUs: 5, workUs: [1, 2], sliceUs: 50_000, messages: { all: 7, kept: 3 } },
+  title: 'a title with ünïcode',
+  command: 'x',
+  facts: [['a', 'b']],
+  hosts: ['n1'],
+  types: ['MsgApp'],
+  texts: ['t'],
+  endUs: 5,
+  workUs: [1, 2],
+  sliceUs: 50_000,
+  messages: { all: 7, kept: 3 },
 };
 
 function columnsOf(names: readonly string[], value: (name: string, row: number) => number, rows: number) {

@@ -12,7 +12,11 @@ import { pageScript } from './page-script.ts';
 import { RunRecorder } from './recorder.ts';
 
 const REQUEST = fixRequest({
-  ...{ seed: 3, hosts: 5, durationMs: 15_000, profile: 'hostile', workload: 'writes' },
+  seed: 3,
+  hosts: 5,
+  durationMs: 15_000,
+  profile: 'hostile',
+  workload: 'writes',
   planted: 'tail-lost-at-restart',
 });
 

@@ -49,7 +49,10 @@ function spaced(name: string): string {
 function verdictOf({ rule, message, atMs, happenedMs, meaning, votes, leaders, faults, chart }: Story): Verdict {
   const section = (title: string, lines: readonly string[], isChart = false) => ({ title, lines, isChart });
   return {
-    ...{ rule, message, atUs: Math.round(atMs * 1_000), happenedUs: Math.round(happenedMs * 1_000) },
+    rule,
+    message,
+    atUs: Math.round(atMs * 1_000),
+    happenedUs: Math.round(happenedMs * 1_000),
     sections: [
       section('What should hold', [meaning.promise]),
       section('What this means', [meaning.broken]),

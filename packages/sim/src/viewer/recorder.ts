@@ -130,7 +130,9 @@ export class RunRecorder {
     const operations = this.#operations.rows();
     for (const row of operations) if (row.outcome === OPEN) row.until = end;
     const faults = this.#faults.spans.map(({ fromMs, untilMs, text, hosts }) => ({
-      ...{ from: us(fromMs), until: us(Math.min(endMs, untilMs ?? endMs)), text: this.#texts.of(text) },
+      from: us(fromMs),
+      until: us(Math.min(endMs, untilMs ?? endMs)),
+      text: this.#texts.of(text),
       hosts: hosts.reduce((bits, name) => bits + 2 ** Math.min(this.#hosts.of(name), 50), 0),
     }));
     const vms = [...this.#vms].sort((a, b) => a.from - b.from);
@@ -146,8 +148,12 @@ export class RunRecorder {
       vms: columns(vms, 'from until host name'),
     };
     return {
-      ...{ tables, hosts: this.#hosts.all(), types: this.#types.all(), texts: this.#texts.all() },
-      ...{ sliceUs: this.#density.sliceUs, messages: { all: this.#messages.all, kept: messages.length } },
+      tables,
+      hosts: this.#hosts.all(),
+      types: this.#types.all(),
+      texts: this.#texts.all(),
+      sliceUs: this.#density.sliceUs,
+      messages: { all: this.#messages.all, kept: messages.length },
     };
   }
 

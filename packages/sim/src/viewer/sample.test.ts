@@ -64,8 +64,14 @@ t.test('faults end when they say, when they are taken back, or when the host is 
   faults.started(9_000, 'n2');
   const until = Object.fromEntries(faults.spans.map(({ text, untilMs }) => [text, untilMs]));
   t.same(until, {
-    ...{ 'stall n1 for 2s': 3_000, 'partition n1 | n2 n3': 6_000, 'cut n1 > n2': 5_000, 'crash leader (n2)': 9_000 },
-    ...{ 'mend n1 > n2': 5_000, heal: 6_000, 'cut n2 > n3': undefined, 'power n3 for 500ms': 8_500 },
+    'stall n1 for 2s': 3_000,
+    'partition n1 | n2 n3': 6_000,
+    'cut n1 > n2': 5_000,
+    'crash leader (n2)': 9_000,
+    'mend n1 > n2': 5_000,
+    heal: 6_000,
+    'cut n2 > n3': undefined,
+    'power n3 for 500ms': 8_500,
   });
   t.same(faults.spans[3]?.hosts, ['n2']);
 });

@@ -60,7 +60,8 @@ t.test('a VM with a fresh replica fails over with its data, as the quick forecas
   const spec = { ...DATA, failover: 'restart', maxLossSeconds: 30 } as const;
   const create = { type: 'vmCreate', name: 'db', uid: 'db', spec, power: 'running' } as const;
   const replicated = grownCluster(new SeededRandom(1), 3, 3, [create], 'instant');
-  const [state, wallMs] = [stateOf(replicated), replicated.leader?.clock.wallMs ?? 0];
+  const state = stateOf(replicated);
+  const wallMs = replicated.leader?.clock.wallMs ?? 0;
   const host = state.host(state.vm('db')?.assignment?.hostId ?? 0);
   assert(host !== undefined, 'the VM has a host');
   const holder = state.host(state.vm('db')?.replication?.hostIds[0] ?? 0)?.name;

@@ -45,7 +45,8 @@ function unknownSteps(
   { name, outcome }: RunFate,
   runner: VmAnswer['runner'],
 ): VmAnswer['unknown'] {
-  const [vm, pace] = [state.vm(name), paces.get(name)];
+  const vm = state.vm(name);
+  const pace = paces.get(name);
   // Such a guest was only frozen.
   if (question.type === 'shaped' && outcome === 'restarts') return [];
   const isLoss = question.type === 'dies' || question.type === 'shaped';
@@ -64,7 +65,8 @@ function unknownSteps(
  */
 function runnerOf({ state }: Original, fates: readonly RunFate[]): VmAnswer['runner'] {
   const ways = fates.flatMap(({ name, to, runner }) => {
-    const [vm, host] = [state.vm(name), state.hostByName(to ?? '')];
+    const vm = state.vm(name);
+    const host = state.hostByName(to ?? '');
     return runner === undefined || vm === undefined || host === undefined ? [] : [runnerAfterLoss(state, vm, host)];
   });
   return (['builds', 'copies', 'ready'] as const).find((way) => ways.includes(way));
@@ -198,7 +200,10 @@ export function answer(
       runs === results.length ? text : `${text}, in ${runs} of ${results.length} runs`,
     ),
     assumed: assumptions(original, question, shapes),
-    ...{ method: 'simulator', runs: results.length + violations.length, violations },
-    ...{ index: original.state.index, atMs: original.atMs },
+    method: 'simulator',
+    runs: results.length + violations.length,
+    violations,
+    index: original.state.index,
+    atMs: original.atMs,
   };
 }

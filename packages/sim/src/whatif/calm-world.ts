@@ -13,7 +13,10 @@ type Options = Pick<
 export function calmWorld(options: Options): World {
   return new World({
     ...options,
-    ...{ links: LINK_PROFILES.default, latency: SSD, loop: DEFAULT_LOOP_OPTIONS, codec: 'reference' },
+    links: LINK_PROFILES.default,
+    latency: SSD,
+    loop: DEFAULT_LOOP_OPTIONS,
+    codec: 'reference',
     onNetworkEvent: () => undefined,
     onViolation: (violation) => {
       throw violation;

@@ -128,7 +128,8 @@ export class Run {
 
   /** Gives a host a link profile of the cluster. Throws `N3X_NOT_FOUND` for an unknown host or profile. */
   shape({ host, profile }: Shaped): void {
-    const [id, links] = [this.#state.hostByName(host)?.id, figuresOf(this.#state.cluster, profile)];
+    const id = this.#state.hostByName(host)?.id;
+    const links = figuresOf(this.#state.cluster, profile);
     if (id === undefined) throw new N3xError('N3X_NOT_FOUND', `host ${host} does not exist`);
     if (links === undefined && profile !== 'default') throw new N3xError('N3X_INVALID', unknownProfileText(profile));
     this.world.network.shape(id, links);
@@ -227,9 +228,15 @@ export class Run {
     this.#check();
     if (this.world.hosts.some(({ isUp, isRetired }) => !isUp && !isRetired)) this.#rebootedMs = this.nowMs;
     const led = this.world.leader?.loop?.state;
-    if (led !== undefined) [this.#state, this.#ledMs] = [led, this.nowMs];
+    if (led !== undefined) {
+      this.#state = led;
+      this.#ledMs = this.nowMs;
+    }
     const { version } = this.#state.table('vm');
-    if (version !== this.#version) [this.#version, this.#changedMs] = [version, this.nowMs];
+    if (version !== this.#version) {
+      this.#version = version;
+      this.#changedMs = this.nowMs;
+    }
     for (const [name, followed] of this.#followed) {
       const vm = this.#state.vm(name);
       if (followed.downSinceMs === undefined || vm === undefined || !this.#isReady(vm)) continue;

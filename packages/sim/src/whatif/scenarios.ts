@@ -117,12 +117,16 @@ function rollout(run: Run, question: Asked<'rollout'>): Ending {
   run.send(rolloutCommand(run.state, { ...request, flake, plan: false }));
   const parts = () => [...run.state.table('rollouthost').all()];
   const now = () => [...run.state.table('rollout').all()][0];
-  let [steps, steppedMs] = ['', startMs];
+  let steps = '';
+  let steppedMs = startMs;
   const isOver = (): boolean => {
     const next = parts()
       .map(({ step }) => step)
       .join();
-    if (next !== steps) [steps, steppedMs] = [next, run.nowMs];
+    if (next !== steps) {
+      steps = next;
+      steppedMs = run.nowMs;
+    }
     // It is stuck when every timer that could move it has run out.
     const replaceSeconds = run.state.cluster?.settings.replaceAfterSeconds ?? 0;
     const silentSeconds = request.timeoutSeconds + (SILENT_MS + RETURN_MS.reboot) / 1000;

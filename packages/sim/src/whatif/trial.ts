@@ -72,7 +72,8 @@ function watchDeath(world: World, victim: string): Map<string, Seen> {
     pass(world, 100);
     const now = readyVms(world);
     for (const name of before.keys()) {
-      const [host, downMs] = [now.get(name), seen.get(name)?.downMs];
+      const host = now.get(name);
+      const downMs = seen.get(name)?.downMs;
       if (host === undefined) seen.set(name, { host, downMs: (downMs ?? 0) + 100 });
       else if (downMs !== undefined) seen.set(name, { host, downMs });
     }
@@ -89,8 +90,10 @@ function missesOf(
   const misses: Misses = { outcomes: isQuorumRight ? [] : ['the quorum'], hosts: [] };
   const text = (isHit: boolean, host: string | undefined) => (isHit ? (host ?? 'down') : 'untouched');
   for (const name of new Set([...said.keys(), ...seen.keys()])) {
-    const [wanted, found] = [said.get(name), seen.get(name)?.host];
-    const [forecast, fact] = [text(said.has(name), wanted), text(seen.has(name), found)];
+    const wanted = said.get(name);
+    const found = seen.get(name)?.host;
+    const forecast = text(said.has(name), wanted);
+    const fact = text(seen.has(name), found);
     if (forecast !== fact)
       misses[wanted && found ? 'hosts' : 'outcomes'].push(`${name}: forecast ${forecast}, in fact ${fact}`);
   }

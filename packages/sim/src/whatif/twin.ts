@@ -57,8 +57,14 @@ function microVmOf(vm: Vm, host: SimulatedHost): MicroVm {
   const runner = status.currentRunner ?? `/nix/store/${vm.uid}`;
   return {
     ...unstarted(vm.name, vm.uid, host.driver.tenant),
-    ...{ epoch: vm.assignment?.epoch ?? 0, builtGeneration: generation, startedGeneration: generation },
-    ...{ runner, bootedRunner: runner, restarts: vm.restarts, fenced: isFenced(vm.spec), ready: runs },
+    epoch: vm.assignment?.epoch ?? 0,
+    builtGeneration: generation,
+    startedGeneration: generation,
+    runner,
+    bootedRunner: runner,
+    restarts: vm.restarts,
+    fenced: isFenced(vm.spec),
+    ready: runs,
     process: runs ? { pid: status.pid ?? 1, startedAtMs: host.clock.nowMs } : undefined,
     bootState: liveObstacle(vm) === undefined ? status.bootState : undefined,
   };
@@ -77,7 +83,8 @@ function giveSnapshots(state: ClusterState, { id: hostId, volumes }: SimulatedHo
 function giveImages(state: ClusterState, host: SimulatedHost, images: SimulatedImages): void {
   images.isFlaky = false;
   for (const image of state.table('image').all()) {
-    const [{ id, content }, copy] = [image, copyOn(image, host.id)];
+    const { id, content } = image;
+    const copy = copyOn(image, host.id);
     if (content !== undefined && copy?.isWhole) images.of(host).set(id, { pool: copy.pool, pieces: 0, content });
   }
 }
@@ -129,7 +136,10 @@ export class Original {
     const images = state.table('image').size > 0 ? new SimulatedImages(() => world, random.fork('images')) : undefined;
     const tampering = images?.around(this.#asOriginal()) ?? this.#asOriginal();
     const world: World = calmWorld({
-      ...{ random, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
+      random,
+      cluster: state.cluster.settings,
+      clusterId: state.cluster.id,
+      stateCodec: this.#codec,
       driver,
       observer: secrets === undefined ? observer : new Observers([observer, secrets]),
       tampering: secrets?.around(tampering) ?? tampering,

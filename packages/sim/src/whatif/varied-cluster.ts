@@ -57,8 +57,14 @@ export function grownCluster(
   snapshots?: 'instant',
 ): World {
   const world = calmWorld({
-    ...{ random, driver: STEADY, observer: new VmOnce(true), tampering: {}, stateCodec: new SharedCodec() },
-    ...{ cluster: { voters, replaceAfterSeconds: 60 }, clusterId: '5'.repeat(32), snapshots: () => snapshots },
+    random,
+    driver: STEADY,
+    observer: new VmOnce(true),
+    tampering: {},
+    stateCodec: new SharedCodec(),
+    cluster: { voters, replaceAfterSeconds: 60 },
+    clusterId: '5'.repeat(32),
+    snapshots: () => snapshots,
   });
   const { clock } = world.found();
   while (world.hosts.length < hosts) {

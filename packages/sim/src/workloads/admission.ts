@@ -8,11 +8,21 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Requester } from '../world/host-clients.ts';
 
 const ROUTE_OF = {
-  ...{ userCreate: ROUTES.createUser, userInvite: ROUTES.inviteUser, userSet: ROUTES.setUser },
-  ...{ userDelete: ROUTES.deleteUser, userGrant: ROUTES.grantRole, userRevoke: ROUTES.revokeRole },
-  ...{ keyCreate: ROUTES.createKey, keyLogin: ROUTES.login, keyRevoke: ROUTES.revokeKey },
-  ...{ projectCreate: ROUTES.createProject, projectSet: ROUTES.setProject, projectDelete: ROUTES.deleteProject },
-  ...{ vmCreate: ROUTES.createVm, vmSetPower: ROUTES.startVm, vmDelete: ROUTES.deleteVm },
+  userCreate: ROUTES.createUser,
+  userInvite: ROUTES.inviteUser,
+  userSet: ROUTES.setUser,
+  userDelete: ROUTES.deleteUser,
+  userGrant: ROUTES.grantRole,
+  userRevoke: ROUTES.revokeRole,
+  keyCreate: ROUTES.createKey,
+  keyLogin: ROUTES.login,
+  keyRevoke: ROUTES.revokeKey,
+  projectCreate: ROUTES.createProject,
+  projectSet: ROUTES.setProject,
+  projectDelete: ROUTES.deleteProject,
+  vmCreate: ROUTES.createVm,
+  vmSetPower: ROUTES.startVm,
+  vmDelete: ROUTES.deleteVm,
 } as const;
 
 /** A command whose route is known here. */

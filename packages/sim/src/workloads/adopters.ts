@@ -101,7 +101,9 @@ export class Adopters {
     const isPinned = this.#random.below(2) === 0;
     const spec = vmSpecSchema.parse({
       source: { kind: 'flake', ref: 'github:people/own', attribute: name },
-      ...{ vcpu: 1, memoryMib: 64, failover: 'stay' },
+      vcpu: 1,
+      memoryMib: 64,
+      failover: 'stay',
       ...(isPinned ? { placement: { requireLabels: {}, host: host.name } } : {}),
     });
     this.#found.push({ name, uid: `uid-${name}`, host, spec });

@@ -21,12 +21,10 @@ const KEPT = 6;
 /** The spec of a new VM. */
 function specOf(count: number, failover: VmSpec['failover'], strategy: VmSpec['placement']['strategy']): VmSpec {
   return vmSpecSchema.parse({
-    ...{
-      vcpu: 1,
-      memoryMib: 64,
-      placement: { strategy },
-      ...(failover === undefined ? {} : { failover }),
-    },
+    vcpu: 1,
+    memoryMib: 64,
+    placement: { strategy },
+    ...(failover === undefined ? {} : { failover }),
     source: { kind: 'inline', volumes: NAMES.slice(0, count).map((name) => ({ name, sizeMib: SIZE_MIB })) },
   });
 }
@@ -36,7 +34,8 @@ export function attachers(world: World, random: Random, trace: Trace): Asker<Com
   let made = 0;
   let hasty: string | undefined;
   return new Asker(world, random, trace, {
-    ...{ name: 'attacher', pauseMs: 120 },
+    name: 'attacher',
+    pauseMs: 120,
     choose: (state, _through, pick) => {
       if (hasty !== undefined) {
         const name = hasty;
@@ -70,7 +69,8 @@ function choose(state: ClusterState, pick: Pick, random: Random, next: () => num
   if (kind < (isStill ? 9 : 3)) return more(vm, pick);
   if (kind < (isStill ? 10 : 4)) return otherwise(state, vm, pick, random);
   if (kind < (isStill ? 11 : 5)) {
-    const [volume, host] = [pick(kept), pick([...state.hosts()])];
+    const volume = pick(kept);
+    const host = pick([...state.hosts()]);
     if (volume === undefined || host === undefined) return undefined;
     return kept.length > KEPT
       ? { type: 'volumeDelete', uid: volume.uid }

@@ -19,7 +19,9 @@ import type { Parts } from './parts.ts';
 
 const DAY_MS = 86_400_000;
 /** In ms: the mean time between two nights and between two faults, and the longest fault. */
-const [NIGHT_MS, FAULT_MS, LASTS_MS] = [3_500, 2_000, 4_000];
+const NIGHT_MS = 3_500;
+const FAULT_MS = 2_000;
+const LASTS_MS = 4_000;
 const CONDITIONS: readonly Condition[] = ['full', 'refusing', 'silent', 'patchy'];
 
 /** The parts. */
@@ -40,11 +42,14 @@ export class BackupParts implements Parts {
   #calmIndex: number | undefined;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
-    [this.#world, this.#state, this.#random] = [world, state, random];
+    this.#world = world;
+    this.#state = state;
+    this.#random = random;
     this.rules = new BackupRules(state, (name) => this.#drivers.repository(name));
     this.observer = this.rules;
     this.#drivers = new SimulatedBackups(world, random.fork('drivers'), this.rules);
-    const [vault, attic] = [this.#drivers.repository('vault'), this.#drivers.repository('attic')];
+    const vault = this.#drivers.repository('vault');
+    const attic = this.#drivers.repository('attic');
     if (random.below(3) === 0) attic.condition = 'silent';
     this.#living = attic.condition === 'silent' ? [vault] : [vault, attic];
     for (const isWhole of [true, true, true, false]) {
@@ -64,7 +69,8 @@ export class BackupParts implements Parts {
     this.#trace = trace;
     this.#rightMs = (world.hosts[0]?.clock.wallMs ?? 0) - world.timeline.nowMs;
     this.#users = new Asker(world, this.#random.fork('users'), trace, {
-      ...{ name: 'backups', pauseMs: 300 },
+      name: 'backups',
+      pauseMs: 300,
       choose: (state, _through, pick) => (inForce(state, 6) ? [this.#request(state, pick) ?? []].flat() : []),
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     });

@@ -6,7 +6,8 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import type { Pick } from './asker.ts';
 
-const [NAMES, VMS_MAX] = [7, 5];
+const NAMES = 7;
+const VMS_MAX = 5;
 
 /** What a user looks at for one request. */
 interface View {
@@ -29,7 +30,10 @@ export function clone(view: View): Command | undefined {
   const snapshot = pick([...state.table('snapshot').all()].filter((one) => one.vm === vm.name))?.id;
   const host = pick([...state.hosts()])?.name;
   return {
-    ...{ type: 'vmClone', name: vm.name, to: newName(view), uid: `c${state.index}-${random.below(1_000_000)}` },
+    type: 'vmClone',
+    name: vm.name,
+    to: newName(view),
+    uid: `c${state.index}-${random.below(1_000_000)}`,
     power: random.below(4) === 0 ? 'stopped' : 'running',
     ...(random.below(3) === 0 && snapshot && { snapshot }),
     ...(random.below(3) === 0 && host && { host }),

@@ -24,7 +24,9 @@ export function randomFiles(random: Random, collection: string): PlanRequest {
     labels: oneIn(4) ? { tier: 'front' } : {},
   });
   const vm = (name: string, source: object = {}) => ({
-    ...{ kind: 'vm', name, spec: spec(source) },
+    kind: 'vm',
+    name,
+    spec: spec(source),
     ...(oneIn(3) && { power: oneIn(2) ? 'stopped' : 'running' }),
   });
   const ipv4 = {

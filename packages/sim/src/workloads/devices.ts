@@ -33,7 +33,8 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked {
   const missing = ALL.find((name) => state.table('device').get(name) === undefined);
   const kind = random.below(20);
   if (missing !== undefined || kind < 4) {
-    const [name, host] = [missing ?? pick(ALL) ?? '', pick([...state.hosts()].slice(0, 3))?.name ?? ''];
+    const name = missing ?? pick(ALL) ?? '';
+    const host = pick([...state.hosts()].slice(0, 3))?.name ?? '';
     if (missing === undefined && kind === 0) return { type: 'deviceDelete', name, host };
     return { type: 'deviceMap', name, mapping: mappingOf(name, host, random), replace: true };
   }
@@ -68,7 +69,8 @@ export function deviceParts(world: () => World, random: Random): Parts {
     whyNotSettled: (state) => rules.whyNotSettled(state),
     start(trace: Trace): void {
       users = new Asker(world(), random, trace, {
-        ...{ name: 'devices', pauseMs: 200 },
+        name: 'devices',
+        pauseMs: 200,
         choose: (state, _through, pick) => [choose(state, pick, random)],
         text: ({ type, name }) => `asks for ${type} of ${name}`,
       });

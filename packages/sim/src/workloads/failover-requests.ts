@@ -54,7 +54,9 @@ export class FailoverRequests {
     const host = this.#random.below(4) === 0 ? pick([...state.hosts()])?.name : undefined;
     const accepts = this.#random.below(4) < (vm.spec.maxLossSeconds === undefined ? 3 : 1);
     return {
-      ...{ type: 'vmUseReplica', name: vm.name, snapshot },
+      type: 'vmUseReplica',
+      name: vm.name,
+      snapshot,
       ...(host === undefined ? {} : { host }),
       ...(accepts ? { acceptLoss: true } : {}),
     };

@@ -88,7 +88,8 @@ export class ImageParts implements Parts {
   start(trace: Trace): void {
     const random = this.#random;
     this.#users = new Asker(this.#world(), random, trace, {
-      ...{ name: 'images', pauseMs: 200 },
+      name: 'images',
+      pauseMs: 200,
       choose: (state, through, pick) =>
         !this.#hasVms || random.below(2) === 0
           ? [aboutImage(state, random, pick(IMAGES) ?? '', through.id)]

@@ -36,7 +36,9 @@ export class InstallParts implements Parts {
   #requests = 0;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
-    [this.#world, this.#state, this.#random] = [world, state, random];
+    this.#world = world;
+    this.#state = state;
+    this.#random = random;
   }
 
   around(planted: Tampering): Tampering {
@@ -62,7 +64,8 @@ export class InstallParts implements Parts {
       (_, at) => new SimulatedInstaller(`m${at}`, `02:00:00:00:00:0${at % 2}`, world, this.#random.fork(`m${at}`)),
     );
     this.#admin = new Asker(this.#world(), this.#random, trace, {
-      ...{ name: 'installs', pauseMs: 200 },
+      name: 'installs',
+      pauseMs: 200,
       choose: (state, _through, pick) => this.#choose(state, pick),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
@@ -84,13 +87,12 @@ export class InstallParts implements Parts {
   }
 
   #choose(state: ClusterState, pick: Pick): Asked[] {
-    const [target, server, kind] = [
-      pick(this.#machines),
-      state.hostByName(pick(BOOT_SERVERS) ?? ''),
-      this.#random.below(20),
-    ];
+    const target = pick(this.#machines);
+    const server = state.hostByName(pick(BOOT_SERVERS) ?? '');
+    const kind = this.#random.below(20);
     if (target === undefined || server === undefined) return [];
-    const [name, { peerId, machine }] = [`new${this.#machines.indexOf(target)}`, target];
+    const name = `new${this.#machines.indexOf(target)}`;
+    const { peerId, machine } = target;
     if (kind < 2 && target.action !== undefined) this.rules.counts.installsCut++;
     if (kind < 2) target.boot();
     else if (kind < 5) target.replug();

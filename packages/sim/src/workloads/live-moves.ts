@@ -50,7 +50,8 @@ type Asked = Extract<
 function choose(state: ClusterState, pick: Pick, random: Random): Asked | undefined {
   const number = random.below(VMS);
   const name = `guest-${number}`;
-  const [vm, host] = [state.vm(name), pick([...state.hosts()])];
+  const vm = state.vm(name);
+  const host = pick([...state.hosts()]);
   if (vm === undefined) {
     const volumes = number < 2 ? [] : [{ name: 'data', sizeMib: 64 }];
     const spec = vmSpecSchema.parse({
@@ -146,7 +147,8 @@ export class LiveParts implements Parts {
   start(trace: Trace): void {
     this.#trace = trace;
     this.#users = new Asker(this.#world(), this.#random, trace, {
-      ...{ name: 'live', pauseMs: 150 },
+      name: 'live',
+      pauseMs: 150,
       choose: (state, _through, pick) => [choose(state, pick, this.#random) ?? []].flat(),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
@@ -197,14 +199,16 @@ export class LiveParts implements Parts {
 
   /** One fault at a time, beside the profile's faults. */
   #strike(stage: Stage, source: Side, target: Side): void {
-    const [world, random] = [this.#world(), this.#random];
+    const world = this.#world();
+    const random = this.#random;
     const odds = stage === 'whole' || stage === 'letGo' ? FAULT_ODDS / 2 : FAULT_ODDS * 2;
     if (!this.#transfers.isFlaky || this.#mend !== undefined || random.below(odds) > 0) return;
     if (stage === 'whole' && random.below(3) === 0) {
       this.#delayHandOver(source.host, target.host);
       return;
     }
-    const [fault, side] = [FAULTS[random.below(FAULTS.length)], random.below(2) === 0 ? source : target];
+    const fault = FAULTS[random.below(FAULTS.length)];
+    const side = random.below(2) === 0 ? source : target;
     const host = fault === 'leader' ? world.hosts.find(({ loop }) => loop?.status.role === 'leader') : side.host;
     if (host?.isUp !== true) return;
     this.#count(`liveFaultsAt${stage.charAt(0).toUpperCase()}${stage.slice(1)}`);

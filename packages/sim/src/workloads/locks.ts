@@ -298,7 +298,8 @@ class LockSession {
     const late = this.#random.below(100) < WRITE_LATE_PERCENT;
     const wayMs = 1 + this.#random.below(late ? WRITE_LATE_MS : WRITE_WAY_MS);
     const { timeline } = this.#all.world;
-    const [holder, token] = [this.#holder, this.#token];
+    const holder = this.#holder;
+    const token = this.#token;
     timeline.after(wayMs, () => void resource.write(holder, token));
     this.#after(this.#random.below(2 * WRITE_MS), () => this.#write());
   }

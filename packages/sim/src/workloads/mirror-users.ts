@@ -23,7 +23,8 @@ export function nextRequest(
   random: Random,
 ): Command | undefined {
   const { name, volumes: names, failover } = pick(VMS) ?? VMS[0];
-  const [vm, host] = [state.vm(name), pick([...state.hosts()])];
+  const vm = state.vm(name);
+  const host = pick([...state.hosts()]);
   const kept = pick([...state.table('volume').all()].filter(({ deleting }) => deleting !== true));
   // Hosts can report such pools only from command format 5 on.
   if (host === undefined || [...state.hosts()].some((one) => one.settings.pools && !poolEngine(one, 'rbd')))

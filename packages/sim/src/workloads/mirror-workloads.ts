@@ -8,8 +8,12 @@ export function mirrorWorkloads(next: Workload['next']): Record<string, Workload
     drbd: { ...common, name: 'drbd', summary: 'VMs on DRBD, whose hosts, links and disks fail', mirrors: ['drbd'] },
     ceph: { ...common, name: 'ceph', summary: 'VMs on Ceph, whose hosts and links fail', mirrors: ['rbd'] },
     'mirror-moves': {
-      ...{ ...common, name: 'mirror-moves', summary: 'VMs on DRBD and Ceph, while hosts are drained, join and leave' },
-      ...{ mirrors: ['drbd', 'rbd'], membership: true, moves: true },
+      ...common,
+      name: 'mirror-moves',
+      summary: 'VMs on DRBD and Ceph, while hosts are drained, join and leave',
+      mirrors: ['drbd', 'rbd'],
+      membership: true,
+      moves: true,
     },
   };
 }

@@ -31,7 +31,9 @@ export class MirrorParts implements Parts {
     engines: readonly MirrorEngine[],
     isLeaseTrusted: boolean,
   ) {
-    [this.#world, this.#engines, this.#random] = [world, engines, random.fork('mirror users')];
+    this.#world = world;
+    this.#engines = engines;
+    this.#random = random.fork('mirror users');
     this.rules = new MirrorRules(state, () => this.observer, isLeaseTrusted);
     this.observer = new SimulatedMirrors(world, random.fork('mirrors'), this.rules);
   }
@@ -43,7 +45,8 @@ export class MirrorParts implements Parts {
   start(trace: Trace): void {
     this.observer.work();
     new Asker(this.#world(), this.#random, trace, {
-      ...{ name: 'mirrors', pauseMs: 250 },
+      name: 'mirrors',
+      pauseMs: 250,
       choose: (state, _through, pick) => this.#requests(state, pick),
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     }).start();

@@ -21,7 +21,8 @@ const GRACES = [0, 4, 8, 8];
 /** The users who move VMs. */
 export function movers(world: World, random: Random, trace: Trace, withGraces = false): Asker<Command> {
   return new Asker(world, random, trace, {
-    ...{ name: 'mover', pauseMs: 900 },
+    name: 'mover',
+    pauseMs: 900,
     choose: (state, through, pick) => {
       const isAboutGrace = withGraces && random.below(4) > 0;
       const command = isAboutGrace ? changeGrace(state, random) : choose(state, through, pick, random);

@@ -58,7 +58,8 @@ export class NotificationParts implements Parts {
 
   start(trace: Trace): void {
     this.#users = new Asker(this.#world(), this.#random, trace, {
-      ...{ name: 'notify', pauseMs: 600 },
+      name: 'notify',
+      pauseMs: 600,
       choose: (state) => choose(state, this.#random),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });

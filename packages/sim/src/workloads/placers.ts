@@ -18,7 +18,8 @@ type Place = Extract<Command, { type: 'vmPlace' }>;
 /** The users who place VMs. */
 export function placers(world: World, random: Random, trace: Trace): Asker<Place> {
   return new Asker(world, random, trace, {
-    ...{ name: 'placer', pauseMs: 250 },
+    name: 'placer',
+    pauseMs: 250,
     choose: (state, _through, pick) => choose(state, pick),
     text: (command) => `places ${command.name} on ${command.host}`,
   });

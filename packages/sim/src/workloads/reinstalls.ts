@@ -23,7 +23,9 @@ const FILLERS = 4;
 
 const SPEC: VmSpec = vmSpecSchema.parse({
   source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64 }] },
-  ...{ vcpu: 1, memoryMib: 64, failover: 'stay' },
+  vcpu: 1,
+  memoryMib: 64,
+  failover: 'stay',
 });
 
 /** Options for the reinstallations of one run. */

@@ -79,7 +79,9 @@ export const LARGE_BY_HAND: VmSpec = { ...LARGE, placement: { ...LARGE.placement
 /** The two specs, with volumes. */
 const WITH_VOLUMES = [1, 2].map((vcpu) =>
   vmSpecSchema.parse({
-    ...{ vcpu, memoryMib: 64, failover: vcpu === 1 ? 'restart' : 'stay' },
+    vcpu,
+    memoryMib: 64,
+    failover: vcpu === 1 ? 'restart' : 'stay',
     source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, keep: vcpu === 2 }] },
   }),
 );
@@ -94,7 +96,9 @@ export function withVolumes(operation: Operation): Operation {
 /** VMs with one or two volumes that may move along with them. */
 export const MOVED_WITH_VOLUMES = [1, 2].map((count) =>
   vmSpecSchema.parse({
-    ...{ vcpu: 1, memoryMib: 64, ...(count === 1 ? { failover: 'restart' } : {}) },
+    vcpu: 1,
+    memoryMib: 64,
+    ...(count === 1 ? { failover: 'restart' } : {}),
     source: {
       kind: 'inline',
       volumes: ['data', 'log'].slice(0, count).map((name) => ({ name, sizeMib: 64, keep: count === 2 })),

@@ -24,7 +24,8 @@ export function rollers(
 ): Asker<Command> {
   if (upkeep) return maintainers(world, random, trace, hooks);
   return new Asker(world, random, trace, {
-    ...{ name: 'roller', pauseMs: 2_500 },
+    name: 'roller',
+    pauseMs: 2_500,
     choose: (state, _through, pick) => {
       if (hooks) for (const { system } of world.hosts) system.hooks.exist = true;
       if (sharedLocks && random.below(2) === 0) return reboot(state, pick);

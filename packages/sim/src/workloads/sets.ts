@@ -39,7 +39,9 @@ function template(isPublished: boolean, version: number, wrong: '' | 'build' | '
   const modules = wrong === '' ? [] : [{ kind: 'text' as const, name: BAD_MODULE, text: wrong }];
   return vmSpecSchema.parse({
     source: { kind: 'inline', modules, ...reach },
-    ...{ vcpu: 1, memoryMib: 64 + (version % 64), readyTimeoutSeconds: READY_SECONDS },
+    vcpu: 1,
+    memoryMib: 64 + (version % 64),
+    readyTimeoutSeconds: READY_SECONDS,
   });
 }
 

@@ -62,7 +62,8 @@ export class ShapingParts implements Parts {
 
   start(trace: Trace): void {
     this.#users = new Asker(this.#world(), this.#random.fork('users'), trace, {
-      ...{ name: 'shape', pauseMs: 700 },
+      name: 'shape',
+      pauseMs: 700,
       choose: (state, _through, pick) => choose(state, pick),
       text: (one) => (one.type === 'hostShape' ? `shapes ${one.name} as ${one.shape ?? 'default'}` : 'adds a profile'),
     });

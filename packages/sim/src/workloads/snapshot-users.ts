@@ -263,12 +263,14 @@ export function snapshotUsers(
     const isAny = about === 'clones' && state.vmCount >= FAILOVERS[about].length;
     const vm = isAny ? pick([...state.vms()]) : state.vm(`db-${number}`);
     if (vm === undefined) return [create(`db-${number}`, `d${++made}`, FAILOVERS[about][number], random)];
-    const [volume, stored] = [pick(vmVolumes(vm)), pick([...state.table('volume').all()])];
+    const volume = pick(vmVolumes(vm));
+    const stored = pick([...state.table('volume').all()]);
     const command = pick(WISHES[about])?.({ state, vm, volume, stored, pick, random });
     return [...(command === undefined ? [] : [command]), ...(hasQuotas ? tightQuotas(state, pick, random) : [])];
   };
   return new Asker(world, random, trace, {
-    ...{ name: SNAPSHOT_USER, pauseMs: 200 },
+    name: SNAPSHOT_USER,
+    pauseMs: 200,
     choose: (state, _through, pick) => {
       if (about !== 'replicas') return wish(state, pick);
       if (made === 0) return FAILOVERS[about].map((spec, at) => create(`db-${at}`, `d${++made}`, spec, random));

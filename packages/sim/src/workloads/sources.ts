@@ -15,7 +15,8 @@ function specOf(version: number): VmSpec {
 
 function choose(random: Random, sequence: number): Command {
   const name = `guest-${random.below(3)}`;
-  const [spec, rebuild] = [specOf(sequence), random.below(3) === 0];
+  const spec = specOf(sequence);
+  const rebuild = random.below(3) === 0;
   const wish = sequence === 1 ? 0 : random.below(12);
   const limits = { replicas: 3, maxUnavailable: 2, onFailure: 'pause' } as const;
   if (wish < 1) return { type: 'vmSetCreate', name: 'green', uid: `green${sequence}`, template: spec, ...limits };

@@ -61,7 +61,8 @@ export class StandbyParts implements Parts {
 
   start(trace: Trace): void {
     this.#users = new Asker(this.#world(), this.#random, trace, {
-      ...{ name: 'standby', pauseMs: 250 },
+      name: 'standby',
+      pauseMs: 250,
       choose: (state) => choose(state, this.#random),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });

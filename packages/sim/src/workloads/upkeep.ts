@@ -16,7 +16,8 @@ const template = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64,
 /** The users who maintain the hosts. */
 export function maintainers(world: World, random: Random, trace: Trace, hasHooks = false): Asker<Command> {
   return new Asker(world, random, trace, {
-    ...{ name: 'maintainer', pauseMs: 1_500 },
+    name: 'maintainer',
+    pauseMs: 1_500,
     choose: (state, _through, pick) => {
       if (hasHooks) for (const { system } of world.hosts) system.hooks.exist = true;
       const isHookRunning = world.hosts.some(({ system }) => system.hooks.service === 'leaving');
@@ -52,11 +53,18 @@ function begin(state: ClusterState, pick: Pick, random: Random): Command[] {
   const kernel = random.below(3) === 0 ? KERNELS.noGuests : KERNELS.good;
   return [
     {
-      ...{ type: 'rolloutCreate', plan: false },
+      type: 'rolloutCreate',
+      plan: false,
       spec: {
-        ...{ action: 'switch', flake: `sim:${kernel}${random.below(100)}`, checks: [], offline: 'skip' },
-        ...{ canary: random.below(2), maxUnavailable: random.below(4) === 0 ? 2 : 1, soakSeconds: random.below(3) },
-        ...{ timeoutSeconds: 30, drainSeconds: pick([0, 4, 30, 30, 30]) ?? 0 },
+        action: 'switch',
+        flake: `sim:${kernel}${random.below(100)}`,
+        checks: [],
+        offline: 'skip',
+        canary: random.below(2),
+        maxUnavailable: random.below(4) === 0 ? 2 : 1,
+        soakSeconds: random.below(3),
+        timeoutSeconds: 30,
+        drainSeconds: pick([0, 4, 30, 30, 30]) ?? 0,
       },
     },
   ];

@@ -19,7 +19,8 @@ const VMS = 3;
 /** The users who keep volumes. */
 export function volumeKeepers(world: World, random: Random, trace: Trace): Asker<Command> {
   return new Asker(world, random, trace, {
-    ...{ name: 'volume-keeper', pauseMs: 700 },
+    name: 'volume-keeper',
+    pauseMs: 700,
     choose: (state, _through, pick) => {
       const command = choose(state, pick, random);
       return command === undefined ? [] : [command];
@@ -32,7 +33,8 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command | unde
   const volumes = [...state.table('volume').all()].filter(({ created, deleting }) => created && deleting !== true);
   const kind = random.below(12);
   if (kind < 5) {
-    const [volume, host] = [pick(volumes), pick([...state.hosts()])];
+    const volume = pick(volumes);
+    const host = pick([...state.hosts()]);
     if (volume === undefined || host === undefined) return undefined;
     return { type: 'volumeMove', uid: volume.uid, host: host.name };
   }
@@ -54,7 +56,9 @@ function use(volume: StoredVolume | undefined, random: Random): Command {
   const { sizeMib = 64, fsType = 'ext4', pool = 'default' } = volume ?? {};
   const from = volume === undefined ? {} : { from: volume.uid };
   const spec = vmSpecSchema.parse({
-    ...{ vcpu: 1, memoryMib: 64, failover: 'restart' },
+    vcpu: 1,
+    memoryMib: 64,
+    failover: 'restart',
     source: { kind: 'inline', volumes: [{ name: 'data', sizeMib, fsType, pool, ...from, keep: true }] },
   });
   const name = `${PREFIX}${random.below(VMS)}`;

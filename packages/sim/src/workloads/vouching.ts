@@ -65,7 +65,8 @@ function checked(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports 
 
 function choose(state: ClusterState, pick: Pick, liarId = 0): Command[] {
   if (state.table('user').size === 0) return [{ type: 'userCreate', name: 'ops' }];
-  const [vm, target] = [pick([...state.vms()]), pick([state.host(liarId), pick([...state.hosts()])])];
+  const vm = pick([...state.vms()]);
+  const target = pick([state.host(liarId), pick([...state.hosts()])]);
   if (vm === undefined || vm.assignment === null || target === undefined) return [];
   const {
     name,
@@ -95,7 +96,8 @@ export function vouchingParts(world: () => World, random: Random): Parts {
     start: (trace) => {
       rules.liarId = world().hosts.at(-1)?.id;
       users = new Asker(world(), random, trace, {
-        ...{ name: 'vouching', pauseMs: 200 },
+        name: 'vouching',
+        pauseMs: 200,
         choose: (state, _through, pick) => choose(state, pick, rules.liarId),
         text: (command) => `asks for ${command.type} of ${'name' in command ? command.name : ''}`,
       });

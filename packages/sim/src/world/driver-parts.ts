@@ -89,7 +89,9 @@ export interface DriverMachine {
 
 /** A machine that nobody watches. */
 export const BARE_MACHINE: DriverMachine = {
-  ...{ onProcess: () => undefined, onCourse: () => undefined, onFrozen: () => undefined },
+  onProcess: () => undefined,
+  onCourse: () => undefined,
+  onFrozen: () => undefined,
   mayStart: () => true,
   disks: { open: () => undefined, write: () => undefined },
 };

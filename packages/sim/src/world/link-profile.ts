@@ -24,7 +24,8 @@ export function drawChance(permille: number, random: Random): boolean {
 
 /** The delay at `permille` of a distribution. Outside its points, the delay of the nearest one. */
 function onCurve(curve: NonNullable<LatencyProfile['curve']>, permille: number): number {
-  let [belowAt, belowMs] = [0, curve[0]?.[1] ?? 0];
+  let belowAt = 0;
+  let belowMs = curve[0]?.[1] ?? 0;
   for (const [at, ms] of curve) {
     if (permille <= at) return at === belowAt ? ms : belowMs + ((ms - belowMs) * (permille - belowAt)) / (at - belowAt);
     belowAt = at;
@@ -37,7 +38,10 @@ function onCurve(curve: NonNullable<LatencyProfile['curve']>, permille: number):
 export function slowed(profile: LinkProfile, by: number): LinkProfile {
   const { minMs, maxMs, slowPermille, slowMs, curve } = profile.latency;
   const latency = {
-    ...{ minMs: minMs * by, maxMs: maxMs * by, slowPermille, slowMs: slowMs * by },
+    minMs: minMs * by,
+    maxMs: maxMs * by,
+    slowPermille,
+    slowMs: slowMs * by,
     ...(curve === undefined ? {} : { curve: curve.map(([at, ms]) => [at, ms * by] as const) }),
   };
   return { ...profile, latency, bytesPerSecond: profile.bytesPerSecond / by };
@@ -47,11 +51,13 @@ export function slowed(profile: LinkProfile, by: number): LinkProfile {
 export function chained(first: LinkProfile, next: LinkFigures | undefined): LinkProfile {
   if (next === undefined) return first;
   const either = (one: number, other: number) => Math.round(one + other - (one * other) / 1_000);
-  const [a, b] = [first.latency, next.latency];
+  const a = first.latency;
+  const b = next.latency;
   return {
     ...first,
     latency: {
-      ...{ minMs: a.minMs + b.minMs, maxMs: a.maxMs + b.maxMs },
+      minMs: a.minMs + b.minMs,
+      maxMs: a.maxMs + b.maxMs,
       slowPermille: Math.max(a.slowPermille, b.slowPermille),
       slowMs: Math.max(a.slowMs + b.minMs, b.slowMs + a.minMs),
     },

@@ -68,7 +68,9 @@ export const FIRST_PAUSE_MS = 50;
 /** An unused direction. */
 export function newLink(from: NodeId, to: NodeId, random: Random): Link {
   return {
-    ...{ from, to, random },
+    from,
+    to,
+    random,
     profile: undefined,
     slowdowns: [],
     connected: false,

@@ -60,10 +60,29 @@ export interface MicroVm {
 export function unstarted(name: string, uid: string, { mark }: Tenant): MicroVm {
   return {
     mark,
-    ...{ name, uid, managed: true, epoch: 0, builtGeneration: 0, runner: '', restarts: 0, startedGeneration: 0 },
-    ...{ starts: 0, again: [], evaluated: undefined, unhealthy: false, bootedRunner: '', process: undefined },
-    ...{ illSinceMs: undefined, ready: false, fenced: false, lastExit: undefined, leaseLost: false },
-    ...{ freezes: false, graceMs: 0, frozen: false, thawedAtMs: undefined },
+    name,
+    uid,
+    managed: true,
+    epoch: 0,
+    builtGeneration: 0,
+    runner: '',
+    restarts: 0,
+    startedGeneration: 0,
+    starts: 0,
+    again: [],
+    evaluated: undefined,
+    unhealthy: false,
+    bootedRunner: '',
+    process: undefined,
+    illSinceMs: undefined,
+    ready: false,
+    fenced: false,
+    lastExit: undefined,
+    leaseLost: false,
+    freezes: false,
+    graceMs: 0,
+    frozen: false,
+    thawedAtMs: undefined,
   };
 }
 

@@ -161,7 +161,8 @@ export class SimNetwork {
    * As on a real stream, a refused frame ends the session.
    */
   inject(from: NodeId, to: NodeId, bytes: Uint8Array): void {
-    const [link, receiver] = [this.#links.get(linkKey(from, to)), this.#hosts.get(to)];
+    const link = this.#links.get(linkKey(from, to));
+    const receiver = this.#hosts.get(to);
     if (link === undefined || receiver === undefined || !link.connected) return;
     link.underWay++;
     this.#arrive(link, { receiver, message: undefined, bytes, leavesMs: this.#clock.nowMs, session: link.session });
@@ -335,7 +336,8 @@ export class SimNetwork {
 
   /** A session needs two running hosts that are each other's peers, and an open path in both directions. */
   #canConnect(link: Link): boolean {
-    const [from, to] = [this.#hosts.get(link.from), this.#hosts.get(link.to)];
+    const from = this.#hosts.get(link.from);
+    const to = this.#hosts.get(link.to);
     if (from === undefined || to === undefined || !this.#wants(from.id, to.id) || !to.peers.has(link.from))
       return false;
     return this.isOpen(link.from, link.to);

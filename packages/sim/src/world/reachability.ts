@@ -8,7 +8,8 @@ export type Obstacle = (from: NodeId, to: NodeId) => boolean;
 export function between(groups: readonly (readonly NodeId[])[]): Obstacle {
   const groupOf = new Map(groups.flatMap((group, index) => group.map((id) => [id, index] as const)));
   return (from, to) => {
-    const [here, there] = [groupOf.get(from), groupOf.get(to)];
+    const here = groupOf.get(from);
+    const there = groupOf.get(to);
     return here !== undefined && there !== undefined && here !== there;
   };
 }

@@ -47,7 +47,8 @@ t.test('records that are the same have the same bytes, others have their own', a
 });
 
 t.test('a host whose record differs gets another hash', async (t) => {
-  const [codec, key] = [new SharedCodec('hashing'), requestKey(1)];
+  const codec = new SharedCodec('hashing');
+  const key = requestKey(1);
   const read = codec.record(key, codec.encode(key, request(1)));
   for (const object of [read, request(1), renamed(request(1)), { ...request(1), digest: 1 }, request(1), read])
     t.equal(codec.hash?.(key, object), recordHash(key, object));

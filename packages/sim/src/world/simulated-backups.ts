@@ -13,7 +13,8 @@ import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
 
 /** In ms: the longest step, and how long the lock of a killed restic stays. */
-const [STEP_MS, STALE_MS] = [200, 2_000];
+const STEP_MS = 200;
+const STALE_MS = 2_000;
 /** The content of every volume in a client's file. */
 const FILE_CONTENT = 7;
 

@@ -414,7 +414,8 @@ export class SimulatedDriver {
 
   #build(wanted: DriverVm): DriverOutcome {
     const { name, uid } = wanted;
-    const [found, built] = [this.#own(name, uid), builtFor(wanted)];
+    const found = this.#own(name, uid);
+    const built = builtFor(wanted);
     if (found === undefined && this.#vms.has(name)) return refusal('NotManaged', `${name} is another VM`);
     if (built === undefined) return BAD_SOURCE;
     this.#vms.set(name, Object.assign(found ?? unstarted(name, uid, this.tenant), built));
@@ -478,7 +479,11 @@ export class SimulatedDriver {
     };
     this.#later(vm, bootMs, boot);
     planMishaps(vm, {
-      ...{ profile: this.#profile, random: this.#random, care: this.#care, kills: this.#kills, bootMs: this.#bootMs },
+      profile: this.#profile,
+      random: this.#random,
+      care: this.#care,
+      kills: this.#kills,
+      bootMs: this.#bootMs,
       later: (delayMs, happen) => this.#later(vm, delayMs, happen),
       exit: (exit) => this.#exit(vm, exit),
     });

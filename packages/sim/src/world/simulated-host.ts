@@ -109,7 +109,10 @@ export class SimulatedHost implements ObservedHost {
     if (parts.snapshots !== undefined) {
       this.volumes.isFull = () => this.driver.isFull;
       this.#snapshots = new SimulatedSnapshots({
-        ...{ time: timeline, random: random.fork('snapshots'), volumes: this.volumes, can: parts.snapshots },
+        time: timeline,
+        random: random.fork('snapshots'),
+        volumes: this.volumes,
+        can: parts.snapshots,
         wallMs: () => this.clock.wallMs,
         runs: (vm) => this.driver.runs(vm),
         read: (sourceId, part, base) => parts.read(this, sourceId, part, base),

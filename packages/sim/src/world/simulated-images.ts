@@ -19,7 +19,8 @@ import type { World } from './world.ts';
 export const IMAGE_MIB = 32;
 const PIECES = 3;
 /** In ms: the time between two regular checks, and the longest time for a step. */
-const [LOOK_MS, STEP_MS] = [5_000, 900];
+const LOOK_MS = 5_000;
+const STEP_MS = 900;
 const DONE: DriverOutcome = { ok: true };
 
 /** An image on a disk, or a part of it. */
@@ -108,7 +109,8 @@ export class SimulatedImages {
 
   /** Undefined while there are more steps. */
   #step(host: SimulatedHost, action: ImageAction): DriverOutcome | undefined {
-    const [disk, { failure }] = [this.of(host), host.volumes];
+    const disk = this.of(host);
+    const { failure } = host.volumes;
     if (action.type === 'drop') {
       // The real driver passes over a pool that it cannot read.
       if (failure === undefined) disk.delete(action.id);

@@ -38,7 +38,9 @@ export class SimulatedInstaller {
   #token = '';
 
   constructor(name: string, mac: string, world: InstallerWorld, random: Random) {
-    [this.#name, this.#world, this.#random] = [name, world, random];
+    this.#name = name;
+    this.#world = world;
+    this.#random = random;
     this.#real = sampleMachine([], mac);
     this.machine = this.#real;
     this.replug();
@@ -57,7 +59,9 @@ export class SimulatedInstaller {
   /** It starts the installer again, as after a power cut. */
   boot(): void {
     this.peerId = `key-${this.#name}-${++this.#boots}`;
-    [this.#installer, this.action, this.machine] = [new Installer(), undefined, this.#real];
+    this.#installer = new Installer();
+    this.action = undefined;
+    this.machine = this.#real;
   }
 
   #talk(server: string): void {

@@ -19,9 +19,11 @@ import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
 
 /** In ms: time between two looks, and the longest time of an action or a look. A slow one takes ten times as long. */
-const [LOOK_MS, STEP_MS] = [1_000, 150];
+const LOOK_MS = 1_000;
+const STEP_MS = 150;
 /** In permille: slow actions and looks, and failing actions. */
-const [SLOW_PERMILLE, FAIL_PERMILLE] = [50, 30];
+const SLOW_PERMILLE = 50;
+const FAIL_PERMILLE = 30;
 
 const ROOM = { path: '/srv', capacityMib: 1_048_576, reserveMib: 0 };
 /** Each mirrored pool has the name of its engine. */
@@ -69,7 +71,9 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
   #writes = 0;
 
   constructor(world: () => World, random: Random, observer: MirrorObserver) {
-    [this.#world, this.#random, this.#observer] = [world, random, observer];
+    this.#world = world;
+    this.#random = random;
+    this.#observer = observer;
     this.#hasOwnNetwork = random.below(3) === 0;
     this.engines = { drbd: new DrbdModel(this, random.fork('drbd')), rbd: new CephModel(this) };
   }
@@ -193,14 +197,16 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     volumes.mirrors = this.#devices(id);
     const later = (delayMs: number, run: () => void) =>
       timeline.after(delayMs, () => this.#ports.get(id) === port && run());
-    let [told, toldMs] = ['', 0];
+    let told = '';
+    let toldMs = 0;
     // What a look has found is old when it arrives, but looks and results stay in order.
     const tell = (...after: LoopInput[]): void => {
       const mirrors = volumes.failure === undefined ? this.look(id) : [];
       const text = JSON.stringify(mirrors);
       const news =
         text === told ? [] : [{ type: 'mirrorsObserved', mirrors, storageAddress: `10.77.0.${id}` } as const];
-      [told, toldMs] = [text, Math.max(toldMs, timeline.nowMs + this.#stepMs())];
+      told = text;
+      toldMs = Math.max(toldMs, timeline.nowMs + this.#stepMs());
       for (const input of [...news, ...after]) timeline.at(toldMs, () => deliver(input));
     };
     const poll = (): void => {

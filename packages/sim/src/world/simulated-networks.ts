@@ -151,11 +151,14 @@ export class SimulatedNetworks {
     const working = new Set(this.#links.map(keyOf));
     this.#observed?.([
       ...networks.map((network) => ({
-        ...{ name: network.name, createdIndex: network.createdIndex },
+        name: network.name,
+        createdIndex: network.createdIndex,
         problem: working.has(keyOf(network)) ? '' : 'ip: Device or resource busy',
       })),
       ...lans.map(({ name, createdIndex, guests }) => ({
-        ...{ name, createdIndex, problem: this.hasMade({ name, createdIndex }) ? '' : 'nft: Device or resource busy' },
+        name,
+        createdIndex,
+        problem: this.hasMade({ name, createdIndex }) ? '' : 'nft: Device or resource busy',
         // Every guest lies, and never in the same way.
         sightings: guests.map(({ tap, mac }) => ({
           tap,

@@ -17,9 +17,11 @@ import type { DriverTime } from './driver-parts.ts';
 /** Has the form of a recipient, but a wrong checksum. */
 export const INVALID_RECIPIENT = 'age1'.padEnd(62, 'q');
 /** Longest time in ms of a usual step, and of a slow one. */
-const [STEP_MS, SLOW_MS] = [40, 2_000];
+const STEP_MS = 40;
+const SLOW_MS = 2_000;
 /** With faults, one step in so many is slow, and one use of a file in so many fails. */
-const [SLOW_ONE_IN, FAILS_ONE_IN] = [15, 12];
+const SLOW_ONE_IN = 15;
+const FAILS_ONE_IN = 12;
 
 /** Draws the recipient of a new key. */
 export function drawRecipient(random: Random): string {

@@ -99,7 +99,10 @@ export class SimulatedSnapshots {
     const { snapshots, others } = this.#machine.volumes.visible;
     this.#listener?.observed(
       [...snapshots.values(), ...others.snapshots].map(({ id, mark, isWhole, pieces, moment }) => ({
-        ...{ id, mark, isWhole, copiedBytes: pieces },
+        id,
+        mark,
+        isWhole,
+        copiedBytes: pieces,
         ...(isWhole && moment !== undefined ? { moment } : {}),
       })),
     );

@@ -134,7 +134,10 @@ export class SimulatedSystem {
     const { change, decision, activated, message, interrupted } = this.#record;
     const wanted = decision === 'keep' ? change.to : change.from;
     return {
-      ...{ token: change.token, decision, message, armed: this.#timerMs !== undefined },
+      token: change.token,
+      decision,
+      message,
+      armed: this.#timerMs !== undefined,
       ...(activated === undefined ? {} : { activated }),
       ...(interrupted === undefined ? {} : { interrupted }),
       ...(this.#checked === undefined ? {} : { checked: this.#checked }),

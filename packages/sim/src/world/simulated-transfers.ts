@@ -20,7 +20,8 @@ export const STAGES = ['waiting', 'disks', 'memory', 'switchover', 'completed', 
 export type Stage = (typeof STAGES)[number];
 
 /** Most time in ms for a stage, and the silence that ends a transfer. */
-const [STAGE_MS, SILENCE_MS] = [400, 2_000];
+const STAGE_MS = 400;
+const SILENCE_MS = 2_000;
 /** Time in ms that one side waits for the other to begin. */
 const BEGIN_MS = 20_000;
 
@@ -142,7 +143,8 @@ export class SimulatedTransfers {
     if (vm.process === undefined || host.loop === undefined) return refusal('HostError', 'its QEMU has ended');
     const source = this.#begin(host, vm, move, 'sender');
     const world = this.#world();
-    let [at, target]: [number, Receiver | undefined] = [0, undefined];
+    let at: number = 0;
+    let target: Receiver | undefined = undefined;
     this.#repeat(source, (isSilent) => {
       const other = world.hostById(targetId)?.driver.vms.get(vm.name);
       if (at === 0) target = other && this.#receivers.get(other);

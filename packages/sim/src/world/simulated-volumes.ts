@@ -265,10 +265,21 @@ export class SimulatedVolumes {
     const { failure } = this;
     this.#listener?.observed(
       [...images.values(), ...others.images].map(({ mark, uid, pool, epoch, content, sizeMib }) => ({
-        ...{ mark, uid, pool, epoch, sizeMib, usedBytes: Math.max(0, content) },
+        mark,
+        uid,
+        pool,
+        epoch,
+        sizeMib,
+        usedBytes: Math.max(0, content),
       })),
       [...copies.values(), ...others.copies].map(({ mark, uid, pool, move, epoch, parts }) => ({
-        ...{ mark, uid, pool, move, epoch, copiedBytes: parts, isWhole: parts === COPY_PARTS },
+        mark,
+        uid,
+        pool,
+        move,
+        epoch,
+        copiedBytes: parts,
+        isWhole: parts === COPY_PARTS,
       })),
       failure?.ok === false ? [{ pool: DEFAULT_POOL, message: failure.message }] : undefined,
     );

@@ -138,8 +138,12 @@ export class World {
       settings: this.#options.cluster,
       atMs: host.clock.wallMs,
       host: {
-        ...{ name: host.name, uid: `uid-${host.name}`, peerId: `sim-${host.name}`, addresses },
-        ...{ settings: { ...SIMULATED_SETTINGS, role: 'server' }, facts: host.facts },
+        name: host.name,
+        uid: `uid-${host.name}`,
+        peerId: `sim-${host.name}`,
+        addresses,
+        settings: { ...SIMULATED_SETTINGS, role: 'server' },
+        facts: host.facts,
       },
     });
     host.disk.reset({ meta: { ...BOOTSTRAP_POSITION, confState: BOOTSTRAP_CONF_STATE }, records });
@@ -174,9 +178,15 @@ export class World {
     const tokenId = number.toString(16).padStart(16, '0');
     this.#persist({ type: 'tokenCreate', id: tokenId, secretHash, expiresAtMs: FAR_MS }, `token.${turn}`, () => {
       const join: Command = {
-        ...{ type: 'hostJoin', tokenId, secretHash, peerId: `sim-${host.name}` },
-        ...{ uid: `uid-${turn}`, name: host.name, addresses: [`/memory/${host.name}`] },
-        ...{ settings: { ...SIMULATED_SETTINGS, role }, facts: host.facts },
+        type: 'hostJoin',
+        tokenId,
+        secretHash,
+        peerId: `sim-${host.name}`,
+        uid: `uid-${turn}`,
+        name: host.name,
+        addresses: [`/memory/${host.name}`],
+        settings: { ...SIMULATED_SETTINGS, role },
+        facts: host.facts,
       };
       this.#persist(join, `join.${turn}`, (result, member) => {
         const id = Number(result.values?.['hostId']);
@@ -240,10 +250,23 @@ export class World {
     const label = machine === undefined ? name : `${name}/${this.#nextJoin}`;
     const { random, loop, latency, driver, stateCodec, observer, tampering, onViolation, onRefused } = this.#options;
     return new SimulatedHost({
-      ...{ formats: this.newestFormats, settings: { ...SIMULATED_SETTINGS, role }, onRefused },
-      ...{ name, timeline: this.timeline, network: this.network, random: random.fork(`host/${label}`) },
-      ...{ clusterId: this.#options.clusterId, ...(machine?.former === undefined ? {} : { former: machine.former }) },
-      ...{ loop, latency, driver, stateCodec, observer, tampering, onViolation, attachPorts },
+      formats: this.newestFormats,
+      settings: { ...SIMULATED_SETTINGS, role },
+      onRefused,
+      name,
+      timeline: this.timeline,
+      network: this.network,
+      random: random.fork(`host/${label}`),
+      clusterId: this.#options.clusterId,
+      ...(machine?.former === undefined ? {} : { former: machine.former }),
+      loop,
+      latency,
+      driver,
+      stateCodec,
+      observer,
+      tampering,
+      onViolation,
+      attachPorts,
       snapshots: this.#options.snapshots?.(name),
       sources: this.#options.hasSources === true ? new SimulatedSources(this.timeline, name) : undefined,
       clocksAgree: this.#options.clocksAgree === true,

@@ -38,7 +38,8 @@ export async function logIn(invitation: string): Promise<void> {
     throw refusal === undefined ? error : new N3xError('N3X_TOKEN_INVALID', refusal);
   });
   const { key: made }: { key: { id: string } } = await answer.json();
-  const [former, key] = [localStorage.getItem(STORAGE_KEY), keyText({ id: made.id, secret: hex(secret) })];
+  const former = localStorage.getItem(STORAGE_KEY);
+  const key = keyText({ id: made.id, secret: hex(secret) });
   localStorage.setItem(STORAGE_KEY, key);
   localStorage.removeItem(SEED_KEY);
   // Nobody has the former key now. Usually it is invalid already.

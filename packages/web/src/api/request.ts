@@ -9,7 +9,8 @@ const GONE = IS_HOSTED
   : 'n3xctl ui does not answer. If it has ended, run it again and open its new link';
 const ENDED = 'this login has expired or was revoked, or its user is disabled: get a new link from "n3xctl user link"';
 /** A request to a busy host is repeated this often, if the host asks for a pause of at most so many seconds. */
-const [RETRIES_MAX, PAUSE_SECONDS_MAX] = [3, 5];
+const RETRIES_MAX = 3;
+const PAUSE_SECONDS_MAX = 5;
 
 /** A key that the host has refused. More requests with it would only fill the audit log. */
 let refused: string | undefined;

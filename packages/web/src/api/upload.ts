@@ -6,7 +6,8 @@ const PIECE_BYTES = 512 * 1024;
 /** A hidden tab may wake only once a second, and then sends this much. */
 const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 /** Times in ms between two looks at the queue, and between two reports. */
-const [LOOK_MS, REPORT_MS] = [50, 300];
+const LOOK_MS = 50;
+const REPORT_MS = 300;
 
 async function frameOf(piece: Blob): Promise<Uint8Array<ArrayBuffer>> {
   const frame = new Uint8Array(4 + piece.size);
@@ -26,7 +27,9 @@ export async function sendFile(
   signal: AbortSignal,
 ): Promise<void> {
   let problem: ErrorBody = { code: 'N3X_UNREACHABLE', message: 'the upload broke off: try it again' };
-  let [isOpen, isWhole, at] = [false, false, 0];
+  let isOpen = false;
+  let isWhole = false;
+  let at = 0;
   const socket = guestSocket('openImageUpload', name, ({ error }) => {
     isOpen = error === undefined;
     problem = error ?? problem;

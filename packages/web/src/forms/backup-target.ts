@@ -5,7 +5,8 @@ import { checkPassword, KEY_PROJECT, NAME, passwordFields } from './common-field
 import { type Field, type Form, lineOf, pause, type Step, step, type Values } from './form.ts';
 
 /** The looks at a host that is to write the file, and the time between two in ms. */
-const [LOOKS, LOOK_MS] = [120, 500];
+const LOOKS = 120;
+const LOOK_MS = 500;
 
 const FILES = [
   ['credentialsFile', 'Credentials file', 'Lines of NAME=VALUE for S3 or REST.'],
@@ -109,10 +110,8 @@ export async function addTarget(): Promise<Form> {
     ],
     steps: (values) => {
       const { name = 'NAME', repository = 'REPOSITORY', keyFile = fileOf(name), key } = values;
-      const [secret, flags] = [
-        `${KEY_PROJECT}.${name}`,
-        { keyFile, ...Object.fromEntries(FILES.map(([file]) => [file, values[file]])) },
-      ];
+      const secret = `${KEY_PROJECT}.${name}`;
+      const flags = { keyFile, ...Object.fromEntries(FILES.map(([file]) => [file, values[file]])) };
       const findings = {
         effects: ['The dry run does not open the repository.'],
         warnings: repository.startsWith('/') ? [`Every host must have the same file system at ${repository}.`] : [],

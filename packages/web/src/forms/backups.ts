@@ -39,7 +39,8 @@ export const backUp = (name: string, targets: readonly string[]): Form => ({
 
 /** `backup restore`. */
 export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
-  const [own, backup] = [nameInProject(vm), id.slice(0, 8)];
+  const own = nameInProject(vm);
+  const backup = id.slice(0, 8);
   const exists = vms.value.data?.some(({ name }) => name === vm);
   const named = ({ name = 'NAME' }: Values) => vm.slice(0, -own.length) + name;
   return {
@@ -53,7 +54,8 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
     ],
     steps: (values) => {
       const { to } = values;
-      const [as, start] = [named(values) === vm ? undefined : named(values), values.start ? undefined : false];
+      const as = named(values) === vm ? undefined : named(values);
+      const start = values.start ? undefined : false;
       const body = { backup, project: 'default', target, as, host: to, start };
       return [
         step(

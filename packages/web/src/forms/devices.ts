@@ -22,10 +22,8 @@ export async function addDevice({ host, shareRoots }: HostDevices, hardware?: Ha
     fields: () => [NAME, project.field, !hardware && { name: 'folder', label: 'Folder', required: true, hint }],
     steps: (values) => {
       const { name = 'NAME', folder = 'FOLDER' } = values;
-      const [what, projects] = [
-        hardware ? flagsOf(hardware) : { folder: folder.replace(/\/+$/, '') },
-        [project.of(values)],
-      ];
+      const what = hardware ? flagsOf(hardware) : { folder: folder.replace(/\/+$/, '') };
+      const projects = [project.of(values)];
       return [
         step(
           lineOf('device create', [name], { host, ...what, grant: projects }),

@@ -12,7 +12,8 @@ import { type Form, pause, type Running, type Step, type Values } from './form.t
 import { inputs, valuesOf } from './inputs.ts';
 
 /** Times in ms after the last key: until the commands follow, and from then until the dry run. */
-const [COMMAND_MS, DRY_RUN_MS] = [150, 350];
+const COMMAND_MS = 150;
+const DRY_RUN_MS = 350;
 /** After these errors, the request has certainly changed nothing. */
 const REFUSALS = ['N3X_INVALID', 'N3X_REFUSED', 'N3X_CONFLICT', 'N3X_NOT_FOUND', 'N3X_FORBIDDEN', 'N3X_DRIVER'];
 
@@ -25,7 +26,8 @@ function messageOf(error: unknown): string {
 async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Verdict> {
   const found = [];
   for (const one of steps) found.push(await one.dryRun(signal));
-  const [effects, warnings] = [found.flatMap((one) => one.effects ?? []), found.flatMap((one) => one.warnings ?? [])];
+  const effects = found.flatMap((one) => one.effects ?? []);
+  const warnings = found.flatMap((one) => one.warnings ?? []);
   return warnings.length > 0
     ? ['warn', 'Possible, but take note', ...warnings, ...effects]
     : ['good', 'The cluster would accept this', ...effects];
@@ -63,7 +65,8 @@ function FormDialog({ form }: { form: Form }): View {
   const fields = form.fields(entered).filter((field) => field !== false);
   const values = valuesOf(fields, entered);
   const missing = fields.filter(({ name, required }) => required && !values[name]).map(({ label }) => label);
-  const [key, isBusy] = [JSON.stringify(values), work !== undefined];
+  const key = JSON.stringify(values);
+  const isBusy = work !== undefined;
 
   useEffect(() => () => closed.abort(), []);
   // On a phone, progress and failures appear below the fields.

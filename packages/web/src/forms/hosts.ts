@@ -62,7 +62,8 @@ export const startRollout = (flake: string | undefined): Form => ({
     { name: 'name', label: 'Name', group: MORE },
   ],
   steps: ({ goal, hosts, health, ...texts }) => {
-    const [names, plan] = [hosts?.match(/[^\s,]+/g) ?? [], goal === 'plan'];
+    const names = hosts?.match(/[^\s,]+/g) ?? [];
+    const plan = goal === 'plan';
     const flags = {
       ...(goal === 'reboot' ? { rebootOnly: true as const } : { flake: 'FLAKE' }),
       ...texts,

@@ -147,7 +147,8 @@ export async function addImage(): Promise<Form> {
       ];
     },
     steps: (values, file) => {
-      const [name, { from, url = 'URL', entry, sha256 }] = [project.named(values), values];
+      const name = project.named(values);
+      const { from, url = 'URL', entry, sha256 } = values;
       if (from === 'file') return [uploadStep(name, file, sha256)];
       const source = (): ImageSource =>
         entry ? { type: 'catalogue', entry } : { type: 'url', url: urlOf(url), sha256: parseDigest(sha256) };

@@ -116,7 +116,8 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
       const body = await requestOf(values.file ? { ...flags, ...blank } : flags);
       const { vm, notes = [] } = await namingFlags(body, () => call('createVm', { body, dryRun: true }, signal));
       const { choice, summary } = await call('planVm', { body }, signal);
-      const [{ source }, place] = [vm.spec, `Placement: ${summary}`];
+      const { source } = vm.spec;
+      const place = `Placement: ${summary}`;
       const isLocked = flags.image && !flags.passwordHash && !flags.sshKey;
       return {
         effects: [

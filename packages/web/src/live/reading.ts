@@ -17,7 +17,8 @@ export interface Reading<T> {
 export type Trigger = ObjectKind | `${ObjectKind}/${string}` | 'clock';
 
 /** Shortest pause between two requests in ms. A slow request gets a longer one, to spare n3xd. */
-const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [500, 5000];
+const PAUSE_MIN_MS = 500;
+const PAUSE_MAX_MS = 5000;
 /** After these errors, the last answer must not be shown any more. */
 const FINAL: readonly ErrorBody['code'][] = ['N3X_NOT_FOUND', 'N3X_FORBIDDEN'];
 
@@ -35,7 +36,8 @@ export function follow<T>(
 ): Follower {
   const stopped = new AbortController();
   let last: Reading<T> = {};
-  let [wanted, busy] = [false, false];
+  let wanted = false;
+  let busy = false;
   const run = async () => {
     if (busy) return;
     busy = true;

@@ -9,7 +9,8 @@ export const PRESENCE_MS = 5000;
 const SILENCE_MS = 25_000;
 /** Changes within this time in ms reach the tabs together. */
 const BATCH_MS = 100;
-const [RETRY_MIN_MS, RETRY_MAX_MS] = [250, 5000];
+const RETRY_MIN_MS = 250;
+const RETRY_MAX_MS = 5000;
 
 /** The message of a tab. */
 export interface Presence {

@@ -44,7 +44,8 @@ export function followVms(): void {
     overtaking = [];
     try {
       const { items, index } = await listBriefly(signal);
-      [known, listedAt] = [byKey(items), index];
+      known = byKey(items);
+      listedAt = index;
       apply(overtaking.flat());
       return true;
     } finally {

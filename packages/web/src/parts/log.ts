@@ -39,7 +39,8 @@ export function Log({
     const left = new AbortController();
     const read = async () => {
       const response = await open(left.signal);
-      const [controls, decoder] = [new ControlFilter(), new TextDecoder()];
+      const controls = new ControlFilter();
+      const decoder = new TextDecoder();
       let data = '';
       setReading((last) => ({ data: last.data ?? '' }));
       for await (const chunk of chunksOf(response)) {

@@ -38,7 +38,8 @@ export interface TableProps<Row> {
 function sorted<Row>(rows: readonly Row[], by: Column<Row>['sort'], sign: number): readonly Row[] {
   if (by === undefined) return rows;
   return rows.toSorted((one, other) => {
-    const [a, b] = [by(one), by(other)];
+    const a = by(one);
+    const b = by(other);
     return sign * (typeof a === 'number' && typeof b === 'number' ? a - b : byName(String(a), String(b)));
   });
 }

@@ -71,7 +71,8 @@ async function join(peer: string, name: string, url: string): Promise<string> {
 
 async function startEtcd(): Promise<string> {
   if (existsSync(`${ETCD}/tombstone`)) renameSync(ETCD, `${ETCD}-old-${Date.now()}`);
-  const [name, url] = [`${NAME}-${lasting(`${ETCD}/name`)}`, `http://${ADDRESS}:2380`];
+  const name = `${NAME}-${lasting(`${ETCD}/name`)}`;
+  const url = `http://${ADDRESS}:2380`;
   let first = { 'initial-cluster': `${name}=${url}`, 'initial-cluster-state': 'new', 'initial-cluster-token': name };
   if (!existsSync(`${ETCD}/member/wal`)) {
     if (PEER !== undefined)
@@ -80,9 +81,15 @@ async function startEtcd(): Promise<string> {
     else fatal('k3s would found a cluster on SQLite here');
   }
   run('etcd', {
-    ...{ ...first, name, 'data-dir': ETCD, 'listen-peer-urls': url, 'initial-advertise-peer-urls': url },
-    ...{ 'listen-client-urls': 'http://0.0.0.0:2379', 'advertise-client-urls': `http://${ADDRESS}:2379` },
-    ...{ 'heartbeat-interval': '500', 'election-timeout': '5000' },
+    ...first,
+    name,
+    'data-dir': ETCD,
+    'listen-peer-urls': url,
+    'initial-advertise-peer-urls': url,
+    'listen-client-urls': 'http://0.0.0.0:2379',
+    'advertise-client-urls': `http://${ADDRESS}:2379`,
+    'heartbeat-interval': '500',
+    'election-timeout': '5000',
   });
   // Neither a learner nor a minority answers this.
   await retry(() => members('list', { linearizable: true }));
@@ -122,19 +129,20 @@ export async function startServer(): Promise<{ member: string; api: Api }> {
   const names = ['kubernetes', '127.0.0.1', ADDRESS, ...SANS].map((one) => `${isIP(one) ? 'IP' : 'DNS'}:${one}`);
   const serving = write(`${TLS}/serving.pem`, certificate('/CN=k3s', names.join()));
   run('kube-apiserver', {
-    ...{
-      'etcd-servers': 'http://127.0.0.1:2379',
-      'advertise-address': ADDRESS,
-      'service-cluster-ip-range': '10.43.0.0/16',
-    },
-    ...{ 'tls-cert-file': serving, 'tls-private-key-file': serving, 'client-ca-file': write(`${TLS}/ca.crt`, ca) },
-    ...{ 'service-account-key-file': `${TLS}/ca.crt`, 'service-account-signing-key-file': `${TLS}/ca.pem` },
-    ...{
-      'service-account-issuer': 'https://kubernetes',
-      'disable-admission-plugins': 'ServiceAccount',
-      'watch-cache': 'false',
-    },
-    ...{ 'authorization-mode': 'Node,RBAC', 'enable-admission-plugins': 'NodeRestriction', 'anonymous-auth': 'false' },
+    'etcd-servers': 'http://127.0.0.1:2379',
+    'advertise-address': ADDRESS,
+    'service-cluster-ip-range': '10.43.0.0/16',
+    'tls-cert-file': serving,
+    'tls-private-key-file': serving,
+    'client-ca-file': write(`${TLS}/ca.crt`, ca),
+    'service-account-key-file': `${TLS}/ca.crt`,
+    'service-account-signing-key-file': `${TLS}/ca.pem`,
+    'service-account-issuer': 'https://kubernetes',
+    'disable-admission-plugins': 'ServiceAccount',
+    'watch-cache': 'false',
+    'authorization-mode': 'Node,RBAC',
+    'enable-admission-plugins': 'NodeRestriction',
+    'anonymous-auth': 'false',
   });
   const api = client(ADMIN, 6443, ca, certificate('/O=system:masters/CN=admin'));
   await retry(async () => (await api('GET', 'namespaces/kube-system')).metadata.name);

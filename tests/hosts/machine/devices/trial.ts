@@ -71,15 +71,17 @@ async function start(name: string, devices: NamedMapping[], hasPorts: boolean, m
       guest.text += part;
     });
     const run = {
-      ...{
-        id: name,
-        supervisor: 'direct' as const,
-        pid: qemu.pid ?? 0,
-        startTicks: '1',
-        bootId: 'boot',
-        startedAtMs: 0,
-      },
-      ...{ restarts: 0, runner: '', consoleOffset: 0, stopping: false, readySeen: false },
+      id: name,
+      supervisor: 'direct' as const,
+      pid: qemu.pid ?? 0,
+      startTicks: '1',
+      bootId: 'boot',
+      startedAtMs: 0,
+      restarts: 0,
+      runner: '',
+      consoleOffset: 0,
+      stopping: false,
+      readySeen: false,
     };
     await layout.updateMarker(name, (marker) => ({ ...marker, run }));
     guest.type = (line) => qemu.stdin.write(`${line}\n`);
@@ -114,7 +116,8 @@ for (const request of [{ usb: '46f4:0001' }, { pci: '00:07' }])
 execFileSync('/busybox', ['swapoff', '/dev/sda']);
 passed('the disks and the uplink of the host are refused');
 
-const [card, stick] = [await map('card', { pci: '00:06.0' }), await map('stick', { usb: '46f4:0001' })];
+const card = await map('card', { pci: '00:06.0' });
+const stick = await map('stick', { usb: '46f4:0001' });
 assert.ok(card.type === 'pci' && card.functions.length === 2 && stick.type === 'usb' && stick.serial === 'TRIAL');
 const other = { ...card, functions: card.functions.map((one) => ({ ...one, id: '10de:2504' })) };
 await assert.rejects(start('a', [other], false), /has 8086:100e at 0000:00:06.0 instead of 10de:2504/);

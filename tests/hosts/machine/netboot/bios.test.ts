@@ -8,7 +8,8 @@ t.setTimeout(6 * LONG_MS);
 t.plan(14);
 
 const scene = await Scene.start(t, 'bios', { loader: 'grub', grubDevice: '/dev/disk/by-n3x/main' });
-const [{ machine }, n1] = [scene, scene.lab.host('n1')];
+const { machine } = scene;
+const n1 = scene.lab.host('n1');
 const attempt = (line: string) => n1.ctl(line.split(' '), { timeoutMs: LONG_MS });
 scene.hardware.push('-set', 'device.main.addr=0x10');
 await must(['sgdisk', '--clear', '--new=1:0:0', '--change-name=1:disk-main-root', scene.image(DATA)]);

@@ -50,7 +50,9 @@ WantedBy=sysinit.target
 export async function prepareFlake({ place: { directory }, hosts }: Lab): Promise<string> {
   const root = join(directory, 'class');
   const units = {
-    ...{ ...MICROVM_UNITS, ...NIX_UNITS, ...(await n3xdUnits(CHECKOUT)) },
+    ...MICROVM_UNITS,
+    ...NIX_UNITS,
+    ...(await n3xdUnits(CHECKOUT)),
     'register-nix-paths.service': REGISTER,
     'microvm@.service.d/guest.conf': '[Service]\nEnvironment=N3X_GUEST_MODULES=/lib/modules/%v\n',
   };
@@ -59,7 +61,9 @@ export async function prepareFlake({ place: { directory }, hosts }: Lab): Promis
     text.replace(/^name.*/, ''),
   ]);
   const files = {
-    ...{ ...unitFiles(units), ...(await machineFiles(directory)), ...Object.fromEntries(nameless) },
+    ...unitFiles(units),
+    ...(await machineFiles(directory)),
+    ...Object.fromEntries(nameless),
     [NETWORK_FILE]:
       '[Match]\nName=host0\n[Network]\nDHCP=ipv4\nLinkLocalAddressing=no\nIPv6AcceptRA=no\n[DHCPv4]\nUseHostname=no\n',
   };

@@ -9,7 +9,8 @@ t.setTimeout(3 * LONG_MS);
 t.plan(6);
 
 const scene = await Scene.start(t, 'bios', {});
-const [{ machine, lab }, n1] = [scene, scene.lab.host('n1')];
+const { machine, lab } = scene;
+const n1 = scene.lab.host('n1');
 const disks = await scene.checksums(MAIN, DATA);
 
 // Without its service, the installer's system is an ordinary Linux.

@@ -9,7 +9,8 @@ t.setTimeout(6 * LONG_MS);
 t.plan(11);
 
 const scene = await Scene.start(t, 'bios', { netboots: true, label: 'first' });
-const [{ machine, lab }, n1] = [scene, scene.lab.host('n1')];
+const { machine, lab } = scene;
+const n1 = scene.lab.host('n1');
 const data = await scene.checksums(DATA);
 const booted = async () => versionOf(await machine.must(['readlink', '/run/booted-system']));
 

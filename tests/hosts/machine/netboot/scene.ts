@@ -19,7 +19,8 @@ import { FLAKE, flakeFiles, prepareFlake, SLOW_RAFT } from './flake.ts';
 /** Longest time in ms for a boot, an install or a rollout on a busy machine. */
 export const LONG_MS = 1_200_000;
 /** Serial numbers of the empty disk and of the disk with data. They are also the names of their images. */
-export const [MAIN, DATA] = ['n3', 'n3.spare-1'];
+export const MAIN = 'n3';
+export const DATA = 'n3.spare-1';
 /** The permission to wipe the empty disk. */
 export const WIPE = `--wipe main=${MAIN}`;
 

@@ -9,7 +9,8 @@ t.setTimeout(4 * LONG_MS);
 t.plan(11);
 
 const scene = await Scene.start(t, 'uefi', {});
-const [{ machine }, n1] = [scene, scene.lab.host('n1')];
+const { machine } = scene;
+const n1 = scene.lab.host('n1');
 const data = await scene.checksums(DATA);
 
 await machine.boot();

@@ -21,7 +21,8 @@ t.test('a dry run changes nothing, and ends as the request does', async (t) => {
     [lab.root, 'vms/shop.web/migrate', {}, 200],
     [lab.root, 'hosts/n1/drain', {}, 200],
   ] as const) {
-    const [index, hash] = [state.index, state.hash()];
+    const index = state.index;
+    const hash = state.hash();
     const tried = await ask('POST', `/v1/${path}?dryRun=true`, body);
     t.same([tried.status, state.index, state.hash()], [status, index, hash], path);
     const real = await ask('POST', `/v1/${path}?dryRun=false`, body);

@@ -44,7 +44,8 @@ t.test('every remembered state equals the one that was recorded then', async (t)
       recorded.set(state.index, shown(state));
     }
     for (const [index, then] of recorded) {
-      const [later, byTime] = [history.since(index), history.indexAt(index)];
+      const later = history.since(index);
+      const byTime = history.indexAt(index);
       const isForgotten = index < history.oldest.index;
       deepStrictEqual([later === null, byTime === null], [isForgotten, isForgotten]);
       if (later === null) continue;
@@ -63,7 +64,8 @@ t.test('lists of the past', async (t) => {
   const ann = user('ann', { role: 'viewer', project: 'shop' }, { role: 'viewer', project: 'blog' });
   const paths = ['vms', 'volumes', 'projects', 'sets', 'networks', 'locks', 'rollouts'].map((kind) => `/v1/${kind}`);
   const lists = (query: string) => Promise.all(paths.map(async (path) => (await root('GET', path + query)).json));
-  const [at, then] = [cluster.state?.index ?? 0, await lists('')];
+  const at = cluster.state?.index ?? 0;
+  const then = await lists('');
   for (const name of ['shop.web', 'blog.web']) must({ type: 'vmDelete', name });
   must({ type: 'userRevoke', name: 'ann', grant: { role: 'viewer', project: 'blog' } });
   t.same((await root('GET', '/v1/vms')).at('items'), []);

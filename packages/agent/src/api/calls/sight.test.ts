@@ -14,8 +14,12 @@ t.test('without a leader a host shows whom it reaches, and what runs on it', asy
     cluster.assign(name, hostId);
     const { uid = '', assignment } = cluster.state?.vm(name) ?? {};
     const status = {
-      ...{ phase: 'running' as const, reason: '', message: '', sinceMs: 0 },
-      ...{ observedGeneration: 1, observedRestarts: 0 },
+      phase: 'running' as const,
+      reason: '',
+      message: '',
+      sinceMs: 0,
+      observedGeneration: 1,
+      observedRestarts: 0,
     };
     const report = { name, uid, epoch: assignment?.epoch ?? 0, status };
     cluster.apply({ type: 'vmReport', hostId, reports: [report] });

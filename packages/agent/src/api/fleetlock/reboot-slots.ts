@@ -43,8 +43,12 @@ export class RebootSlots {
     const slots = this.#slotsOf(client);
     const host = this.#memberOf(client);
     const claim: Claim = {
-      ...{ type: 'lockAcquire', name: client.group, holder: holderOf(client), reason: 'reboot', wait: false },
-      ...{ ttlMs: this.#config.lifetimeSeconds * 1000 },
+      type: 'lockAcquire',
+      name: client.group,
+      holder: holderOf(client),
+      reason: 'reboot',
+      wait: false,
+      ttlMs: this.#config.lifetimeSeconds * 1000,
       ...(host === undefined ? {} : { hostId: host.id }),
     };
     try {

@@ -36,7 +36,8 @@ async function lab(t: Teardown, hosts = 1) {
   };
   const ask = (verb: 'pre-reboot' | 'steady-state', id = ID, group = 'default'): Promise<Answer> =>
     send(`/v1/${verb}`, {
-      ...{ method: 'POST', headers: { 'fleet-lock-protocol': 'true' } },
+      method: 'POST',
+      headers: { 'fleet-lock-protocol': 'true' },
       // Like Zincati, without a content type of JSON.
       body: JSON.stringify({ client_params: { id, group } }, null, 2),
     });
@@ -84,7 +85,8 @@ t.test('a member whose vote is needed has to wait', async (t) => {
   t.match(await ask('pre-reboot', 'n2', 'workers'), { status: 200 });
   t.match(cluster.state?.table('lock').get('workers')?.holders, [{ hostId: 2 }]);
   t.match(await ask('pre-reboot', '3', 'workers'), {
-    ...{ status: 423, kind: 'refused' },
+    status: 423,
+    kind: 'refused',
     value: 'n3 votes, and n2 is away: one more failure would stop the cluster',
   });
   t.match(await ask('pre-reboot', ID, 'workers'), { status: 200 }, 'a machine without a vote');

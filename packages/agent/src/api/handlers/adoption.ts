@@ -38,7 +38,8 @@ async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'list
   const other = await elsewhere(call, call.params.name);
   if (other !== undefined) return (await pass(call, other)) as RouteResult<'listOrphans'>;
   const { adoption } = call.backend;
-  const [items, left] = [await adoption.orphans(interfacesHere(call)), await adoption.left()];
+  const items = await adoption.orphans(interfacesHere(call));
+  const left = await adoption.left();
   const pools = call.stateNow().hostByName(call.params.name)?.facts?.pools ?? [];
   const failedPools = pools.flatMap(({ name, failure }) => (failure === undefined ? [] : [name]));
   return { host: call.params.name, items, left, ...(failedPools.length > 0 && { failedPools }) };
@@ -121,7 +122,9 @@ function asFound(call: Call<'adoptVm'>, found: z.infer<typeof foundSchema>): Pic
   const { vm: name, failover = 'stay' } = call.body;
   const spec = readInput(vmSpecSchema, {
     source: { kind: 'flake', ref: flake, attribute: name },
-    ...{ vcpu, memoryMib, failover },
+    vcpu,
+    memoryMib,
+    failover,
     // The content of its directory exists only here.
     placement: { requireLabels: {}, host: call.params.name },
   });
@@ -134,7 +137,8 @@ const ANSWER_MS = 250;
 
 function proposeRelease(call: Call<'releaseVm'>) {
   return call.command({
-    ...{ type: 'vmRelease', name: call.params.name },
+    type: 'vmRelease',
+    name: call.params.name,
     ...condition(call),
   });
 }

@@ -117,6 +117,13 @@ async function cancelBackupJob(call: Call<'cancelBackupJob'>): Promise<RouteResu
 
 /** Handlers for backups and their jobs, by operation id. */
 export const BACKUP_JOB_HANDLERS = {
-  ...{ listBackups, createBackup, verifyBackup, verifyBackupTarget, pruneBackupTarget, deleteBackup },
-  ...{ listBackupJobs, getBackupJob, cancelBackupJob },
+  listBackups,
+  createBackup,
+  verifyBackup,
+  verifyBackupTarget,
+  pruneBackupTarget,
+  deleteBackup,
+  listBackupJobs,
+  getBackupJob,
+  cancelBackupJob,
 };

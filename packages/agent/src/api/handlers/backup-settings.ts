@@ -97,6 +97,11 @@ async function removeBackupSchedule(call: Call<'removeBackupSchedule'>): Promise
 
 /** Handlers for targets and schedules, by operation id. */
 export const BACKUP_SETTING_HANDLERS = {
-  ...{ listBackupTargets, addBackupTarget, removeBackupTarget },
-  ...{ listBackupSchedules, addBackupSchedule, setBackupSchedule, removeBackupSchedule },
+  listBackupTargets,
+  addBackupTarget,
+  removeBackupTarget,
+  listBackupSchedules,
+  addBackupSchedule,
+  setBackupSchedule,
+  removeBackupSchedule,
 };

@@ -17,7 +17,8 @@ function listChannels(call: Call<'listChannels'>): Promise<RouteResult<'listChan
 
 /** `PUT /v1/channels/:name` */
 async function createChannel(call: Call<'createChannel'>): Promise<RouteResult<'createChannel'>> {
-  const [{ name }, { settings }] = [call.params, call.body];
+  const { name } = call.params;
+  const { settings } = call.body;
   // The log decides about a name that exists.
   const isKnown = (await call.stateFor('linearizable')).table('channel').get(name) !== undefined;
   const problem = isKnown ? undefined : await whyCannotSend(settings);

@@ -23,7 +23,11 @@ async function cloneVm(call: Call<'cloneVm'>): Promise<Answer> {
   const { name } = call.params;
   const { to, snapshot, host, start, quiesce } = call.body;
   return await answer(call, {
-    ...{ type: 'vmClone', name, to, uid: randomUUID(), power: start ? 'running' : 'stopped' },
+    type: 'vmClone',
+    name,
+    to,
+    uid: randomUUID(),
+    power: start ? 'running' : 'stopped',
     ...(snapshot && { snapshot: await snapshotIdOf(call, name, snapshot) }),
     ...(host && { host }),
     ...(quiesce && { quiesce }),

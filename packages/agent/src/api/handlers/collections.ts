@@ -159,7 +159,8 @@ async function exportObjects(call: Call<'exportObjects'>): Promise<RouteResult<'
       .filter(({ kind, name }) => covers(kind, name))
       .filter(({ kind }) => isFirstKind(kind) || inForce(state, 6))
       .map((object) => ({
-        ...{ collection: object.collection?.name ?? null, object: described(object) },
+        collection: object.collection?.name ?? null,
+        object: described(object),
         ...(object.kind === 'vm' && inForce(state, 6) && { settings: settingsOf(object) }),
       }));
   });

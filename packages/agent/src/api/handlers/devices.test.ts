@@ -131,10 +131,8 @@ t.test('neither does a create or an apply, unless the device is new or another h
   await map('gone', { usb: '1-1' });
   rmSync(join(directory, 'sys/bus/usb/devices/1-1'));
   const spec = { source: { kind: 'inline', devices: ['gone'] } };
-  const [ha, set] = [
-    { name: 'ha', spec },
-    { name: 'ha', template: spec, replicas: 1 },
-  ];
+  const ha = { name: 'ha', spec };
+  const set = { name: 'ha', template: spec, replicas: 1 };
   const ann = user('ann', { role: 'member', project: 'default' });
   const refusal = { error: { code: 'N3X_REFUSED', message: /device gone: .*plug it in/ } };
   for (const { ask } of [ann, bearer(ann, remoteTwo)]) {

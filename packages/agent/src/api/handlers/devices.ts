@@ -63,7 +63,8 @@ async function mappingFor(call: Call<'mapDevice'>): Promise<Mapping> {
 
 /** `PUT /v1/devices/:name/hosts/:host` */
 async function mapDevice(call: Call<'mapDevice'>): Promise<RouteResult<'mapDevice'>> {
-  const [{ name, host }, { projects, replace }] = [call.params, call.body];
+  const { name, host } = call.params;
+  const { projects, replace } = call.body;
   const other = await elsewhere(call, host);
   if (!inForce(call.stateNow(), 6))
     throw new N3xError('N3X_VERSION', 'devices need command format 6: finish the upgrade of all hosts first');

@@ -48,7 +48,8 @@ function judged(
   }
   const notes: string[] = [];
   for (const { server, address } of offers) {
-    const [subnet, offered] = [parseRange(spec.ipv4?.subnet ?? ''), parseRange(address)];
+    const subnet = parseRange(spec.ipv4?.subnet ?? '');
+    const offered = parseRange(address);
     const text = `DHCP server ${server} offers ${address}`;
     if (subnet && offered && contains(subnet, offered) && !isExcluded(spec, address)) {
       problems.push(

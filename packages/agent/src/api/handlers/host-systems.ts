@@ -45,7 +45,11 @@ async function compareSystems(call: Call<'compareSystems'>): Promise<RouteResult
     packages,
   } = await call.backend.systems.compare(what, call.signal);
   return {
-    ...{ host: name, from, to, reboot: [...reboot], units: [...units] },
+    host: name,
+    from,
+    to,
+    reboot: [...reboot],
+    units: [...units],
     packages: systemd === '' ? [...packages] : [systemd, ...packages],
     ...(locked === undefined ? {} : { flake: locked }),
   };

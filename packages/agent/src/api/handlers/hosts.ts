@@ -34,7 +34,8 @@ async function getHost(call: Call<'getHost'>): Promise<RouteResult<'getHost'>> {
 async function setHost(call: Call<'setHost'>): Promise<RouteResult<'setHost'>> {
   const { role, labels, cordoned } = call.body;
   const { changed, index } = await call.command({
-    ...{ type: 'hostSet', name: call.params.name },
+    type: 'hostSet',
+    name: call.params.name,
     ...(role === undefined ? {} : { role }),
     ...(labels === undefined ? {} : { labels }),
     ...(cordoned === undefined ? {} : { cordoned }),

@@ -51,7 +51,8 @@ function makerOf({ body, backend }: Call<'createImage'>, state: ClusterState): n
 
 /** `PUT /v1/images/:name` */
 async function createImage(call: Call<'createImage'>): Promise<RouteResult<'createImage'>> {
-  const [{ name }, { host: _, pool, ...request }] = [call.params, call.body];
+  const { name } = call.params;
+  const { host: _, pool, ...request } = call.body;
   if (request.source.type === 'catalogue') checkCatalogue(request.source.entry);
   const before = await call.stateFor('linearizable');
   // A retry at another host would choose another maker, and so be another command.

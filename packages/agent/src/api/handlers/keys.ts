@@ -132,7 +132,8 @@ async function listKeys(call: Call<'listKeys'>): Promise<RouteResult<'listKeys'>
 /** `POST /v1/keys` */
 async function createKey(call: Call<'createKey'>): Promise<RouteResult<'createKey'>> {
   const answer = await create(call, { type: 'keyCreate', ...call.body });
-  const [asked, { name }] = [call.body.name, answer.key];
+  const asked = call.body.name;
+  const { name } = answer.key;
   if (name === asked) return answer;
   const note = `the name ${asked} is in use outside its project, so policies and the audit log call it ${name}`;
   return { ...answer, notes: [...answer.notes, note] };

@@ -59,7 +59,9 @@ async function releaseLock(call: Call<'releaseLock'>): Promise<RouteResult<'rele
 async function breakLock(call: Call<'breakLock'>): Promise<RouteResult<'breakLock'>> {
   const { holder, token, reason } = call.body;
   const command: Command = {
-    ...{ type: 'lockBreak', name: call.params.name, reason },
+    type: 'lockBreak',
+    name: call.params.name,
+    reason,
     ...(holder === undefined ? {} : { holder }),
     ...(token === undefined ? {} : { token }),
   };

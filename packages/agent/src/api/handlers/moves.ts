@@ -18,7 +18,9 @@ import { knownHost, knownVm, unknownObject } from '../calls/unknown-object.ts';
 async function drainHost(call: Call<'drainHost'>): Promise<RouteResult<'drainHost'>> {
   const { mode, parallel, deadlineSeconds, hostIsOff } = call.body;
   const { changed, index } = await call.command({
-    ...{ type: 'hostDrain', name: call.params.name, mode },
+    type: 'hostDrain',
+    name: call.params.name,
+    mode,
     parallel: parallel ?? (mode === 'evacuate' ? DRAIN_PARALLEL_MAX : DRAIN_PARALLEL),
     ...(deadlineSeconds === undefined ? {} : { deadlineMs: Date.now() + deadlineSeconds * 1000 }),
     ...(hostIsOff === true ? { isOff: true } : {}),
@@ -121,7 +123,11 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
       ? { ...company, ...wishes }
       : {
           ...wishes,
-          ...{ type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate' },
+          type: 'vmMove',
+          name,
+          uid: vm.uid,
+          epoch: vm.assignment.epoch,
+          cause: 'migrate',
           ...targetOf(before, vm, host, by),
           ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
         },
@@ -152,7 +158,10 @@ async function rebalanceCluster(call: Call<'rebalanceCluster'>): Promise<RouteRe
   const { changed, index, values } = await call.command({ type: 'clusterRebalance', moves: call.body.moves });
   const reason = values?.['reason'];
   return {
-    ...{ changed, index, moved: Number(values?.['moved'] ?? 0), left: Number(values?.['left'] ?? 0) },
+    changed,
+    index,
+    moved: Number(values?.['moved'] ?? 0),
+    left: Number(values?.['left'] ?? 0),
     reason: typeof reason === 'string' ? reason : null,
   };
 }

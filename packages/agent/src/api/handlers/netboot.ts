@@ -109,7 +109,8 @@ async function getDiscovery(call: Call<'getDiscovery'>): Promise<RouteResult<'ge
   const { machines, silent } = await allMachines(call, state);
   const installs = [...state.table('install').all()].filter(({ name }) => call.caller.sees('install', name));
   return {
-    ...{ index: state.index, stale: call.query.consistency === 'stale' },
+    index: state.index,
+    stale: call.query.consistency === 'stale',
     machines,
     installs: installs.map((one) => ({
       ...one,
@@ -117,7 +118,9 @@ async function getDiscovery(call: Call<'getDiscovery'>): Promise<RouteResult<'ge
     })),
     installers: installersOf(state).map((one) => ({ ...one, isOpen: isDiscovering(one, Date.now()) })),
     servers: bootServers(state).map((host) => ({
-      ...{ id: host.id, name: host.name, addresses: serverAddresses(host) },
+      id: host.id,
+      name: host.name,
+      addresses: serverAddresses(host),
       reachable: host.reachable && !silent.includes(host.id),
     })),
   };
@@ -125,8 +128,11 @@ async function getDiscovery(call: Call<'getDiscovery'>): Promise<RouteResult<'ge
 
 /** `POST /v1/discovery` */
 async function startDiscovery(call: Call<'startDiscovery'>): Promise<RouteResult<'startDiscovery'>> {
-  const [state, { netboot }, self] = [await call.stateFor('linearizable'), call.backend, call.backend.local().name];
-  const [server, flake] = [serverFor(state, self), flakeFor(state, call.body.flake)];
+  const state = await call.stateFor('linearizable');
+  const { netboot } = call.backend;
+  const self = call.backend.local().name;
+  const server = serverFor(state, self);
+  const flake = flakeFor(state, call.body.flake);
   if (server.name !== self || netboot === undefined) return (await pass(call, server)) as RouteResult<'startDiscovery'>;
   const { flake: locked, name } = await netboot.builds.lock(flake, [call.body.installer], call.signal).catch(ofNix);
   const { changed, index } = await call.command({
@@ -147,8 +153,11 @@ async function stopDiscovery(call: Call<'stopDiscovery'>): Promise<RouteResult<'
 
 /** `PUT /v1/installs/:name` */
 async function acceptMachine(call: Call<'acceptMachine'>): Promise<RouteResult<'acceptMachine'>> {
-  const [state, { netboot }, self] = [await call.stateFor('linearizable'), call.backend, call.backend.local().name];
-  const [{ name }, { body }] = [call.params, call];
+  const state = await call.stateFor('linearizable');
+  const { netboot } = call.backend;
+  const self = call.backend.local().name;
+  const { name } = call.params;
+  const { body } = call;
   serverFor(state, self);
   const machine = findMachine((await allMachines(call, state)).machines, body.machine);
   const server = serverFor(state, machine.server);
@@ -158,7 +167,13 @@ async function acceptMachine(call: Call<'acceptMachine'>): Promise<RouteResult<'
     .catch(ofNix);
   const layout = await netboot.builds.layout(locked, call.signal).catch(ofNix);
   const { changed, index } = await call.command({
-    ...{ type: 'installAccept', ...body, name, peerId: machine.peerId, hostId: server.id, flake: locked.flake, layout },
+    type: 'installAccept',
+    ...body,
+    name,
+    peerId: machine.peerId,
+    hostId: server.id,
+    flake: locked.flake,
+    layout,
     machine: bareMachineSchema.strip().parse(machine),
   });
   return { changed, index, machine };

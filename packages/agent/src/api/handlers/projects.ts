@@ -55,7 +55,9 @@ async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setPro
   const { name } = call.params;
   const { quotas = {}, strategy, approve, withdraw } = call.body;
   const result = await call.command({
-    ...{ type: 'projectSet', name, quotas },
+    type: 'projectSet',
+    name,
+    quotas,
     ...(approve === undefined ? {} : { approve }),
     ...(withdraw === undefined ? {} : { withdraw }),
     ...(strategy === undefined ? {} : { strategy }),

@@ -18,7 +18,11 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   checkVmRequest({ spec }, before);
   if (before !== undefined) await new DeviceCheck(call).require(name, spec, before);
   const { changed, index } = await call.command({
-    ...{ type: 'vmUpdate', name, spec, rebuild, ...condition(call) },
+    type: 'vmUpdate',
+    name,
+    spec,
+    rebuild,
+    ...condition(call),
     ...(ifGeneration === undefined ? {} : { ifGeneration }),
   });
   return {
@@ -32,7 +36,9 @@ async function rollbackVm(call: Call<'rollbackVm'>): Promise<RouteResult<'rollba
   const vm = call.backend.state()?.vm(call.params.name);
   const to = call.body.to ?? (vm === undefined ? undefined : earlierBuild(vm));
   const { changed, index } = await call.command({
-    ...{ type: 'vmRollback', name: call.params.name, ...condition(call) },
+    type: 'vmRollback',
+    name: call.params.name,
+    ...condition(call),
     ...(to === undefined ? {} : { to }),
   });
   const answer = await changedVm(call, call.params.name, { changed, index });
@@ -70,7 +76,9 @@ export function historyOf(vm: Vm): RevisionView[] {
     revision?.runner ?? (revision?.state === 'pending' ? undefined : (status.bootedRunner ?? status.currentRunner));
   const wasReady = status.phase === 'running' || status.phase === 'unhealthy';
   const now: RevisionView = {
-    ...{ generation: revision?.generation ?? 1, atMs: revision?.atMs ?? vm.createdAtMs, current: true },
+    generation: revision?.generation ?? 1,
+    atMs: revision?.atMs ?? vm.createdAtMs,
+    current: true,
     outcome: revision?.state ?? (wasReady || status.phase === 'stopped' ? 'ready' : 'pending'),
     ...(revision?.restores === undefined ? {} : { restores: revision.restores }),
     ...(runner === undefined ? {} : { runner }),

@@ -18,7 +18,8 @@ export interface RolloutPart {
 
 /** Follows the part of a host until `stop` is called. */
 export function followPart(backend: ApiBackend, { name, createdIndex }: Rollout, hostId: number): RolloutPart {
-  const [built, through] = [new AbortController(), new AbortController()];
+  const built = new AbortController();
+  const through = new AbortController();
   let timer: NodeJS.Timeout | undefined;
   const look = (): void => {
     const state = backend.state();

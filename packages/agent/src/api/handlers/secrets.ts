@@ -16,7 +16,8 @@ import type { Call } from '../calls/call.ts';
 import { knownObject, knownProject } from '../calls/unknown-object.ts';
 
 /** Time limit in ms for wraps that an answer waits for, and the time between two looks. */
-const [WRAPS_MS, LOOK_MS] = [5_000, 50];
+const WRAPS_MS = 5_000;
+const LOOK_MS = 50;
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
 

@@ -77,7 +77,10 @@ async function planSet(call: Call<'planSet'>): Promise<View> {
   const most = over?.allowed ?? replicas;
   const members = shown(placeTogether(state, vms.slice(0, most), call.backend.local().hostId ?? 0));
   const rest = vms.slice(most).map((vm) => ({
-    ...{ name: vm.name, host: null, choice: null, displaces: [] },
+    name: vm.name,
+    host: null,
+    choice: null,
+    displaces: [],
     summary: over?.message ?? '',
   }));
   return { name, replicas, members: [...members, ...rest], index: state.index, stale: false };

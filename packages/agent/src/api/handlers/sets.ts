@@ -106,7 +106,11 @@ async function updateSet(call: Call<'updateSet'>): Promise<RouteResult<'updateSe
   checkVmRequest({ spec: template }, before);
   await new DeviceCheck(call).require(name, template, before);
   const answer = await change(call, name, {
-    ...{ type: 'vmSetUpdate', name, template, rebuild, ...condition(call) },
+    type: 'vmSetUpdate',
+    name,
+    template,
+    rebuild,
+    ...condition(call),
     ...(maxUnavailable === undefined ? {} : { maxUnavailable }),
     ...(onFailure === undefined ? {} : { onFailure }),
   });
@@ -119,7 +123,9 @@ async function rollbackSet(call: Call<'rollbackSet'>): Promise<RouteResult<'roll
   const { to } = call.body;
   const before = templateOf(call, name);
   const answer = await change(call, name, {
-    ...{ type: 'vmSetRollback', name, ...condition(call) },
+    type: 'vmSetRollback',
+    name,
+    ...condition(call),
     ...(to === undefined ? {} : { to }),
   });
   const notes = returningKeyNotes(name, before, answer.set.template);

@@ -194,7 +194,9 @@ async function failoverVm(call: Call<'failoverVm'>): Promise<RouteResult<'failov
     id === undefined ? newestReplica(state, vm)?.snapshot : pick(snapshotsOfVm(state, vm), id, { vm: name });
   if (snapshot === undefined) throw noReplica(vm);
   const { answer, values } = await replaceVolumes(call, vm, snapshot, {
-    ...{ type: 'vmUseReplica', name, snapshot: snapshot.id },
+    type: 'vmUseReplica',
+    name,
+    snapshot: snapshot.id,
     ...(host === undefined ? {} : { host }),
     ...(acceptLoss ? { acceptLoss } : {}),
   });

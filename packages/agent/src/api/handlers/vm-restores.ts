@@ -41,7 +41,8 @@ import { openTunnel } from './vm-streams.ts';
 type RestoreCall = Call<'restoreBackup'> | Call<'testBackup'> | Call<'importVm'>;
 
 /** In ms: the longest wait for a host that is just starting, and the time between two looks. */
-const [SETTLE_MS, LOOK_MS] = [20_000, 250];
+const SETTLE_MS = 20_000;
+const LOOK_MS = 250;
 
 /** Plans a restore. Throws `N3X_REFUSED`. */
 async function planFor(call: RestoreCall, wanted: VmSpec, choices: RestoreChoices): Promise<RestorePlan> {
@@ -103,7 +104,12 @@ async function create(
   const { volumes, stateVersion } = manifest;
   const machine = restoredMachine(manifest, host);
   const command: BackupCommand<'backupRestore'> = {
-    ...{ type: 'backupRestore', name, uid: randomUUID(), spec, on: host.id, after: mayStart ? after : 'stay' },
+    type: 'backupRestore',
+    name,
+    uid: randomUUID(),
+    spec,
+    on: host.id,
+    after: mayStart ? after : 'stay',
     labels: volumes.map(({ name: own, madeAs }) => madeAs ?? own),
     specSizes: volumeSpecs(manifest.spec).map(({ sizeMib }) => sizeMib),
     ...(of && { of }),

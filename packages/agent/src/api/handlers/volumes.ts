@@ -97,7 +97,9 @@ async function attachVolume(call: Call<'attachVolume'>): Promise<RouteResult<'at
   const uid = await uidOf(call, call.params.ref);
   const { vm, name, mountPoint } = call.body;
   const result = await call.command({
-    ...{ type: 'volumeAttach', name: vm, uid },
+    type: 'volumeAttach',
+    name: vm,
+    uid,
     ...(name === undefined ? {} : { as: name }),
     ...(mountPoint === undefined ? {} : { mountPoint }),
     ...condition(call),
@@ -109,7 +111,8 @@ async function attachVolume(call: Call<'attachVolume'>): Promise<RouteResult<'at
 async function detachVolume(call: Call<'detachVolume'>): Promise<RouteResult<'detachVolume'>> {
   const uid = await uidOf(call, call.params.ref);
   const result = await call.command({
-    ...{ type: 'volumeDetach', uid },
+    type: 'volumeDetach',
+    uid,
     ...condition(call),
   });
   return changedVolume(await call.stateAt(result.index), uid, result);
@@ -157,7 +160,9 @@ async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'cr
   const why = tooSmall(call.body);
   if (why !== undefined) throw new N3xError(ERROR_CODES.invalid, why);
   const result = await call.command({
-    ...{ type: 'volumeCreate', name, volume: call.body },
+    type: 'volumeCreate',
+    name,
+    volume: call.body,
     ...condition(call),
   });
   const state = await call.stateAt(result.index);
@@ -201,7 +206,8 @@ async function recreateVolumes(call: Call<'recreateVolumes'>): Promise<RouteResu
   const { name } = call.params;
   const { volumes } = call.body;
   const result = await call.command({
-    ...{ type: 'volumeRecreate', name },
+    type: 'volumeRecreate',
+    name,
     ...(volumes === undefined ? {} : { volumes }),
     ...condition(call),
   });

@@ -108,9 +108,11 @@ t.test('the time limits of Node apply to connections that it has not accepted it
 t.test('streams: one user leaves some to others, and all users leave some to root', async (t) => {
   const lab = await listening(t, { budgets: { streamsOfUser: 2, streamsOfUsers: 3, streams: 1 } });
   lab.vm('web', PLAIN, 1);
-  const [dev, key] = [lab.user('dev', { role: 'viewer' }), newKey()];
+  const dev = lab.user('dev', { role: 'viewer' });
+  const key = newKey();
   await lab.ops.ask('POST', '/v1/keys', { name: 'ci', secretHash: key.secretHash, grant: { role: 'viewer' } });
-  const [watch, terminal] = [await lab.dial(), await lab.dial()];
+  const watch = await lab.dial();
+  const terminal = await lab.dial();
   t.match(await exchange(watch, head('GET /v1/watch', lab.ops.headers)), /^HTTP\/1.1 200.*x-accel-buffering: no/s);
   t.match(
     await exchange(terminal, head('GET /v1/vms/web/console', { ...lab.ops.headers, ...CONSOLE })),
@@ -131,7 +133,8 @@ t.test('streams: one user leaves some to others, and all users leave some to roo
 
 t.test('connections: an idle one makes room, and the socket has its own', async (t) => {
   const lab = await listening(t, { budgets: { connections: 2 } });
-  const [busy, idle] = [await lab.dial(), await lab.dial()];
+  const busy = await lab.dial();
+  const idle = await lab.dial();
   await exchange(busy, head('GET /v1/watch', lab.ops.headers));
   await exchange(idle, head('GET /v1/vms', lab.ops.headers));
   await eventually(async () => OK.test(await lab.ask('GET /v1/watch')));

@@ -50,7 +50,8 @@ export async function listening(
   const journal: ApiServerOptions['journal'] = {
     log: (level, _, fields) => void (level === 'error' && problems.push(fields['message'])),
   };
-  const [socket, userSocket] = [join(directory, 'main.sock'), join(directory, 'ops.sock')];
+  const socket = join(directory, 'main.sock');
+  const userSocket = join(directory, 'ops.sock');
   const sockets = [{ path: userSocket, group: null, user: 'ops' }];
   const hasName = (name: string): boolean => remote.hasName(name);
   const server = await startApiServer({

@@ -6,10 +6,12 @@ import type { Exec } from '../../base/exec.ts';
 import { bindPci, VFIO } from './binding.ts';
 
 t.test('no second process follows one that waits in a driver', async (t) => {
-  const [root, address] = [mkdtempSync(join(tmpdir(), 'n3x-binding-')), '0000:01:00.0'];
+  const root = mkdtempSync(join(tmpdir(), 'n3x-binding-'));
+  const address = '0000:01:00.0';
   t.teardown(() => rmSync(root, { recursive: true }));
   mkdirSync(join(root, 'sys/bus/pci/devices', address), { recursive: true });
-  const [entered, driver] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const entered = Promise.withResolvers<void>();
+  const driver = Promise.withResolvers<void>();
   let processes = 0;
   const exec: Exec = async () => {
     const timedOut = ++processes === 1;

@@ -168,7 +168,8 @@ export class DeviceLender {
     if (wanted.length === 0) return;
     for (const vm of new Set([...(await this.#borrowers()), ...(await layout.names())])) {
       if (vm === name) continue;
-      const [loan, booted] = [await this.#loan(vm), await layout.readLink(vm, 'booted')];
+      const loan = await this.#loan(vm);
+      const booted = await layout.readLink(vm, 'booted');
       const own = booted === undefined ? [] : (await readRunner(booted)).pciDevices;
       const held = wanted.find(
         (one) => own.includes(one.address) || loan?.mappings.some((its) => inventory.touches(its, one)),
@@ -244,7 +245,8 @@ export class DeviceLender {
   async #tend(vm: string): Promise<void> {
     const { layout, journal } = this.#host;
     try {
-      const [loan, claim] = [await this.#loan(vm), await layout.claim(vm)];
+      const loan = await this.#loan(vm);
+      const claim = await layout.claim(vm);
       const run = claim.kind === 'managed' ? claim.marker.run : null;
       const mayRun =
         claim.kind === 'foreign' ? (await findForeignProcesses(layout.directory(vm))).length > 0 : run !== null;

@@ -53,8 +53,10 @@ export async function startShare(
   at: number,
   folder: string,
 ): Promise<string> {
-  const [mark, cwd] = [markOf(layout, vm, at), layout.directory(vm)];
-  const [socket, log] = [`${mark}.sock`, layout.path(vm, `virtiofsd-${at}.log`)];
+  const mark = markOf(layout, vm, at);
+  const cwd = layout.directory(vm);
+  const socket = `${mark}.sock`;
+  const log = layout.path(vm, `virtiofsd-${at}.log`);
   const path = layout.path(vm, socket);
   for (const old of [path, `${path}.pid`, log]) await rm(old, { force: true });
   const program = await findVirtiofsd(name);

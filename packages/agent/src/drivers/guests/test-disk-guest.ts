@@ -37,7 +37,8 @@ export async function diskGuest(images: readonly string[], wrapper: readonly str
       `id=vd${at},format=raw,file=${image},if=none,aio=io_uring,discard=unmap`,
     ]),
   ]);
-  const [pid, notes] = [child.pid ?? 0, new Set<Held>()];
+  const pid = child.pid ?? 0;
+  const notes = new Set<Held>();
   const note = async (what: Held, isSo: boolean) => void (isSo ? notes.add(what) : notes.delete(what));
   const guest = { name: 'db', pid, hypervisor: 'qemu', note };
   while (!(await readFile(`/proc/${pid}/cmdline`, 'utf8')).includes(directory)) await sleep(5);
@@ -51,7 +52,9 @@ export async function diskGuest(images: readonly string[], wrapper: readonly str
     return last;
   };
   return {
-    ...{ ...guest, notes, ask },
+    ...guest,
+    notes,
+    ask,
     async write(drive, offset, bytes, value) {
       const line = `qemu-io vd${drive} "write -q -P ${value} ${offset} ${bytes}"`;
       await ask('human-monitor-command', { 'command-line': line });

@@ -32,8 +32,13 @@ t.test('made-up trees of sysfs give the three profiles', async (t) => {
     'sys/class/net/eno1/bonding_slave/perm_hwaddr': '02:00:00:00:00:01\n',
   });
   t.same(mini, {
-    ...{ profile: 'intel-n100', model: 'S12?', cpu: 'Intel(R) N100', firmware: 'uefi', secureBoot: true },
-    ...{ watchdog: 'iTCO_wdt', macs: ['02:00:00:00:00:01'] },
+    profile: 'intel-n100',
+    model: 'S12?',
+    cpu: 'Intel(R) N100',
+    firmware: 'uefi',
+    secureBoot: true,
+    watchdog: 'iTCO_wdt',
+    macs: ['02:00:00:00:00:01'],
   });
 });
 

@@ -15,8 +15,16 @@ const word = z
   .nullish()
   .transform((text) => text ?? '');
 const deviceSchema = z.object({
-  ...{ kname: word, type: word, serial: word, model: word, ptuuid: word, uuid: word },
-  ...{ fstype: word, label: word, partlabel: word, mountpoint: word },
+  kname: word,
+  type: word,
+  serial: word,
+  model: word,
+  ptuuid: word,
+  uuid: word,
+  fstype: word,
+  label: word,
+  partlabel: word,
+  mountpoint: word,
   size: z.coerce.number(),
   children: z.array(z.unknown()).default([]),
 });
@@ -75,8 +83,11 @@ export async function readDisks(run: Exec, withPools: boolean): Promise<BareDisk
     const parts = withChildren(disk);
     const pools = withPools ? (await Promise.all(parts.map((one) => poolsOf(run, one)))).flat() : [];
     disks.push({
-      ...{ name: disk.kname, serial: hardwareWord(disk.serial), model: hardwareWord(disk.model) },
-      ...{ sizeMib: Math.floor(disk.size / 1_048_576), uuid: hardwareWord(disk.ptuuid || disk.uuid) },
+      name: disk.kname,
+      serial: hardwareWord(disk.serial),
+      model: hardwareWord(disk.model),
+      sizeMib: Math.floor(disk.size / 1_048_576),
+      uuid: hardwareWord(disk.ptuuid || disk.uuid),
       labels: [...new Set(parts.flatMap(({ partlabel }) => hardwareWord(partlabel) || []))],
       pools: [...new Set(pools.map(hardwareWord))],
       isMounted: parts.some(({ mountpoint }) => mountpoint !== ''),

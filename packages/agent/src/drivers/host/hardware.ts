@@ -30,10 +30,18 @@ const VENDORS: Readonly<Record<string, string>> = {
   '10ec': 'Realtek',
 };
 const CLASSES: Readonly<Record<string, string>> = {
-  ...{ '01': 'storage controller', '0106': 'SATA controller', '0108': 'NVMe disk', '02': 'network card', '03': 'GPU' },
-  ...{ '04': 'sound or video card', '06': 'chipset', '0c03': 'USB controller', '12': 'accelerator' },
+  '01': 'storage controller',
+  '0106': 'SATA controller',
+  '0108': 'NVMe disk',
+  '02': 'network card',
+  '03': 'GPU',
+  '04': 'sound or video card',
+  '06': 'chipset',
+  '0c03': 'USB controller',
+  '12': 'accelerator',
 };
-const [PCI_BRIDGE, USB_HUB] = ['0604', '09'];
+const PCI_BRIDGE = '0604';
+const USB_HUB = '09';
 
 /** An attribute. Empty if it is missing, or if its device has just been unplugged. */
 export async function attribute(...path: string[]): Promise<string> {
@@ -68,8 +76,16 @@ export async function readPci(root: string): Promise<Hardware[]> {
     const description =
       `${VENDORS[vendor] ?? ''} ${CLASSES[code] ?? CLASSES[code.slice(0, 2)] ?? `device of class ${code}`}`.trim();
     found.push({
-      ...{ type: 'pci', address, id: `${vendor}:${product}`, description, class: code, serial: null, driver, path },
-      ...{ group: group === null ? null : Number(group), node: join(root, `dev/vfio/${group}`) },
+      type: 'pci',
+      address,
+      id: `${vendor}:${product}`,
+      description,
+      class: code,
+      serial: null,
+      driver,
+      path,
+      group: group === null ? null : Number(group),
+      node: join(root, `dev/vfio/${group}`),
     });
   }
   return found;
@@ -91,15 +107,13 @@ export async function readUsb(root: string): Promise<Hardware[]> {
     if (code === USB_HUB || !bus || !number) continue;
     const [first] = await interfacesOf(path);
     found.push({
-      ...{
-        type: 'usb',
-        address,
-        id: `${vendor}:${product}`,
-        description: words.join(' ').trim(),
-        class: code,
-        group: null,
-        path,
-      },
+      type: 'usb',
+      address,
+      id: `${vendor}:${product}`,
+      description: words.join(' ').trim(),
+      class: code,
+      group: null,
+      path,
       serial: serialSchema.safeParse(serial).data ?? null,
       driver: first === undefined ? null : await linked(path, first, 'driver'),
       node: join(root, 'dev/bus/usb', bus.padStart(3, '0'), number.padStart(3, '0')),

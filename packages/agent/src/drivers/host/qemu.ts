@@ -31,7 +31,8 @@ export function machineVersions(help: string): Pick<QemuFacts, 'oldest' | 'newes
   const all = [...help.matchAll(/^pc-q35-(\d\d?\.\d\d?) .*?(\(deprecated\))?$/gm)]
     .map(([, version = '', mark]) => ({ version, isDeprecated: mark !== undefined }))
     .sort((a, b) => versionRank(a.version) - versionRank(b.version));
-  const [oldest, newest] = [all[0]?.version, all.at(-1)?.version];
+  const oldest = all[0]?.version;
+  const newest = all.at(-1)?.version;
   const deprecated = all.findLast(({ isDeprecated }) => isDeprecated)?.version;
   return oldest && newest ? { oldest, newest, ...(deprecated && { deprecated }) } : undefined;
 }
@@ -44,7 +45,8 @@ export async function findQemu(run: Exec = exec): Promise<HostQemu | undefined> 
   if (versions === undefined) throw new Error('QEMU does not list its machine types');
   const firmwares = new Map<QemuFacts['firmwares'][number], { firmware: string; variables: string }>();
   for (const [kind, code, vars] of FIRMWARE_FILES) {
-    const [firmware, variables] = [await onPath(`../share/OVMF/${code}`), await onPath(`../share/OVMF/${vars}`)];
+    const firmware = await onPath(`../share/OVMF/${code}`);
+    const variables = await onPath(`../share/OVMF/${vars}`);
     if (firmware !== undefined && variables !== undefined) firmwares.set(kind, { firmware, variables });
   }
   const swtpm = await onPath('swtpm');

@@ -99,7 +99,8 @@ export function withoutStart(marker: Marker, before: Marker): Marker {
   const { lastExit: _exit, again: _again, startedGeneration: _generation, ...rest } = marker;
   const { lastExit, again, startedGeneration, restarts } = before;
   return {
-    ...{ ...rest, restarts },
+    ...rest,
+    restarts,
     ...(startedGeneration === undefined ? {} : { startedGeneration }),
     ...(again === undefined ? {} : { again }),
     ...(lastExit === undefined ? {} : { lastExit }),

@@ -40,6 +40,7 @@ t.test('the runner of a host with another architecture is known by its shell', a
   const runner = await scratch(t);
   await mkdir(join(runner, 'bin'));
   await writeFile(join(runner, 'bin/microvm-run'), '#!/bin/sh\nexec qemu\n');
-  const [isArm, onArm] = [process.arch === 'arm64', await isForOtherSystem(runner, 'aarch64-linux')];
+  const isArm = process.arch === 'arm64';
+  const onArm = await isForOtherSystem(runner, 'aarch64-linux');
   t.same([await isForOtherSystem(runner, 'x86_64-linux'), onArm], [isArm, !isArm]);
 });

@@ -123,7 +123,8 @@ export class Firewall {
   async #redirectFlows({ clusterPorts = [] }: HostNetworks, wereTablesLost = false): Promise<void> {
     const byFlow = (ports: readonly ClusterPort[]) =>
       new Map(ports.filter(({ protocol }) => protocol === 'udp').map((one) => [`${one.address}:${one.port}`, one]));
-    const [before, after] = [byFlow(this.#clusterPorts), byFlow(clusterPorts)];
+    const before = byFlow(this.#clusterPorts);
+    const after = byFlow(clusterPorts);
     this.#clusterPorts = clusterPorts;
     for (const [key, one] of new Map([...after, ...before])) {
       if (!wereTablesLost && isDeepStrictEqual(before.get(key), after.get(key))) continue;

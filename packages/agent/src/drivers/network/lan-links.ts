@@ -79,7 +79,8 @@ export function leftoverCommands(found: FoundLinks, { lans = [] }: HostNetworks,
  * a separate port, so the host's bridge forgets the old way too. `slot` tells calls at the same time apart.
  */
 export async function announce(exec: Exec, bridge: Link, mac: string, slot: number, maker: Maker): Promise<void> {
-  const [port, sender] = [`${HERALD}${slot}`, `${LINK_PREFIX}as${slot}`];
+  const port = `${HERALD}${slot}`;
+  const sender = `${LINK_PREFIX}as${slot}`;
   try {
     await batch(
       exec,

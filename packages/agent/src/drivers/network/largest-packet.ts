@@ -29,7 +29,8 @@ export async function largestPacket(
   };
   if (await arrives(most)) return most;
   if (!(await arrives(SMALL))) return 0;
-  let [good, bad] = [SMALL, most];
+  let good = SMALL;
+  let bad = most;
   while (bad - good > STEP) {
     const middle = Math.floor((good + bad) / 2);
     if (await arrives(middle)) good = middle;

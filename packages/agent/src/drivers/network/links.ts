@@ -130,7 +130,8 @@ function addressCommands(bridge: string, link: Link | undefined, network: HostNe
     .map(({ local, prefixlen }) => `${local}/${prefixlen}`);
   const ofVersion = (list: readonly string[], isIpv6: boolean) => list.filter((one) => one.includes(':') === isIpv6);
   return [false, true].flatMap((isIpv6) => {
-    const [now, next] = [ofVersion(has, isIpv6), ofVersion(wanted, isIpv6)];
+    const now = ofVersion(has, isIpv6);
+    const next = ofVersion(wanted, isIpv6);
     // Linux lists IPv6 addresses in another order, and chooses by other rules.
     const isSame = isIpv6 ? now.toSorted().join() === next.toSorted().join() : now.join() === next.join();
     if (isSame) return [];

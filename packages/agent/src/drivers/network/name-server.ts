@@ -29,7 +29,9 @@ export class NameServer {
     this.#directory = directory;
     const inside = (name: string) => join(directory, name);
     this.#places = {
-      ...{ hosts: inside('hosts'), reservations: inside('reservations'), pid: inside('pid') },
+      hosts: inside('hosts'),
+      reservations: inside('reservations'),
+      pid: inside('pid'),
       user: 'nobody',
     };
     this.#exec = exec;

@@ -7,7 +7,9 @@ t.test('a host without networks wakes only every ten seconds', async (t) => {
   const timers = t.capture(globalThis, 'setInterval', setInterval);
   const observed = Promise.withResolvers<void>();
   const driver = new NetworkDriver({
-    ...{ peerId: 'peer', directory: t.testdir(), journal: { log: () => undefined } },
+    peerId: 'peer',
+    directory: t.testdir(),
+    journal: { log: () => undefined },
     exec: (_argv, options) => exec(['echo', '[]'], options),
     onObserved: () => observed.resolve(),
   });

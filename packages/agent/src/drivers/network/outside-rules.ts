@@ -52,7 +52,8 @@ export function outsideRules(wanted: HostNetworks): string[] {
   if (limited.length === 0) return [];
   const sets = FAMILIES.flatMap((family) =>
     ANSWERS.map(([protocol, timeout]) => {
-      const [name, ip] = [`clients_${protocol}_${family}`, HEADER[family]];
+      const name = `clients_${protocol}_${family}`;
+      const ip = HEADER[family];
       return {
         set: `  set ${name} { type ifname . ${family}_addr . inet_service . inet_service; flags dynamic, timeout; timeout ${timeout}; size 262144; }`,
         note: `update @${name} { oifname . ${ip} saddr . ${protocol} sport . ${protocol} dport }`,

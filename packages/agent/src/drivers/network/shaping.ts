@@ -22,9 +22,11 @@ const DETOUR = `${LINK_PREFIX}in`;
 const queuesSchema = z.array(z.looseObject({ kind: z.string(), handle: z.string(), dev: z.string() }));
 
 /** The first handle of the built-in profiles, and of users' profiles. */
-const [FIRST_HANDLE, FIRST_OWN_HANDLE] = [0x7420, 0x7430];
+const FIRST_HANDLE = 0x7420;
+const FIRST_OWN_HANDLE = 0x7430;
 /** The packets of one second may wait for a full link, within these limits. The upper limit is netem's default. */
-const [WAITING_MIN, WAITING_MAX] = [100, 1_000];
+const WAITING_MIN = 100;
+const WAITING_MAX = 1_000;
 const PACKET_BYTES = 1_500;
 /** Most packets in a queue. They take the kernel's memory. */
 const PACKETS_MAX = 50_000;

@@ -33,7 +33,8 @@ async function noted(exec: Exec, set: string): Promise<Map<string, string[]>> {
 /** One sighting for each of these taps. */
 export async function readSightings(exec: Exec, taps: readonly string[]): Promise<Sighting[]> {
   if (taps.length === 0) return [];
-  const [leases, claims] = [await noted(exec, LEASES), await noted(exec, CLAIMS)];
+  const leases = await noted(exec, LEASES);
+  const claims = await noted(exec, CLAIMS);
   return taps.map((tap) => {
     const leased = leases.get(tap)?.[0];
     return { tap, ...(leased && { leased }), claimed: (claims.get(tap) ?? []).slice(0, CLAIMS_MAX).sort() };

@@ -54,8 +54,10 @@ export async function sendMail(settings: MailSettings, action: NotifyAction, sig
   const { to, from } = settings;
   const program = await findSendmail();
   const { code, stderr, spawnError } = await exec([program, '-i', ...(from === undefined ? [] : ['-f', from]), ...to], {
-    ...{ input: Readable.from([mailOf(settings, action)]), signal },
-    ...{ timeoutMs: 2 * SEND_LIMIT_MS, keepBytes: 4096 },
+    input: Readable.from([mailOf(settings, action)]),
+    signal,
+    timeoutMs: 2 * SEND_LIMIT_MS,
+    keepBytes: 4096,
     // msmtp may run a command of the admin for its password.
     env: childEnvironment({ PATH: mailPath() }),
   });

@@ -11,7 +11,8 @@ function counted({ notices }: NotifyAction, event: Notice['event']): number {
 
 /** One line of printable ASCII, for headers. It has names and codes, and no message. */
 export function titleOf(action: NotifyAction): string {
-  const [began, ended] = [counted(action, 'began'), counted(action, 'ended')];
+  const began = counted(action, 'began');
+  const ended = counted(action, 'ended');
   const { warning } = action.notices.find((notice) => notice.warning !== undefined) ?? {};
   const warnings = (count: number): string => `${count} warning${count === 1 ? '' : 's'}`;
   const parts = [began > 0 && `${warnings(began)} began`, ended > 0 && `${warnings(ended)} ended`];

@@ -29,7 +29,8 @@ function send(settings: ChannelSettings, notices = [notice('web')], limitMs?: nu
 
 async function files(t: Test, type: 'webhook' | 'ntfy', url: string, token?: string) {
   const directory = await scratch(t);
-  const [urlFile, tokenFile] = [join(directory, 'url'), join(directory, 'token')];
+  const urlFile = join(directory, 'url');
+  const tokenFile = join(directory, 'token');
   await writeFile(urlFile, `${url}\n`);
   if (token !== undefined) await writeFile(tokenFile, `${token}\n`);
   return { type, urlFile, afterSeconds: 60, ...(token !== undefined && { tokenFile }) };
@@ -53,7 +54,10 @@ t.test('a webhook gets JSON, with the login of its URL', async (t) => {
   const headers = { 'content-type': 'application/json', authorization: `Basic ${btoa('ops:p@ss')}` };
   t.match(got, [{ method: 'POST', url: `/hook?key=${SECRET}`, headers }]);
   t.hasStrict(JSON.parse(got[0]?.body ?? ''), {
-    ...{ cluster: { name: 'lab', id: 'c1' }, channel: 'ops', title: 'n3x lab: VmFailed of vm web', dropped: 0 },
+    cluster: { name: 'lab', id: 'c1' },
+    channel: 'ops',
+    title: 'n3x lab: VmFailed of vm web',
+    dropped: 0,
     notices: [{ id: '7/vm/web/state', event: 'began', code: 'VmFailed', name: 'web', message: ODD }],
   });
 });
@@ -97,7 +101,9 @@ t.test('TLS is checked, also through the proxy of the host', async (t) => {
   let meet = (socket: Socket): unknown =>
     socket.write('HTTP/1.1 200 OK\r\n\r\n', () => server.emit('connection', socket));
   const proxy = createServer().on('connect', (_, socket: Socket) => meet(socket));
-  const [port, closed, env] = [await testPort(), await testPort(), process.env];
+  const port = await testPort();
+  const closed = await testPort();
+  const env = process.env;
   await once(proxy.listen(port, '127.0.0.1'), 'listening');
   process.env = { ...env, https_proxy: `http://ops:${SECRET}@127.0.0.1:${port}`, no_proxy: 'none' };
   t.teardown(() => {
@@ -141,7 +147,8 @@ t.test('a wrong file is named, and not quoted', async (t) => {
 });
 
 t.test('mail goes to sendmail, and a message stays in its body', async (t) => {
-  const [directory, path] = [await scratch(t), process.env['PATH']];
+  const directory = await scratch(t);
+  const path = process.env['PATH'];
   process.env['PATH'] = `${directory}:${path}`;
   t.teardown(() => {
     process.env['PATH'] = path;

@@ -64,7 +64,8 @@ class Standby {
   result: string | DriverFailure = C;
   builds = 0;
   readonly #builds = new StandbyBuilds({
-    ...{ stateDir: `${this.roots}-state`, checkStateDirectory: async () => undefined },
+    stateDir: `${this.roots}-state`,
+    checkStateDirectory: async () => undefined,
     make: async (_vm, signal) => {
       this.builds += 1;
       if (this.result instanceof DriverFailure) throw this.result;
@@ -80,7 +81,10 @@ class Standby {
     await this.driver?.close();
     const looked = Promise.withResolvers<void>();
     this.driver = new StandbyDriver({
-      ...{ gcrootsDir: this.roots, silenceMs, peers: () => this.peers, diskSpace: async () => this.space },
+      gcrootsDir: this.roots,
+      silenceMs,
+      peers: () => this.peers,
+      diskSpace: async () => this.space,
       builds: this.#builds,
       settings: () => ({ nix: this.#nix, limitMib: this.limitMib }),
       journal: { log: (_level, _event, fields) => void this.copied.push(fields ?? {}) },

@@ -22,9 +22,13 @@ async function hostOf(t: Test, limitMs?: number) {
   let found: FoundVolumes = { volumes: [], copies: [] };
   const driver = new VolumeDriver({
     pools: ['hdd', 'default'].map((name) => ({ name, path: join(root, name) })),
-    ...{ hostName: 'n1', journal: { log: () => undefined, fatal: () => undefined }, onDone: () => undefined },
-    ...{ marks: new PoolMarks(join(root, 'marks')), reads: new PoolReads(limitMs) },
-    ...{ own: async () => undefined, member: () => ({ state: cluster.state, hostId: 1 }) },
+    hostName: 'n1',
+    journal: { log: () => undefined, fatal: () => undefined },
+    onDone: () => undefined,
+    marks: new PoolMarks(join(root, 'marks')),
+    reads: new PoolReads(limitMs),
+    own: async () => undefined,
+    member: () => ({ state: cluster.state, hostId: 1 }),
     onObserved: (now) => {
       found = now;
     },
@@ -34,12 +38,12 @@ async function hostOf(t: Test, limitMs?: number) {
   const { store, snapshots } = driver;
   let onDone = (_outcome: VolumeOutcome): void => undefined;
   const taker = new SnapshotDriver({
-    ...{ volumes: store, snapshots, journal: { log: () => undefined, fatal: () => undefined } },
-    ...{
-      fetch: async () => undefined,
-      onObserved: () => undefined,
-      onDone: (_: number, outcome: VolumeOutcome) => onDone(outcome),
-    },
+    volumes: store,
+    snapshots,
+    journal: { log: () => undefined, fatal: () => undefined },
+    fetch: async () => undefined,
+    onObserved: () => undefined,
+    onDone: (_: number, outcome: VolumeOutcome) => onDone(outcome),
     guests: { isRunning: async () => false, hold: (_, work) => work(undefined) },
   });
   t.teardown(() => taker.close());

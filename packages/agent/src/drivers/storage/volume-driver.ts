@@ -95,7 +95,9 @@ export class VolumeDriver implements VolumePort {
     this.#options = options;
     const { pools, own, marks, member, reads } = options;
     this.store = new VolumeStore({
-      ...{ pools, exec: options.exec ?? exec, own },
+      pools,
+      exec: options.exec ?? exec,
+      own,
       ...(marks === undefined ? {} : { marks }),
       ...(member === undefined ? {} : { member }),
       ...(reads === undefined ? {} : { reads }),
@@ -244,7 +246,8 @@ export class VolumeDriver implements VolumePort {
     const open = pools.filter((pool) => back.includes(pool) || isDue(pool));
     for (const facts of await this.measure(open)) this.#measured.set(facts.name, facts);
     if (back.length > 0) void this.#sweep();
-    const [full, measured] = [await this.#full.among(found, this.store), [...this.#measured.values()]];
+    const full = await this.#full.among(found, this.store);
+    const measured = [...this.#measured.values()];
     return { ...found, ...(full.length > 0 && { full }), ...(measured.length > 0 && { measured }) };
   }
 
@@ -312,9 +315,15 @@ export class VolumeDriver implements VolumePort {
     const { signal } = this.#copying;
     const { store } = this;
     const copy = this.#slotsOf('volumes', [volume]).run(async () => {
-      const [source, began] = [this.#options.source(sourceId), performance.now()];
+      const source = this.#options.source(sourceId);
+      const began = performance.now();
       const received = await copyVolume({
-        ...{ store, volume, move, signal, source, base: await baseIn(this.snapshots, base) },
+        store,
+        volume,
+        move,
+        signal,
+        source,
+        base: await baseIn(this.snapshots, base),
         onDurable: () => void this.observe(),
       });
       if (received) logReceived(this.#options.journal, { volume: volume.uid, from: source.name }, received, began);

@@ -67,7 +67,8 @@ async function installerOf(system: string): Promise<string | undefined> {
 export async function loaderChange(running: string, to: string): Promise<string | undefined> {
   if ((await netboots(running)) !== (await netboots(to)))
     return 'only one of the two systems boots from the network: delete this host, and install it again with "n3xctl host accept"';
-  const [before, after] = [await installerOf(running), await installerOf(to)];
+  const before = await installerOf(running);
+  const after = await installerOf(to);
   if (before === undefined || after === undefined || before === after) return undefined;
   return `the new system has another boot loader (${after}, not ${before}), which n3x could not take back: run "nixos-rebuild boot --install-bootloader" on this host`;
 }

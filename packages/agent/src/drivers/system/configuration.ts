@@ -119,7 +119,8 @@ export class HostConfiguration {
   }
 
   async #own(flake: string, asking: Asking): Promise<string> {
-    const [name, className] = [this.#options.hostName(), this.#options.className?.()];
+    const name = this.#options.hostName();
+    const className = this.#options.className?.();
     return className ? await this.choose(flake, configurationsOf(name, className), asking) : name;
   }
 

@@ -31,7 +31,8 @@ function versionAt(path: string | undefined): string {
 }
 
 function between(what: string, before: string | undefined, after: string | undefined): string {
-  const [was, is] = [versionAt(before), versionAt(after)];
+  const was = versionAt(before);
+  const is = versionAt(after);
   return was === is ? what : `${what} ${was} → ${is}`;
 }
 
@@ -55,7 +56,8 @@ export async function rebootReasons(
     ['kernel-modules', 'kernel modules'],
     ['dtbs', 'device tree'],
   ] as const) {
-    const [before, after] = [await target(booted, name), await target(to, name)];
+    const before = await target(booted, name);
+    const after = await target(to, name);
     if (before !== after) reasons.push(name === 'kernel' ? between(what, before, after) : what);
   }
   if ((await content(booted, 'kernel-params')) !== (await content(to, 'kernel-params'))) {
@@ -107,7 +109,8 @@ export async function compareSystems(
   after: string,
   closures: { readonly before: readonly string[]; readonly after: readonly string[] },
 ): Promise<Differences> {
-  const [old, systemd] = [await target(before, 'systemd'), await target(after, 'systemd')];
+  const old = await target(before, 'systemd');
+  const systemd = await target(after, 'systemd');
   const packages = packageChanges(closures.before, closures.after);
   return {
     systemd: old === systemd ? '' : between('systemd', old, systemd),

@@ -142,8 +142,15 @@ t.test(
     await host.write('check', `#!/bin/sh\necho "no $2 of $1" >&2\ntest -e ${host.directory}/allowed\n`);
     await chmod(join(host.directory, 'check'), 0o755);
     const spec: RolloutSpec = {
-      ...{ action: 'switch', canary: 0, maxUnavailable: 1, soakSeconds: 0, timeoutSeconds: 60, checks: [] },
-      ...{ drainSeconds: 0, offline: 'skip', flake: host.flake('kernel') },
+      action: 'switch',
+      canary: 0,
+      maxUnavailable: 1,
+      soakSeconds: 0,
+      timeoutSeconds: 60,
+      checks: [],
+      drainSeconds: 0,
+      offline: 'skip',
+      flake: host.flake('kernel'),
     };
     const build = { type: 'build', name: 'r1', createdIndex: 5, spec } as const;
     await host.perform(build);

@@ -33,7 +33,8 @@ t.test('the running system is compared with a flake, and generations with each o
   const { inspection } = host.driver;
   const found = await inspection.compare({ flake: host.flake('kernel') }, signal);
   t.match(found, {
-    ...{ from: { path: host.path('old') }, to: { path: host.path('kernel') } },
+    from: { path: host.path('old') },
+    to: { path: host.path('kernel') },
     reboot: ['kernel parameters'],
     units: { length: 0 },
     packages: ['nginx 1.3 → 1.6'],
@@ -56,7 +57,8 @@ t.test('the running system is compared with a flake, and generations with each o
 t.test('a host knows what its flake describes without a build', async (t) => {
   await using host = await twoGenerations();
   const { inspection } = host.driver;
-  const [running, next] = [host.path('old'), host.path('new')];
+  const running = host.path('old');
+  const next = host.path('new');
   t.same(await inspection.facts(undefined, signal), { running, next, reboot: [], problem: '' });
   t.match(await inspection.facts(host.flake('kernel'), signal), { wanted: host.path('kernel'), problem: '' });
   const unknown = await inspection.facts('github:me/missing', signal);

@@ -31,16 +31,19 @@ function listed(all: ReadonlySet<string>): string {
 
 /** The packages that differ between the closures of two systems, as `name old → new`. Changed ones come first. */
 export function packageChanges(before: readonly string[], after: readonly string[]): string[] {
-  const [old, next] = [versions(before), versions(after)];
+  const old = versions(before);
+  const next = versions(after);
   const changed: string[] = [];
   const added: string[] = [];
   const removed: string[] = [];
   for (const name of [...new Set([...old.keys(), ...next.keys()])].sort()) {
-    const [was, is] = [old.get(name), next.get(name)];
+    const was = old.get(name);
+    const is = next.get(name);
     if (was === undefined && is !== undefined) added.push(`${name} ${listed(is)} is new`);
     else if (is === undefined && was !== undefined) removed.push(`${name} ${listed(was)} goes`);
     else if (was !== undefined && is !== undefined) {
-      const [before, after] = [listed(was), listed(is)];
+      const before = listed(was);
+      const after = listed(is);
       if (before !== after) changed.push(`${name} ${before} → ${after}`);
     }
   }

@@ -86,8 +86,18 @@ export class ChangeRecord {
     const variables = {
       log: journalName(createdIndex),
       check: (await preSwitchCheckOf(to)).join(' '),
-      ...{ here: directory, from, to, default: boot.default, way, seconds: String(timeoutSeconds), since: boot.since },
-      ...{ current, booted, profiles, boot: loader, PATH: path },
+      here: directory,
+      from,
+      to,
+      default: boot.default,
+      way,
+      seconds: String(timeoutSeconds),
+      since: boot.since,
+      current,
+      booted,
+      profiles,
+      boot: loader,
+      PATH: path,
     };
     const head = Object.entries(variables).map(([name, value]) => `${name}='${value.replaceAll("'", "'\\''")}'\n`);
     // The braces make the shell read everything before it runs anything: the record may be removed meanwhile.

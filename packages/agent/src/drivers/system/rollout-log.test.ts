@@ -6,8 +6,14 @@ import { beginLog, type LoggedRollout } from './rollout-log.ts';
 import { TestNixos } from './test-nixos.ts';
 
 const SPEC: RolloutSpec = {
-  ...{ action: 'switch', canary: 0, maxUnavailable: 1, soakSeconds: 0, timeoutSeconds: 60, checks: [] },
-  ...{ drainSeconds: 0, offline: 'skip' },
+  action: 'switch',
+  canary: 0,
+  maxUnavailable: 1,
+  soakSeconds: 0,
+  timeoutSeconds: 60,
+  checks: [],
+  drainSeconds: 0,
+  offline: 'skip',
 };
 const BUILT = AbortSignal.abort();
 const AT = '1970-01-01T00:00:01.000Z';
@@ -30,7 +36,8 @@ t.test('the log has the build, the switch, the checks and the way back, also for
   for (const type of ['arm', 'activate', 'check'] as const) await host.perform({ type, change });
   await host.perform({ type: 'back', token: 7, reason: 'nginx is down' });
   await host.restart();
-  const [old, next] = [host.path('old'), host.path('new')];
+  const old = host.path('old');
+  const next = host.path('new');
   const text = await logOf(host);
   const [command, ...rest] = text.trim().split('\n');
   t.match(command, /^\$ nixos-rebuild build --flake test:\S+#n1 /);
@@ -54,7 +61,8 @@ t.test('the log has the build, the switch, the checks and the way back, also for
 
 t.test('a followed log goes on from the build to the switch', async (t) => {
   await using host = await TestNixos.create();
-  const [built, end] = [new AbortController(), new AbortController()];
+  const built = new AbortController();
+  const end = new AbortController();
   const rollout = { createdIndex: 5, createdAtMs: 0, built: built.signal };
   const output = await beginLog(host.places, 5);
   output.write('building\n');

@@ -95,7 +95,9 @@ export async function* readLog(
   const since = `--since=@${Math.floor((createdAtMs - CLOCK_MS) / 1000)}`;
   const options = { env: childEnvironment({ PATH: host.places.path }), signal };
   const result = await host.exec([...argv, since], {
-    ...{ ...options, timeoutMs: CALL_TIMEOUT_MS, keepBytes: JOURNAL_BYTES },
+    ...options,
+    timeoutMs: CALL_TIMEOUT_MS,
+    keepBytes: JOURNAL_BYTES,
   });
   // A long answer has lost its beginning.
   const whole = result.stdout.slice(result.stdout.startsWith('{') ? 0 : result.stdout.indexOf('\n') + 1);
@@ -120,7 +122,10 @@ async function* followJournal(
   const output = new PassThrough();
   const end = new AbortController();
   const ended = exec(argv, {
-    ...{ env, timeoutMs: FOLLOW_MS, keepBytes: 4096, signal: AbortSignal.any([signal, end.signal]) },
+    env,
+    timeoutMs: FOLLOW_MS,
+    keepBytes: 4096,
+    signal: AbortSignal.any([signal, end.signal]),
     onOutput: (chunk, stream) => {
       if (stream === 'stdout') output.write(chunk);
       if (output.writableLength > JOURNAL_BYTES) end.abort();

@@ -108,7 +108,8 @@ export class SystemBuild {
   /** What differs between two systems in the store. */
   async compare(before: string, after: string): Promise<Differences> {
     return await compareSystems(before, after, {
-      ...{ before: await this.#closure(before), after: await this.#closure(after) },
+      before: await this.#closure(before),
+      after: await this.#closure(after),
     });
   }
 

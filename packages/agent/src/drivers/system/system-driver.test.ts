@@ -9,8 +9,14 @@ import { recordDirectory } from './record.ts';
 import { TestNixos } from './test-nixos.ts';
 
 const SPEC: RolloutSpec = {
-  ...{ action: 'switch', canary: 0, maxUnavailable: 1, soakSeconds: 0, timeoutSeconds: 60, checks: [] },
-  ...{ drainSeconds: 0, offline: 'skip' },
+  action: 'switch',
+  canary: 0,
+  maxUnavailable: 1,
+  soakSeconds: 0,
+  timeoutSeconds: 60,
+  checks: [],
+  drainSeconds: 0,
+  offline: 'skip',
 };
 const OK = { ok: true };
 // Most of their time is waiting.
@@ -67,7 +73,8 @@ t.test('without a decision in time, the guard takes the host back alone', { buff
   const change = host.change('new', { checks: [{ type: 'unit', unit: 'web.service' }] });
   t.same(await host.perform({ type: 'arm', change }), OK);
   t.same(await host.perform({ type: 'activate', change }), OK);
-  const [checked, record] = [host.perform({ type: 'check', change }), recordDirectory(host.places)];
+  const checked = host.perform({ type: 'check', change });
+  const record = recordDirectory(host.places);
   while (!(await readIfThere(join(record, 'reason')))?.includes('web.service')) await sleep(50);
   // A new guard, whose deadline has passed.
   const expire = 'systemctl stop n3x-rollout-guard.service; until /bin/sh change.sh arm 0; do sleep 0.1; done';
@@ -174,7 +181,8 @@ t.test('a system that cannot become the boot default is given up after all', { b
   t.same(await host.perform({ type: 'keep', token: 7 }), OK);
   t.same(await host.perform({ type: 'commit', token: 7 }), OK);
   t.match(host.system, {
-    ...{ running: host.path('old'), next: host.path('old') },
+    running: host.path('old'),
+    next: host.path('old'),
     change: { decision: 'back', isOver: true, message: /^the boot loader could not be updated/ },
   });
 });

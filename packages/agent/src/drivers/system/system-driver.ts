@@ -277,7 +277,9 @@ export class SystemDriver implements SystemPort {
     const checked = this.#checked?.token === token ? this.#checked.outcome : undefined;
     const interrupted = await record.interrupted();
     return {
-      ...{ token, decision, armed },
+      token,
+      decision,
+      armed,
       ...(interrupted === undefined ? {} : { interrupted }),
       ...(activated === undefined ? {} : { activated }),
       ...(checked === undefined ? {} : { checked }),

@@ -28,8 +28,10 @@ t.test('drop-ins count, also of instances and of whole types', async (t) => {
     [`${U}/microvm@a.service.d/overrides.conf`]: '1',
   };
   const after = {
-    ...{ [`${U}/systemd-networkd.service.d/overrides.conf`]: '2', [`${U}/microvm@b.service.d/overrides.conf`]: '1' },
-    ...{ [`${U}/dbus.service.d/overrides.conf`]: '1', [`${U}/service.d/limits.conf`]: '1' },
+    [`${U}/systemd-networkd.service.d/overrides.conf`]: '2',
+    [`${U}/microvm@b.service.d/overrides.conf`]: '1',
+    [`${U}/dbus.service.d/overrides.conf`]: '1',
+    [`${U}/service.d/limits.conf`]: '1',
   };
   t.same(await changes({ ...same, ...before }, { ...same, ...after }), [
     ...['dbus.service', 'every service is new', 'microvm@a.service goes', 'microvm@b.service is new'],
@@ -62,7 +64,9 @@ t.test('masks, dependencies, other types and the units of users count, and a bro
     [`${U}/system.slice`]: '1',
   };
   const after = {
-    ...{ [`${U}/sshd.service`]: '-> /dev/null', [`${U}/system.slice`]: '2', 'systemd/user/mine.service': 'a' },
+    [`${U}/sshd.service`]: '-> /dev/null',
+    [`${U}/system.slice`]: '2',
+    'systemd/user/mine.service': 'a',
     [`${U}/multi-user.target.wants/idle.service`]: '-> ../idle.service',
   };
   t.same(await changes({ ...same, ...before }, { ...same, ...after }), [

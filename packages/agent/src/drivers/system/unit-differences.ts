@@ -28,7 +28,8 @@ export async function changedUnits(before: string, after: string): Promise<strin
   for (const read of readers) {
     const [old, next] = await Promise.all([read(before), read(after)]);
     for (const name of [...new Set([...old.keys(), ...next.keys()])].sort()) {
-      const [was, is] = [old.get(name), next.get(name)];
+      const was = old.get(name);
+      const is = next.get(name);
       if (was !== is) changes.push(was === undefined ? `${name} is new` : is === undefined ? `${name} goes` : name);
     }
   }

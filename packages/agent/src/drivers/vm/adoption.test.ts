@@ -37,7 +37,12 @@ async function startForeign(name: string, run: string, directory: string): Promi
 function vmOf(name: string, changes: Partial<DriverVm> = {}): DriverVm {
   const source = { kind: 'flake' as const, ref: 'github:me/vms', attribute: name };
   return {
-    ...{ name, uid: `uid-${name}`, epoch: 7, generation: 1, fenced: false, rebuilds: 0 },
+    name,
+    uid: `uid-${name}`,
+    epoch: 7,
+    generation: 1,
+    fenced: false,
+    rebuilds: 0,
     spec: vmSpecSchema.parse({ source, readiness: { type: 'process' } }),
     allocation: { cid: 100, macs: [], interfaceNames: [], hostPorts: [] },
     ...changes,

@@ -47,7 +47,8 @@ for (const [hypervisor, scripts] of Object.entries(SCRIPTS)) {
     await writeFile(join(runner, 'share/microvm/hypervisor'), `${hypervisor}\n`);
     await writeFile(join(runner, 'share/microvm/vsock-cid'), '42\n');
     const layout = new Layout({
-      ...{ stateDir: join(directory, 'vms'), gcrootsDir: join(directory, 'roots') },
+      stateDir: join(directory, 'vms'),
+      gcrootsDir: join(directory, 'roots'),
       owner: undefined,
     });
     const marker = { format: 1, uid: 'u', epoch: 1, builtGeneration: 1, restarts: 0, volumes: [], run: null } as const;

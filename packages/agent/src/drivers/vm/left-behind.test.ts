@@ -103,7 +103,13 @@ t.test('a marker of another cluster makes no VM of this one', async (t) => {
   const layout = host.layout();
   host.cluster.create('db');
   const marker: Marker = {
-    ...{ format: 1, uid: 'uid-db', epoch: 3, builtGeneration: 1, restarts: 0, volumes: [], run: null },
+    format: 1,
+    uid: 'uid-db',
+    epoch: 3,
+    builtGeneration: 1,
+    restarts: 0,
+    volumes: [],
+    run: null,
   };
   await layout.create('db', marker);
   t.match(await layout.claim('db'), { kind: /^managed$/, marker });

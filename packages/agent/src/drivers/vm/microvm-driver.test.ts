@@ -156,7 +156,8 @@ t.test('a guest that ends on its own is reported with its exit', async (t) => {
 
 t.test('two VMs that would take the same from the host do not run together', async (t) => {
   await using host = await TestHost.create();
-  const [first, second] = [await inlineVm('first', { cid: 44 }), await inlineVm('second', { cid: 44 })];
+  const first = await inlineVm('first', { cid: 44 });
+  const second = await inlineVm('second', { cid: 44 });
   for (const vm of [first, second]) t.same(await host.act({ type: 'build', vm }), OK);
   t.same(await host.act({ type: 'start', vm: first, restarts: 0 }), OK);
   const refused = await host.act({ type: 'start', vm: second, restarts: 0 });

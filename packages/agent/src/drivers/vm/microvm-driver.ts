@@ -54,7 +54,9 @@ import { SystemdSupervisor } from './supervise/systemd-supervisor.ts';
 import { VmActions } from './vm-actions.ts';
 
 const BUILD_CANCELLED: DriverOutcome = {
-  ...{ ok: false, reason: CANCELLED, retriable: true },
+  ok: false,
+  reason: CANCELLED,
+  retriable: true,
   message: 'the build was cancelled because it is no longer needed',
 };
 
@@ -100,7 +102,12 @@ export class MicrovmDriver implements DriverPort {
     const make: VmActions['make'] = (...args) => this.#buildersGone.then(() => this.#standbyActions.make(...args));
     this.standbyBuilds = new StandbyBuilds({ stateDir, checkStateDirectory, make });
     this.sources = new SourceKeeper({
-      ...{ stateDir, gcrootsDir, journal, storePeers, settings: () => this.#settings, signal: this.#abort.signal },
+      stateDir,
+      gcrootsDir,
+      journal,
+      storePeers,
+      settings: () => this.#settings,
+      signal: this.#abort.signal,
       checkStateDirectory,
     });
     this.choice = choice;
@@ -110,7 +117,10 @@ export class MicrovmDriver implements DriverPort {
     this.agents = new GuestAgents(journal, () => this.#observer.refresh());
     this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker), this.agents);
     this.transfers = new Transfers({
-      ...{ layout, journal, volumes: options.volumes, cluster: () => options.cluster?.() },
+      layout,
+      journal,
+      volumes: options.volumes,
+      cluster: () => options.cluster?.(),
       supervisorOf: (marker) => this.#supervisorOf(marker),
       // A paused guest must not wait for a look at all VMs.
       onChange: () => this.#abort.signal.aborted || this.#report(this.#found),
@@ -463,7 +473,9 @@ export class MicrovmDriver implements DriverPort {
     this.#abort.abort();
     await this.transfers.close();
     return await shutDownGuests({
-      ...{ frozen: this.#frozen, journal: this.#options.journal, watched: this.#watched },
+      frozen: this.#frozen,
+      journal: this.#options.journal,
+      watched: this.#watched,
       idle: () => this.#queue.idle(),
       findVms: () => this.findVms(),
       marker: (name) => this.#marker(name),

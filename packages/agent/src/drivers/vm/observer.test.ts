@@ -29,11 +29,15 @@ async function started(t: Test, scripts: Readonly<Record<string, (directory: str
     layout,
     fence,
     environment: () => ({}),
-    ...{ onExit: () => undefined, log: () => undefined },
+    onExit: () => undefined,
+    log: () => undefined,
   });
   let seen: ObservedVm | undefined;
   const observer = new Observer({
-    ...{ layout, supervisorOf: () => supervisor, exec, frozen: new FrozenVms(() => fence) },
+    layout,
+    supervisorOf: () => supervisor,
+    exec,
+    frozen: new FrozenVms(() => fence),
     onObserved: ([vm]) => {
       seen = vm;
     },

@@ -189,7 +189,8 @@ export class Observer {
     const isFrozen = await frozen.look(name, process?.pid);
     const thawedAtMs = process && this.#continuedAtMs(name, process.pid);
     if (claim.kind === 'free') return undefined;
-    const [linked, bootedRunner] = [await layout.readLink(name, 'current'), await layout.readLink(name, 'booted')];
+    const linked = await layout.readLink(name, 'current');
+    const bootedRunner = await layout.readLink(name, 'booted');
     // After a reinstallation of the host, the directory may be back while the Nix store is a new one.
     const currentRunner = linked !== undefined && (await exists(linked)) ? linked : undefined;
     const links = {
@@ -398,7 +399,10 @@ function startOf(run: Pick<Run, 'startedAtMs'> & Partial<Pick<Run, 'startTicks'>
 function managedOf({ marker, mark }: Left, layout: Layout): NonNullable<ObservedVm['managed']> {
   const { uid, epoch, builtGeneration, restarts, startedGeneration, again } = marker;
   return {
-    ...{ uid, epoch, builtGeneration, restarts },
+    uid,
+    epoch,
+    builtGeneration,
+    restarts,
     ...(mark === undefined ? {} : { mark }),
     ...(startedGeneration === undefined ? {} : { startedGeneration }),
     ...(again === undefined ? {} : { again: again.map((time) => layout.sinceBoot(time)) }),

@@ -31,12 +31,18 @@ async function setUp(t: { teardown(work: () => Promise<void>): void }) {
     calls.push(argv.join(' '));
     const listing = argv[1] === 'list-units';
     const refused = argv.join(' ').includes('busy');
-    const [stdout, stderr] = [listing ? units : '', refused ? 'Device or resource busy\n' : ''];
+    const stdout = listing ? units : '';
+    const stderr = refused ? 'Device or resource busy\n' : '';
     return { code: refused ? 1 : 0, signal: null, stdout, stderr, timedOut: false };
   };
   const context: OrphanContext = {
-    ...{ layout, exec, systemd: true, stateDir: at('vms'), gcrootsDir: at('roots') },
-    ...{ runtimeUnits: at('units'), interfacesDir: at('net') },
+    layout,
+    exec,
+    systemd: true,
+    stateDir: at('vms'),
+    gcrootsDir: at('roots'),
+    runtimeUnits: at('units'),
+    interfacesDir: at('net'),
   };
   const setUnits = (text: string) => {
     units = text;
@@ -103,7 +109,9 @@ t.test('a process of n3x whose directory is gone is found', async (t) => {
   const { find, at, context } = await setUp(t);
   await mkdir(at('vms/lost'));
   const child = spawn('sleep', ['1000'], {
-    ...{ cwd: at('vms/lost'), detached: true, stdio: 'ignore' },
+    cwd: at('vms/lost'),
+    detached: true,
+    stdio: 'ignore',
     env: { ...process.env, [RUN_ID_VARIABLE]: 'r' },
   });
   const pid = child.pid ?? 0;

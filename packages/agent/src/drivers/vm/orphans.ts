@@ -101,7 +101,9 @@ export async function clean(context: OrphanContext, orphan: Orphan): Promise<voi
 async function strayProcesses({ stateDir }: OrphanContext): Promise<Orphan[]> {
   const found = await findStrayProcesses(stateDir);
   return found.map(({ pid, directory }) => ({
-    ...{ kind: 'process', what: String(pid), ours: true },
+    kind: 'process',
+    what: String(pid),
+    ours: true,
     why: `n3x started it in ${directory}, which no longer exists`,
   }));
 }

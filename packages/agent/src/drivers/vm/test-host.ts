@@ -169,8 +169,12 @@ export async function inlineVm(
     machineId: machineIdOf(`uid-${name}`),
   };
   const volumes = (options.volumes ?? []).map(({ name: volume, sizeMib }, at) => ({
-    ...{ uid: `v5-${at}`, name: volume, pool: 'default', sizeMib },
-    ...{ fsType: 'ext4' as const, writer: 0 },
+    uid: `v5-${at}`,
+    name: volume,
+    pool: 'default',
+    sizeMib,
+    fsType: 'ext4' as const,
+    writer: 0,
   }));
   const attached = volumes.length === 0 ? {} : { volumes };
   return {

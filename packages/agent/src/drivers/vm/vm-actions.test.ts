@@ -27,22 +27,32 @@ t.test(
       layout,
       fence,
       environment: () => ({}),
-      ...{ onExit: () => undefined, log: () => undefined },
+      onExit: () => undefined,
+      log: () => undefined,
     });
     const nothing = () => undefined;
     const journal = { log: nothing, fatal: nothing };
     const volumes = new VolumeDriver({
-      ...{ pools: [], hostName: 'n1', journal, own: async () => undefined, onDone: nothing, onObserved: nothing },
+      pools: [],
+      hostName: 'n1',
+      journal,
+      own: async () => undefined,
+      onDone: nothing,
+      onObserved: nothing,
       source: () => ({ name: 'n2', open: () => Promise.reject(new Error('nothing is copied')) }),
     });
     const actions = new VmActions({
-      ...{
-        nix: { add: () => Promise.reject(new Error('nothing is built')) },
-        probes: { kvm: false, qemu: undefined },
-        allQemus: () => [],
-      },
-      ...{ layout, fence, supervisor, wanted: () => undefined, supervisorOf: () => supervisor },
-      ...{ system: nixSystem(), nixpkgs: '', microvm: '' },
+      nix: { add: () => Promise.reject(new Error('nothing is built')) },
+      probes: { kvm: false, qemu: undefined },
+      allQemus: () => [],
+      layout,
+      fence,
+      supervisor,
+      wanted: () => undefined,
+      supervisorOf: () => supervisor,
+      system: nixSystem(),
+      nixpkgs: '',
+      microvm: '',
       frozen: new FrozenVms(() => fence),
       volumes,
       transfers: new Transfers({

@@ -156,7 +156,10 @@ export class VmActions {
     await layout.updateMarker(vm.name, ({ evaluated, ...before }) => {
       const known = restore.evaluated === undefined ? evaluated : withoutTaps(restore.evaluated);
       return {
-        ...{ ...before, epoch: vm.epoch, builtGeneration: vm.generation, inputHash },
+        ...before,
+        epoch: vm.epoch,
+        builtGeneration: vm.generation,
+        inputHash,
         ...(known === undefined ? {} : { evaluated: known }),
       };
     });

@@ -158,7 +158,8 @@ t.test('thresholds of disks', async (t) => {
 t.test('a check that hangs or fails is unknown, and does not run twice', async (t) => {
   let runs = 0;
   const checks = { hangs: () => new Promise<never>(() => runs++), fails: () => Promise.reject(new Error('no')) };
-  const [host, pending]: [Subject, Pending] = [await hostOf(t), new Map()];
+  const host: Subject = await hostOf(t);
+  const pending: Pending = new Map();
   await runChecks(host, pending, checks, 1);
   t.match(examinationOf('n1', await runChecks(host, pending, checks, 1)).findings, [
     { status: 'unknown' },
@@ -224,7 +225,9 @@ t.test('frozen VMs are named', async (t) => {
 });
 
 t.test('a possible copy whose probe does not finish is not ruled out', async (t) => {
-  const [host, identity, { node }] = [await hostOf(t), await createIdentity(), await loopbackNode()];
+  const host = await hostOf(t);
+  const identity = await createIdentity();
+  const { node } = await loopbackNode();
   const mute = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
   t.teardown(() => node.stop().finally(() => mute.close()));
   await once(mute, 'listening');

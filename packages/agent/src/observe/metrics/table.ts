@@ -10,7 +10,9 @@ export interface Metric {
 const of =
   (type: Metric['type']) =>
   (help: string, ...labels: string[]): Metric => ({ type, help, labels });
-const [counter, gauge, histogram] = [of('counter'), of('gauge'), of('histogram')];
+const counter = of('counter');
+const gauge = of('gauge');
+const histogram = of('histogram');
 const VM = ['project', 'vm'];
 
 /** The metrics by name. Names and labels are stable, because users' dashboards depend on them. */

@@ -149,7 +149,9 @@ export async function collectPart(collection: Collection): Promise<SupportPart> 
   const exposed = state === undefined ? [] : await exposedIn(state, redactor);
   const files = (await Promise.all(reading)).flat();
   return {
-    ...{ host: subject.config.name, files, exposed },
+    host: subject.config.name,
+    files,
+    exposed,
     names: { ...names, vm: names['vm']?.filter(collection.sees) ?? [] },
     missing: missing.map(({ what, why }) => ({ what, why: redactor.clean(why) })),
   };

@@ -54,7 +54,8 @@ export class ActionSpans {
 
   #begin(name: string, vm: string | undefined, more: Attributes): Span | undefined {
     const trace = vm === undefined ? undefined : this.#vms.of(vm);
-    const [startMs, attributes] = [performance.now(), { 'n3x.vm': vm, ...more }];
+    const startMs = performance.now();
+    const attributes = { 'n3x.vm': vm, ...more };
     if (trace !== undefined) return trace.root && childOf(trace.root, name, [startMs, startMs], attributes);
     const own = rootOf(randomUUID(), this.#sink.config.sampleChanges);
     return own && { ...own, name, startMs, endMs: startMs, attributes };

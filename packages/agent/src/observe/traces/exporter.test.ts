@@ -47,8 +47,14 @@ t.test('closing sends the rest, in the encoding of OTLP', async (t) => {
   add(1);
   await exporter.close();
   const span = {
-    ...{ traceId: ROOT.traceId, parentSpanId: ROOT.spanId, spanId: /^[\da-f]{16}$/, name: 'x', kind: 1 },
-    ...{ startTimeUnixNano: /^\d{19}$/, endTimeUnixNano: /^\d{19}$/, status: { code: 2, message: 'Code' } },
+    traceId: ROOT.traceId,
+    parentSpanId: ROOT.spanId,
+    spanId: /^[\da-f]{16}$/,
+    name: 'x',
+    kind: 1,
+    startTimeUnixNano: /^\d{19}$/,
+    endTimeUnixNano: /^\d{19}$/,
+    status: { code: 2, message: 'Code' },
     attributes: [{ key: 'at', value: { intValue: '0' } }],
   };
   const resource = { attributes: [{ key: 'a', value: { stringValue: 'b' } }] };
@@ -102,7 +108,8 @@ t.test('headers come from a file, and go only to a trusted collector', async (t)
   const secure = await testCollector(createServer({ key, cert: serverCertificate(privateKey, ['127.0.0.1']) }));
   const directory = await mkdtemp(join(tmpdir(), 'n3x-trace-'));
   t.teardown(() => rm(directory, { recursive: true }).then(secure.close));
-  const [headersFile, caFile] = [join(directory, 'headers'), join(directory, 'ca')];
+  const headersFile = join(directory, 'headers');
+  const caFile = join(directory, 'ca');
   const { config, counts, exporter, warnings, add } = await start(t, { warnEveryMs: 0 });
   const warns = (pattern: RegExp) => eventually(() => warnings.some((line) => pattern.test(line)));
   exporter.reconfigure({ ...config, endpoint: `https://${secure.address}`, headersFile });

@@ -56,7 +56,8 @@ t.test('a retry on a host that lags behind gets its own root span', async (t) =>
 });
 
 t.test('replayed and unsampled entries have no spans', async (t) => {
-  const [restarted, unsampled] = [host('leader'), host('leader', 0)];
+  const restarted = host('leader');
+  const unsampled = host('leader', 0);
   restarted.apply(CREATE, false);
   unsampled.apply(CREATE);
   unsampled.apply({ type: 'vmDelete', name: 'web' });
@@ -64,7 +65,8 @@ t.test('replayed and unsampled entries have no spans', async (t) => {
 });
 
 t.test("a follower's failure belongs to the leader's root, and has no message", async (t) => {
-  const [leader, follower] = [host('leader'), host('follower')];
+  const leader = host('leader');
+  const follower = host('follower');
   for (const { apply } of [leader, follower]) apply(CREATE);
   follower.tracer.actions.onVm(1, { type: 'remove', name: 'web', uid: 'u' });
   const outcome = { ok: false, reason: 'DiskFull', message: 'private', retriable: true } as const;
@@ -88,7 +90,8 @@ t.test('sampling keeps its share, and a larger share keeps the same traces', asy
 });
 
 t.test('an invalid traceparent is ignored', async (t) => {
-  const [traceId, spanId] = ['1a'.repeat(16), '2b'.repeat(8)];
+  const traceId = '1a'.repeat(16);
+  const spanId = '2b'.repeat(8);
   const rest = `${traceId}-${spanId}-01`;
   for (const text of [`00-${rest}`, `01-${rest}-more`]) t.same(parseTraceparent(text), { traceId, spanId });
   const zeros = [traceId, spanId].map((id) => `00-${rest.replace(id, '0'.repeat(id.length))}`);

@@ -117,7 +117,11 @@ export class VmTraces {
     if (trace?.root === undefined || !this.#isLeader()) return;
     const { root, cause, request, startMs, vm } = trace;
     this.#sink.add({
-      ...{ ...root, name: `vm ${cause}`, startMs, endMs: performance.now(), error },
+      ...root,
+      name: `vm ${cause}`,
+      startMs,
+      endMs: performance.now(),
+      error,
       attributes: { 'n3x.vm': name, 'n3x.generation': vm.generation, 'n3x.outcome': outcome },
       links: request === undefined ? [] : [request],
     });

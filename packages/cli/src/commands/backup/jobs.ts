@@ -14,7 +14,8 @@ import { startProgress } from '../../wait/progress.ts';
 import { showList } from '../listing.ts';
 
 /** Default time limits in ms: of a request that reads a repository, and of a job. */
-const [REPOSITORY_MS, JOB_MS] = [180_000, 72 * 3_600_000];
+const REPOSITORY_MS = 180_000;
+const JOB_MS = 72 * 3_600_000;
 
 /** Limits for a request that reads a repository. One host gets all the time, because another would be as slow. */
 export function patiently(context: Context): { readonly deadline: Deadline; readonly pinned: true } {

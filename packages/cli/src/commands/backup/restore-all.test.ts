@@ -12,15 +12,20 @@ const INDEX = { index: 1, stale: false };
 let made = 0;
 
 function backup(vm: string, daysAgo: number, clusterId = 'a'.repeat(32), cluster = 'home'): BackupView {
-  const [id, atMs] = [(++made).toString(16).padStart(8, '0').repeat(8), Date.now() - daysAgo * DAY_MS];
+  const id = (++made).toString(16).padStart(8, '0').repeat(8);
+  const atMs = Date.now() - daysAgo * DAY_MS;
   return { id, target: 'vault', vm, cluster, clusterId, atMs, schedule: null, consistency: 'running', sizeMib: 1 };
 }
 
 /** A cluster whose repository has these backups. Restores of the VMs in `refused` and `broken` fail. */
 async function spare(t: Test, backups: BackupView[], specs: Record<string, Partial<VmSpecInput>> = {}) {
   const api = await ApiDouble.start(t);
-  const [vms, jobs, asked, problems]: [VmView[], JobView[], BackupView[], string[]] = [[], [], [], []];
-  const [refused, broken] = [new Set<string>(), new Set<string>()];
+  const vms: VmView[] = [];
+  const jobs: JobView[] = [];
+  const asked: BackupView[] = [];
+  const problems: string[] = [];
+  const refused = new Set<string>();
+  const broken = new Set<string>();
   const named = (input: unknown): BackupView => {
     const found = backups.find(({ id }) => JSON.stringify(input).includes(id));
     if (found === undefined) throw apiError('N3X_NOT_FOUND', 'no such backup');
@@ -38,8 +43,15 @@ async function spare(t: Test, backups: BackupView[], specs: Record<string, Parti
       const { vm: name, atMs } = named(query);
       const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, ...specs[name] });
       return manifestSchema.parse({
-        ...{ format: 1, name, uid: name, spec, pins: [] },
-        ...{ cluster: '', atMs, consistency: 'running', volumes: [] },
+        format: 1,
+        name,
+        uid: name,
+        spec,
+        pins: [],
+        cluster: '',
+        atMs,
+        consistency: 'running',
+        volumes: [],
       });
     })
     .on('restoreBackup', ({ body }) => {
@@ -48,22 +60,18 @@ async function spare(t: Test, backups: BackupView[], specs: Record<string, Parti
       asked.push(one);
       if (!broken.has(one.vm)) vms.push(makeVm({ name: one.vm, uid: one.vm, restoredFrom: one.id }));
       const job: JobView = {
-        ...{
-          kind: 'backup',
-          name: `j${jobs.length}`,
-          type: 'restore',
-          index: 1,
-          hostId: 1,
-          host: 'n1',
-          state: 'waiting',
-        },
-        ...{
-          starts: 0,
-          bytes: 0,
-          createdAtMs: 0,
-          modifiedIndex: 1,
-          creates: { name: one.vm, uid: one.vm, start: true },
-        },
+        kind: 'backup',
+        name: `j${jobs.length}`,
+        type: 'restore',
+        index: 1,
+        hostId: 1,
+        host: 'n1',
+        state: 'waiting',
+        starts: 0,
+        bytes: 0,
+        createdAtMs: 0,
+        modifiedIndex: 1,
+        creates: { name: one.vm, uid: one.vm, start: true },
       };
       jobs.push(job);
       return { job, notes: [] };
@@ -129,7 +137,8 @@ t.test(
 );
 
 t.test('it never guesses the cluster, nor the newest backup', async (t) => {
-  const [b, c] = ['b'.repeat(32), 'c'.repeat(32)];
+  const b = 'b'.repeat(32);
+  const c = 'c'.repeat(32);
   const lab = await spare(t, [backup('a', 1), backup('b', 1, b), backup('c', 1, c, 'work')]);
   t.match(await lab.run(), { code: 2, stderr: /--cluster from .*bbbbbbbb \(home, last backup / });
   t.match(await lab.run('--cluster', 'home'), { code: 2, stderr: /home names several/ });

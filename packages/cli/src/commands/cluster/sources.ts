@@ -24,7 +24,8 @@ export async function updateSources(
   const answer = await context.call('updateSources', { deadline: context.deadline(UPDATE_TIMEOUT_MS), body });
   const text = (): string => {
     const lines = SOURCE_ROLES.flatMap((role) => {
-      const [before, now] = [answer.before[role], answer.sources[role]];
+      const before = answer.before[role];
+      const now = answer.sources[role];
       if (now === undefined) return [];
       const change =
         before === undefined ? 'new' : before.atMs === now.atMs ? 'unchanged' : `was ${revisionText(before.pin)}`;

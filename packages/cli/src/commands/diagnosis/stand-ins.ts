@@ -91,7 +91,9 @@ export class StandIns {
     const all = pieces(text);
     let result = '';
     for (let at = 0; at < all.length; ) {
-      let [name, best, next] = ['', all[at], at + 1];
+      let name = '';
+      let best = all[at];
+      let next = at + 1;
       for (
         let end = at;
         end < Math.min(all.length, at + this.#longest) && all[end] !== ' ' && all[end] !== '"';
@@ -99,7 +101,10 @@ export class StandIns {
       ) {
         name += all[end];
         const standIn = this.#known.get(name);
-        if (standIn !== undefined) [best, next] = [standIn, end + 1];
+        if (standIn !== undefined) {
+          best = standIn;
+          next = end + 1;
+        }
       }
       result += best;
       at = next;

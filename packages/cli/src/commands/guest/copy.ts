@@ -43,7 +43,8 @@ function nameOf(path: string): string {
 /** Connects the output of one program to the input of another, and shows the progress. */
 async function pump(context: Context, from: Program, to: Program, total: string): Promise<number[]> {
   const { terminal } = context;
-  const [output, input] = [from.child.stdout, to.child.stdin];
+  const output = from.child.stdout;
+  const input = to.child.stdin;
   from.child.stdin?.end();
   to.child.stdout?.resume();
   let bytes = 0;
@@ -189,7 +190,8 @@ function readable(error: NodeJS.ErrnoException): Error {
 export async function copy(context: Context, args: readonly string[], options: LoginOptions): Promise<void> {
   if (args.length < 2 || args.includes(''))
     throw new UsageError('name a source and a target, for example: n3xctl vm copy ./site web:/srv');
-  const [sources, target] = [args.slice(0, -1), args.at(-1) ?? ''];
+  const sources = args.slice(0, -1);
+  const target = args.at(-1) ?? '';
   const { files, bytes } = await copyEitherWay(context, options, sources, target).catch((error: Error) => {
     throw readable(error);
   });

@@ -69,7 +69,10 @@ async function untilMember(context: Context, name: string, peerId: string, deadl
 export async function accept(context: Context, [code = '']: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
   const { data, error } = acceptRequestSchema.extend({ name: nameSchema }).safeParse({
-    ...{ machine: code, name: flags.name, class: flags.class, role: flags.role },
+    machine: code,
+    name: flags.name,
+    class: flags.class,
+    role: flags.role,
     flake: flags.flake === undefined ? undefined : parseHostsFlake('--flake', flags.flake, context.pathBase),
     wipe: pairs('--wipe', 'DISK=SERIAL, like main=S4EWNX0R1', flags.wipe),
     files: pairs('--file', 'PATH=SECRET', flags.file),
@@ -79,7 +82,9 @@ export async function accept(context: Context, [code = '']: readonly string[], f
     const message = issue?.code === 'invalid_key' ? issue.issues[0]?.message : issue?.message;
     throw new UsageError(`--${issue?.path.join(' ').replace(/^files/, 'file')}: ${message}`);
   }
-  const [{ name, ...body }, deadline, { dryRun }] = [data, context.deadline(SYSTEM_BUILD_MS), flags];
+  const { name, ...body } = data;
+  const deadline = context.deadline(SYSTEM_BUILD_MS);
+  const { dryRun } = flags;
   const answer = await context.call('acceptMachine', { params: { name }, body, deadline, dryRun });
   const { machine } = answer;
   const wiped = machine.disks.filter(({ serial }) => Object.values(body.wipe).includes(serial)).map(diskText);

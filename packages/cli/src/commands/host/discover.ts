@@ -59,7 +59,8 @@ export async function discover(context: Context, [url]: readonly (string | undef
       text: () => 'unknown machines get no installer\n',
     });
   }
-  const [forMs, target] = [parseDuration('--for', flags.for), url === undefined ? undefined : sshTarget(url)];
+  const forMs = parseDuration('--for', flags.for);
+  const target = url === undefined ? undefined : sshTarget(url);
   if (forMs < 1_000 || forMs > DISCOVERY_MS_MAX) throw new UsageError('--for takes 1s to 7d');
   const flake = flags.flake === undefined ? undefined : parseHostsFlake('--flake', flags.flake, context.pathBase);
   if (target !== undefined) {
@@ -68,7 +69,8 @@ export async function discover(context: Context, [url]: readonly (string | undef
     const warning = `This shuts down all that runs on ${target.host}, and starts the installer in its memory. Its disks stay as they are.`;
     await agree(context, warning, target.host, flags.yes === true);
   }
-  const [deadline, { installer }] = [context.deadline(SYSTEM_BUILD_MS), flags];
+  const deadline = context.deadline(SYSTEM_BUILD_MS);
+  const { installer } = flags;
   const answer = await context.call('startDiscovery', { deadline, body: { flake, installer, forMs } });
   const served = flags.wait || target ? await untilServed(context, installer, deadline) : undefined;
   if (target !== undefined && served !== undefined) await bootIntoInstaller(context, target, ...served);

@@ -39,7 +39,8 @@ function whyEmpty({ servers, installers }: Discovery): string {
 /** `host list --discovered`. */
 export async function listDiscovered(context: Context): Promise<void> {
   const answer = await context.call('getDiscovery', { query: context.consistency });
-  const [rows, isWide] = [newMachines(answer), context.options.output === 'wide'];
+  const rows = newMachines(answer);
+  const isWide = context.options.output === 'wide';
   context.warn(
     answer.servers.flatMap(({ name, reachable }) => (reachable ? [] : `the boot server ${name} does not answer`)),
   );

@@ -9,7 +9,14 @@ const DRAIN = { mode: 'drain', parallel: 4, index: 7, startedAtMs: EPOCH_MS, tot
 
 function view(change: Partial<DrainView> = {}): DrainView {
   return {
-    ...{ host: 'n1', drain: DRAIN, moved: 1, moving: 1, waiting: 0, stuck: 1, index: 9, stale: false },
+    host: 'n1',
+    drain: DRAIN,
+    moved: 1,
+    moving: 1,
+    waiting: 0,
+    stuck: 1,
+    index: 9,
+    stale: false,
     volumes: [],
     vms: [
       { name: 'db', state: 'stuck', to: null, text: 'has volumes, and their data is on its host' },

@@ -6,7 +6,11 @@ import { runCli } from '../../testing/run-cli.ts';
 const OURS = { kind: 'interface' as const, what: 'n3x4x0', why: 'no microVM of this host has it', ours: true };
 const OTHERS = { kind: 'image' as const, what: '/var/lib/microvms/old/data.img', why: 'nothing uses it', ours: false };
 const OWN = {
-  ...{ name: 'own', kind: 'declarative' as const, pid: 8, flake: null, adoptable: false },
+  name: 'own',
+  kind: 'declarative' as const,
+  pid: 8,
+  flake: null,
+  adoptable: false,
   reason: "it belongs to the host's own NixOS configuration",
 };
 

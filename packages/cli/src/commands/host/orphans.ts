@@ -130,7 +130,9 @@ async function cleanLeft(
   if (dryRun === true) return context.show({ host: name, wouldClean: what }, { names: [...what], text: () => list });
   await agree(context, `${list}These are deleted with their data.`, name, yes === true);
   const answer = await context.call('cleanOrphans', {
-    ...{ deadline: context.deadline(CLEAN_TIMEOUT_MS), params: { name }, body: { all: false, left: [...what] } },
+    deadline: context.deadline(CLEAN_TIMEOUT_MS),
+    params: { name },
+    body: { all: false, left: [...what] },
   });
   for (const { orphan, message } of answer.failed) context.note(`${orphan.what}: not deleted: ${message}`);
   const text = () => answer.cleaned.map((one) => `${printable(one.what)}: cleaned\n`).join('');

@@ -29,7 +29,8 @@ const query = { consistency: 'stale' } as const;
 /** `host reboot NAME [--drain] [--force] [--no-wait]`. */
 export async function reboot(context: Context, args: readonly string[], options: RebootOptions): Promise<void> {
   context.refuseStale();
-  const [name, force] = [args[0] ?? '', options.force === true];
+  const name = args[0] ?? '';
+  const force = options.force === true;
   if (options.drain && options.wait === false) {
     throw new UsageError('--drain must wait for the host, to undrain it: leave out --no-wait');
   }

@@ -10,7 +10,8 @@ async function lostHost(t: Test): Promise<ApiDouble> {
   api.on('getHost', ({ params }) => makeHost({ name: params['name'] ?? '', reachable: params['name'] !== 'n3' }));
   api.on('listVms', () => ({
     items: [makeVm({ name: 'db', hostName: 'n3' }), makeVm({ name: 'web', hostName: 'n1' })],
-    ...{ index: 8, stale: false },
+    index: 8,
+    stale: false,
   }));
   return api.on('removeHost', ({ params, query }) => {
     if (params['name'] !== 'n3' && query['force'] !== true) throw apiError(ERROR_CODES.refused, 'host n1 is up: ...');

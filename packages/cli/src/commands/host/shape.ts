@@ -39,7 +39,8 @@ function confirmed(context: Context, name: string, index: number): Promise<strin
 /** `host shape NAME PROFILE`. */
 export async function shape(context: Context, [name = '', word]: readonly string[], flags: ShapeFlags): Promise<void> {
   context.refuseStale();
-  const [profile, seconds] = [shapeOf(word), parseSeconds('--for', flags.for ?? '10m')];
+  const profile = shapeOf(word);
+  const seconds = parseSeconds('--for', flags.for ?? '10m');
   if (profile === null && flags.for !== undefined)
     throw new UsageError('"default" ends the shaping now: leave out --for');
   if (seconds < 5 || seconds > 86_400) throw new UsageError(`--for: "${flags.for}" is out of range: 5s to 24h`);

@@ -7,7 +7,9 @@ import { systemPath } from '../../testing/rollouts.ts';
 import { runCli } from '../../testing/run-cli.ts';
 
 const [OLD, NEW] = ['1', '2'].map((version) => ({
-  ...{ path: systemPath('n1', version), version: `25.11.${version}`, kernel: `6.12.${version}` },
+  path: systemPath('n1', version),
+  version: `25.11.${version}`,
+  kernel: `6.12.${version}`,
 })) as [{ path: string; version: string; kernel: string }, { path: string; version: string; kernel: string }];
 
 async function start(test: Parameters<typeof ApiDouble.start>[0]) {
@@ -67,7 +69,12 @@ t.test('drift ends as diff does: 0 the same, 1 different, 2 unknown', async (t) 
   const items = hosts.map((host) => makeHost({ ...host, facts: { ...host.facts, ...facts } as typeof host.facts }));
   api.on('listHosts', () => ({ items, index: 13, stale: false }));
   const same: Omit<HostDrift, 'host'> = {
-    ...{ running: OLD.path, next: OLD.path, flake: 'github:me/infra/1', wanted: OLD.path, problem: '', items: [] },
+    running: OLD.path,
+    next: OLD.path,
+    flake: 'github:me/infra/1',
+    wanted: OLD.path,
+    problem: '',
+    items: [],
   };
   api.on('getHostDrift', ({ params }) => ({ ...same, host: params['name'] ?? '' }));
   t.match(await ctl('drift'), { code: 0, stderr: '', stdout: /^HOST +DRIFT\nn1 +no drift\nn2 +no drift\n$/ });
@@ -79,7 +86,9 @@ t.test('drift ends as diff does: 0 the same, 1 different, 2 unknown', async (t) 
     return { ...same, host: 'n1', wanted: NEW.path, items: drifted };
   });
   t.match(await ctl('drift', 'n1'), {
-    ...{ code: 1, stderr: '', stdout: /\nn1 +the flake describes another system\n +needs a reboot: kernel\n$/ },
+    code: 1,
+    stderr: '',
+    stdout: /\nn1 +the flake describes another system\n +needs a reboot: kernel\n$/,
   });
   t.equal((await ctl('drift', 'n1', '-q')).stdout, 'n1\n');
   api.on('getHostDrift', () => {

@@ -78,7 +78,8 @@ async function upload(
   totalBytes = 0,
 ): Promise<ImageView> {
   const { client, terminal } = context;
-  const [params, signal] = [{ name }, terminal.interrupted];
+  const params = { name };
+  const signal = terminal.interrupted;
   const body = { ...request, source: { type: 'upload', sha256 } } as const;
   const { image } = await context.call('createImage', { params, body });
   if (image.state === 'ready') return image;

@@ -57,7 +57,8 @@ export async function create(
     throw new UsageError('an image needs a name, and then a URL or a file', 'n3xctl image create NAME SOURCE');
   }
   const { arch, raw, host, pool, wait } = flags;
-  const [name, from] = [nameIn(context, given), text ?? given];
+  const name = nameIn(context, given);
+  const from = text ?? given;
   const source = sourceOf(context, from, flags.sha256);
   const request = { host, pool, system: arch && SYSTEMS[arch], format: raw && ('raw' as const) };
   let image: ImageView;

@@ -41,7 +41,8 @@ interface Search extends Original {
 }
 
 function parseDisks(texts: readonly string[], parts: readonly Part[]): Map<string, string> {
-  const [given, keys] = [new Map<string, string>(), parts.map(({ key }) => key)];
+  const given = new Map<string, string>();
+  const keys = parts.map(({ key }) => key);
   const twin = keys.find((key, at) => keys.indexOf(key) !== at);
   if (twin !== undefined) throw new UsageError(`two devices have the name ${twin}: rename one in the configuration`);
   for (const text of texts) {
@@ -98,7 +99,9 @@ async function diskContent(disk: ForeignDisk, search: Search): Promise<Content> 
   const file = await fileOf(disk, search);
   const { path, isDevice } = file;
   // A user's copy may have another format than the original.
-  const [isCopy, saysRaw, header] = [isGiven && !isDevice, /\.raw$/i.test(path), qcow2Of(file)];
+  const isCopy = isGiven && !isDevice;
+  const saysRaw = /\.raw$/i.test(path);
+  const header = qcow2Of(file);
   const isRaw =
     disk.format === 'raw' ? !(isGiven && NOT_RAW.test(path)) : header === undefined && (saysRaw || isDevice);
   // Incus keeps qcow2 on shared LVM, and the configuration does not show it.

@@ -7,12 +7,16 @@ import { container, type ForeignVm, MIB } from './foreign-vm.ts';
 import { readIncus } from './incus.ts';
 
 const OWN = 'backup/virtual-machine';
-const [INDEX, BACKUP] = ['backup/index.yaml', `${OWN}/backup.yaml`];
+const INDEX = 'backup/index.yaml';
+const BACKUP = `${OWN}/backup.yaml`;
 const STATE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.(?:fd|bin)|tpm\.[^/]+\/tpm2-00\.permall)$/;
 /** Limits of what is kept in memory. */
-const [FILES_MAX, FILE_BYTES_MAX] = [16, 4 * MIB];
+const FILES_MAX = 16;
+const FILE_BYTES_MAX = 4 * MIB;
 /** Offsets in a tar header. */
-const [TYPE, LINK, LINK_END] = [156, 157, 257];
+const TYPE = 156;
+const LINK = 157;
+const LINK_END = 257;
 
 /** The files of an export, by the paths of the VM's parts. */
 export interface Packed {
@@ -65,7 +69,8 @@ function checkIndex(text: string): void {
 export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; packed: Packed }> {
   const files = new Map<string, Buffer>();
   const nvram = join(OWN, 'qemu.nvram');
-  let [target, entry] = [nvram, await nextEntry(reader)];
+  let target = nvram;
+  let entry = await nextEntry(reader);
   for (; entry.name !== `${OWN}.img` || !entry.isFile; entry = await nextEntry(reader)) {
     const { name, bytes, isFile, link } = entry;
     if (name === nvram && link !== undefined) target = join(OWN, link.replace(/.*\//, ''));

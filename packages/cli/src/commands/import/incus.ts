@@ -192,12 +192,17 @@ export function readIncus(text: string, directory?: string): ForeignVm {
   const disks = drives.flatMap((one) => diskOf(one, own, dropped));
   const highest = Math.max(...drives.filter(([key]) => key === disks[0]?.key).map(priorityOf));
   const uefi = isOn(config['security.secureboot'] || 'true') ? 'secure' : 'uefi';
-  const [os, isBios] = [systemOf(config['image.os']), isOn(config['security.csm'])];
+  const os = systemOf(config['image.os']);
+  const isBios = isOn(config['security.csm']);
   return {
     name: instance.name,
     vcpu: vcpuOf(config['limits.cpu'] || '1', dropped),
     memoryMib: memoryOf(config['limits.memory'] || '1GiB'),
-    ...{ os, hasLocalTime: os === 'windows', firmware: isBios ? 'bios' : uefi, obeysKeys: !isBios, machine: 'q35' },
+    os,
+    hasLocalTime: os === 'windows',
+    firmware: isBios ? 'bios' : uefi,
+    obeysKeys: !isBios,
+    machine: 'q35',
     uuid: config['volatile.uuid'],
     disks,
     nics: ofType('nic').flatMap((one, place) => nicOf(one, place, config, dropped)),

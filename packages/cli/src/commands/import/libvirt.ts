@@ -118,7 +118,8 @@ function diskOf(disk: XmlElement, devices: Element, dropped: string[]): ForeignD
   const key = at(disk, 'target@dev');
   if (key === undefined) throw new UsageError('a <disk> has no <target dev="...">: add one');
   dropped.push(...otherOptions(key, namesIn(disk), KNOWN.disk));
-  const [path, volume] = [at(disk, 'source@file') ?? at(disk, 'source@dev'), at(disk, 'source@volume')];
+  const path = at(disk, 'source@file') ?? at(disk, 'source@dev');
+  const volume = at(disk, 'source@volume');
   const controller = all(devices, 'controller').find(
     (one) => at(one, '@type') === 'scsi' && (at(one, '@index') ?? '0') === (at(disk, 'address@controller') ?? '0'),
   );
@@ -130,7 +131,9 @@ function diskOf(disk: XmlElement, devices: Element, dropped: string[]): ForeignD
     ? `\`virsh vol-path ${volume} --pool ${at(disk, 'source@pool')}\` shows where it is`
     : 'copy it with `qemu-img convert`';
   return {
-    ...{ key, path, where: path ? `it was ${path}` : elsewhere },
+    key,
+    path,
+    where: path ? `it was ${path}` : elsewhere,
     bus: busOf(disk) === 'scsi' && !model.startsWith('virtio') ? model : busOf(disk),
     format: at(disk, 'driver@type') ?? 'raw',
     obstacle: layer ? `has <${layer}>` : at(disk, 'backingStore@type') && 'has a backing file',
@@ -150,7 +153,8 @@ function nicOf(nic: XmlElement, key: string, place: number, dropped: string[]): 
     return [];
   }
   dropped.push(...otherOptions(key, namesIn(nic), KNOWN.interface));
-  const [type = 'unknown', vlan] = [at(nic, '@type'), at(nic, 'vlan/tag@id')];
+  const type = at(nic, '@type') ?? 'unknown';
+  const vlan = at(nic, 'vlan/tag@id');
   const link = at(nic, 'source@network') ?? at(nic, 'source@bridge') ?? at(nic, 'source@dev') ?? type;
   const model = at(nic, 'model@type')?.replace(/^virtio-.*/, 'virtio') ?? (type === 'hostdev' ? type : 'rtl8139');
   return [{ key, model, mac: at(nic, 'mac@address'), link, vlan, place }];
@@ -226,7 +230,8 @@ function uuidAt(domain: XmlElement, name: string): string | undefined {
 /** Throws `UsageError`. */
 export function readLibvirt(text: string): ForeignVm {
   const domain = domainOf(text);
-  const [[os], [devices]] = [all(domain, 'os'), all(domain, 'devices')];
+  const [os] = all(domain, 'os');
+  const [devices] = all(domain, 'devices');
   if (at(os, 'type') === 'exe' || at(domain, '@type') === 'lxc') throw container();
   checkArchitecture(at(os, 'type@arch'));
   if ((at(os, 'type') ?? 'hvm') !== 'hvm' || at(os, 'kernel') !== undefined) {
@@ -235,7 +240,9 @@ export function readLibvirt(text: string): ForeignVm {
     );
   }
   const dropped = [...leftOut(domain, devices)];
-  const [name, disks, nics] = [at(domain, 'name'), all(devices, 'disk').filter(isDisk), all(devices, 'interface')];
+  const name = at(domain, 'name');
+  const disks = all(devices, 'disk').filter(isDisk);
+  const nics = all(devices, 'interface');
   const first = all(os, 'boot')
     .map((one) => at(one, '@dev'))
     .find((one) => one === 'network' || (one === 'hd' && disks.length > 0));

@@ -3,11 +3,14 @@
 /** The vendor and name of the platform key, as they follow each other in a store (UEFI specification, 3.3). */
 const PLATFORM_KEY = Buffer.from('61dfe48bca93d211aa0d00e098032b8c50004b000000', 'hex');
 /** A variable's state is so many bytes before its vendor, and has this value while the variable exists. */
-const [STATE_BEFORE, ADDED] = [42, 0x3f];
+const STATE_BEFORE = 42;
+const ADDED = 0x3f;
 /** The header of swtpm's `file://` backend: "swtpmlin" backwards, and a table of 15 parts. */
-const [LINEAR_MAGIC, LINEAR_HEADER] = ['nilmptws', 192];
+const LINEAR_MAGIC = 'nilmptws';
+const LINEAR_HEADER = 192;
 /** The header of each part: two versions, its own length, flags, and the whole length. */
-const [BLOB_HEADER, ENCRYPTED] = [10, 1];
+const BLOB_HEADER = 10;
+const ENCRYPTED = 1;
 
 /** The size that a firmware volume gives itself. Undefined if the bytes are none, or only a part of one. */
 export function variablesSize(bytes: Buffer): number | undefined {

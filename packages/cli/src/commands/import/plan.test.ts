@@ -25,15 +25,15 @@ const read = (content: string | Buffer) => readOriginal(new ByteReader(Readable.
 t.test('plans', async (t) => {
   const linked = withBytes(0, '514649fb000000030000000000000200');
   const cwd = t.testdir({
-    ...{
-      'a.raw': DISK,
-      'b.raw': DISK,
-      'c.raw': DISK,
-      'disk-drive-scsi0.raw': DISK,
-      'vars.fd': emptyVariables(),
-      'small.fd': emptyVariables(131_072),
-    },
-    ...{ 'linked.qcow2': linked, 'linked.img': linked, 'linked.raw': linked },
+    'a.raw': DISK,
+    'b.raw': DISK,
+    'c.raw': DISK,
+    'disk-drive-scsi0.raw': DISK,
+    'vars.fd': emptyVariables(),
+    'small.fd': emptyVariables(131_072),
+    'linked.qcow2': linked,
+    'linked.img': linked,
+    'linked.raw': linked,
     'cut.raw': withBytes(494, '0000000083000000000800000008000055aa'),
     tpm: { 'tpm2-00.permall': TPM },
     locked: Buffer.from(TPM).fill(1, 5, 6),
@@ -53,7 +53,9 @@ t.test('plans', async (t) => {
     net: ['network=lan'],
   });
   t.hasStrict(proxmox, {
-    ...{ vcpu: 2, memoryMib: 256, layout: 'scsi1:scsi sata0:sata n3x-efi:true n3x-tpm:true' },
+    vcpu: 2,
+    memoryMib: 256,
+    layout: 'scsi1:scsi sata0:sata n3x-efi:true n3x-tpm:true',
     boot: { firmware: 'secure', os: 'windows', machine: 'q35', nic: 'e1000e', uuid: UUID, cloudInit: false },
     interfaces: [{ network: 'lan', mac: MAC }],
   });
@@ -74,7 +76,9 @@ t.test('plans', async (t) => {
   t.equal((await withCpu('custom-old')).cpu, undefined);
   t.equal((await plan(PROXMOX)).problems.length, 4, 'all missing files are named at once');
   t.hasStrict(await plan('scsi0: x:1\nide0: x:2\nbootdisk: scsi0\ntpmstate0: x:3', 'scsi0=a.raw ide0=b.raw'), {
-    ...{ vcpu: 1, memoryMib: 512, layout: 'scsi0:sata ide0:ide' },
+    vcpu: 1,
+    memoryMib: 512,
+    layout: 'scsi0:sata ide0:ide',
     boot: { firmware: 'bios', machine: 'i440fx', tpm: false },
   });
   t.equal(
@@ -93,26 +97,33 @@ t.test('plans', async (t) => {
   t.match((await plan(`net0: virtio=${MAC}\nnet1: virtio=${MAC}`)).changed, [/net1 gets another MAC/]);
 
   t.hasStrict(await plan(LIBVIRT), {
-    ...{
-      vcpu: 2,
-      memoryMib: 256,
-      layout: 'sda:sata vda:virtio n3x-efi:true',
-      dropped: ['hostdev pci (a device of the old host)'],
-    },
-    ...{ boot: { firmware: 'uefi', nic: 'rtl8139', uuid: UUID }, interfaces: [{ mac: MAC }] },
+    vcpu: 2,
+    memoryMib: 256,
+    layout: 'sda:sata vda:virtio n3x-efi:true',
+    dropped: ['hostdev pci (a device of the old host)'],
+    boot: { firmware: 'uefi', nic: 'rtl8139', uuid: UUID },
+    interfaces: [{ mac: MAC }],
   });
   t.match(await plan(LIBVIRT, 'nvram=small.fd'), { layout: /n3x-efi:false/, dropped: [/4 MiB/] });
   t.equal((await plan(LIBVIRT, 'vda=linked.raw')).contents.get('vda')?.isRaw, true, 'a guest may write any header');
   const wrong = {
-    ...{ 'vda=linked.qcow2': /backing file/, 'vda=linked.img': /looks like qcow2/, 'vda=cut.raw': /not a whole disk/ },
-    ...{ 'vda=b.raw': /same file as sda/, 'vda=gone': /no such file/, 'vda=tpm': /neither/, 'nvram=c.raw': /no UEFI/ },
+    'vda=linked.qcow2': /backing file/,
+    'vda=linked.img': /looks like qcow2/,
+    'vda=cut.raw': /not a whole disk/,
+    'vda=b.raw': /same file as sda/,
+    'vda=gone': /no such file/,
+    'vda=tpm': /neither/,
+    'nvram=c.raw': /no UEFI/,
   };
   for (const [disk, why] of Object.entries(wrong)) t.match((await plan(LIBVIRT, disk)).problems, [why]);
   await t.rejects(plan(LIBVIRT, 'vdb=a.raw'), /sda, vda, nvram/);
 
   t.match((await plan(INCUS, 'root=a.raw nvram=none vtpm=locked')).problems, [/no unencrypted state/]);
   t.hasStrict(await plan(incusExport(DISK, emptyVariables(), TPM)), {
-    ...{ vcpu: 2, memoryMib: 245, layout: 'root:scsi n3x-efi:true n3x-tpm:true', interfaces: [{ mac: MAC }] },
+    vcpu: 2,
+    memoryMib: 245,
+    layout: 'root:scsi n3x-efi:true n3x-tpm:true',
+    interfaces: [{ mac: MAC }],
     boot: { firmware: 'secure', os: 'linux', machine: 'q35', uuid: UUID },
     dropped: ['shared directory home (the files in /home)'],
   });

@@ -42,7 +42,8 @@ export function nameLike(text: string, prefix: string): string {
 }
 
 function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }: Choices, findings: Findings) {
-  const [volumes, contents]: [Volume[], Map<string, Content>] = [[], new Map()];
+  const volumes: Volume[] = [];
+  const contents: Map<string, Content> = new Map();
   const add = (volume: Volume, content: Content | undefined): void => {
     volumes.push({
       ...volume,
@@ -161,7 +162,8 @@ export function planImport(
     dropped.push(length > 1 ? `${length} times ${text}` : text);
   const { volumes, contents } = volumesOf(vm, found, choices, findings);
   const { interfaces, nic } = networkOf(vm, choices, findings);
-  const [diskBus, bootsFromNet] = [volumes[0]?.bus, vm.bootsFromNet && interfaces.length > 0];
+  const diskBus = volumes[0]?.bus;
+  const bootsFromNet = vm.bootsFromNet && interfaces.length > 0;
   if (diskBus === undefined && !bootsFromNet && problems.length === 0) {
     problems.push('it has no disk, and does not boot from the network: use `n3xctl vm create --iso`');
   }
@@ -175,7 +177,9 @@ export function planImport(
     );
   const boot = bootSchema.parse({
     ...machineOf(vm, contents.get(EFI_VOLUME.name)?.hasKeys, findings),
-    ...{ diskBus, nic, order: bootsFromNet ? ['net', 'disk', 'cdrom'] : undefined },
+    diskBus,
+    nic,
+    order: bootsFromNet ? ['net', 'disk', 'cdrom'] : undefined,
     // With a seed of n3x, cloud-init would see a new instance, and replace host keys, host name and network.
     cloudInit: false,
   });

@@ -205,7 +205,8 @@ export function readProxmox(text: string, directory?: string): ForeignVm {
     return options.get(option);
   };
   const count = (key: string) => countOf(key, settings.get(key) ?? '1');
-  const [disks, nics] = [disksOf(settings, dropped), nicsOf(settings, dropped)];
+  const disks = disksOf(settings, dropped);
+  const nics = nicsOf(settings, dropped);
   const order = bootOrder(settings, disks);
   const rank = ({ key }: { key: string }) => (order.includes(key) ? order.indexOf(key) : order.length);
   const type = settings.get('ostype') ?? 'other';

@@ -2,7 +2,8 @@
 import { tarHeader, tarPadding } from '@n3x/core/base/tar';
 
 /** The uuid and the first MAC in all of them. */
-export const [UUID, MAC] = ['0d5c1f6e-7a42-4b1d-9c33-5e8f2a6b7c90', 'bc:24:11:0a:0b:0c'];
+export const UUID = '0d5c1f6e-7a42-4b1d-9c33-5e8f2a6b7c90';
+export const MAC = 'bc:24:11:0a:0b:0c';
 
 /** Windows on Proxmox, with a snapshot and a pending change. */
 export const PROXMOX = `#Accounting

@@ -18,7 +18,8 @@ import { MIB } from './foreign-vm.ts';
 import type { Plan } from './plan.ts';
 
 /** In ms: the time for creating the volumes, and how long their host may keep failing. */
-const [VOLUMES_MS, TROUBLE_MS] = [24 * 3_600_000, 60_000];
+const VOLUMES_MS = 24 * 3_600_000;
+const TROUBLE_MS = 60_000;
 
 function prefixOf(name: string): string {
   return `import-${createHash('sha256').update(name).digest('hex').slice(0, 10)}-`;
@@ -108,7 +109,8 @@ export async function chooseHost(
 
 function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView> {
   const deadline = context.deadline(VOLUMES_MS);
-  let [trouble, patience] = ['', new Deadline(TROUBLE_MS)];
+  let trouble = '';
+  let patience = new Deadline(TROUBLE_MS);
   const standing = () => ({ what: `the volumes of ${name}${trouble && ` (${trouble})`}`, show: 'n3xctl vm list' });
   return follow(context, deadline, standing, async () => {
     const vm = await findVm(context, name, context.requestDeadline());
@@ -134,9 +136,14 @@ async function create(context: Context, name: string, { spec, contents }: Plan, 
     if (content === undefined) continue;
     const image = `${prefix}${at}`;
     const made = await uploadImage(context, {
-      ...{ name: qualifiedName(projectOf(name), image), from: content.from, host, pool: volume.pool ?? DEFAULT_POOL },
+      name: qualifiedName(projectOf(name), image),
+      from: content.from,
+      host,
+      pool: volume.pool ?? DEFAULT_POOL,
       // The configuration knows better than a guess from the files on a disk.
-      ...{ system: 'x86_64-linux', spares: false, ...(content.isRaw && { format: 'raw' }) },
+      system: 'x86_64-linux',
+      spares: false,
+      ...(content.isRaw && { format: 'raw' }),
     }).catch((error: unknown) => {
       if (!(error instanceof N3xError)) throw error;
       throw new N3xError(error.code, `cannot import ${volume.name} from ${content.shown}: ${error.message}`, {

@@ -223,7 +223,8 @@ export class K3s {
   async finish(done: string): Promise<void> {
     const { name, context } = this;
     if (this.#flags.wait !== false) for (const role of ROLES) await this.settled(role);
-    const [servers, agents] = [await this.set('server'), await this.set('agent')];
+    const servers = await this.set('server');
+    const agents = await this.set('agent');
     const ready = `${servers.ready} of ${servers.replicas} servers and ${agents.ready} of ${agents.replicas} agents are ready`;
     await context.show({ name, servers, agents }, { names: [name], text: () => `k3s ${name}: ${done}; ${ready}\n` });
   }

@@ -42,7 +42,8 @@ interface CreateFlags extends K3sFlags {
 }
 
 function collide(one: string, other: string | undefined): boolean {
-  const [a, b] = [parseSubnet(one), parseSubnet(other ?? '')];
+  const a = parseSubnet(one);
+  const b = parseSubnet(other ?? '');
   return a !== undefined && b !== undefined && overlaps(a, b);
 }
 
@@ -84,9 +85,14 @@ async function templateOf(
   const before = setOf(sets, name, role);
   const port = role === 'server' ? await portFor(context, sets, before) : undefined;
   const asked = {
-    ...{ ...flags, start: true, net: [network], ready: `http:${STATE_PORT}` },
+    ...flags,
+    start: true,
+    net: [network],
+    ready: `http:${STATE_PORT}`,
     // Containers ignore the first signal of a shutdown, and systemd waits 90 s for them.
-    ...{ readyTimeout: '10m', healthTimeout: '12s', stopTimeout: '2m' },
+    readyTimeout: '10m',
+    healthTimeout: '12s',
+    stopTimeout: '2m',
     secret: (role === 'server' ? ROLES : [role]).map((one) => nameInProject(secret(one))),
     ...(port !== undefined && { forward: [`${port}:${API_PORT},cluster`] }),
   };

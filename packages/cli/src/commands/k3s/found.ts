@@ -12,7 +12,8 @@ const ATTEMPTS = 15;
 export async function foundIfNew(k3s: K3s): Promise<boolean> {
   // Without an n3xd, this fails now instead of waiting for one.
   await k3s.set('server');
-  let [isFounded, failures] = [false, 0];
+  let isFounded = false;
+  let failures = 0;
   await k3s.until(async () => {
     const { replicas, revisions, waitsFor } = await k3s.set('server');
     if (revisions.some(({ outcome }) => outcome === 'ready')) return undefined;

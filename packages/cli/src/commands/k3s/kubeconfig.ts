@@ -46,7 +46,9 @@ export async function kubeconfig(
   if (found === undefined) throw k3s.refusal(`somebody has changed the kubeconfig of ${node.name}: restart k3s there`);
   const server = flags.server ?? `https://${await addressOf(k3s, node)}`;
   const config = {
-    ...{ apiVersion: 'v1', kind: 'Config', 'current-context': name },
+    apiVersion: 'v1',
+    kind: 'Config',
+    'current-context': name,
     // Each server's certificate has this name, so any address may lead there.
     clusters: [{ name, cluster: { server, 'tls-server-name': 'kubernetes', ...found.clusters[0].cluster } }],
     users: [{ name, ...found.users[0] }],

@@ -112,7 +112,8 @@ function roleOf({ name, template }: Pick<SetView, 'name' | 'template'>): Role | 
 
 /** Throws `UsageError` if a rollback of a set would change its version of k3s. */
 export function checkRollback(set: SetView, to: number | undefined): void {
-  const [role, back] = [roleOf(set), rollbackTarget(set, to)];
+  const role = roleOf(set);
+  const back = rollbackTarget(set, to);
   const version = back?.template.labels[VERSION_LABEL];
   if (role === undefined || version === undefined || version === set.template.labels[VERSION_LABEL]) return;
   const upgrade = `n3xctl k3s upgrade ${set.template.labels[roleLabel(role)]}`;

@@ -7,7 +7,8 @@ import { minorOf, parseMinor, ROLES, withK3s } from './parts.ts';
 
 /** Throws `UsageError` unless nodes with the minor versions `now` may all go to `to`. */
 export function checkStep(now: readonly number[], to: number): void {
-  const [oldest, newest] = [Math.min(...now), Math.max(...now)];
+  const oldest = Math.min(...now);
+  const newest = Math.max(...now);
   if (to < newest)
     throw new UsageError(`--to: k3s cannot go back from 1.${newest}: restore a snapshot of etcd instead`);
   if (to > oldest + 1)

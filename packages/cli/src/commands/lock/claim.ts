@@ -64,7 +64,10 @@ export function readClaim(name: string, holder: string, flags: ClaimFlags): Clai
     throw new UsageError(`--ttl: "${flags.ttl}" is out of range: 1s to 7d`);
   }
   return {
-    ...{ name, holder, reason: flags.reason ?? '', ttlMs },
+    name,
+    holder,
+    reason: flags.reason ?? '',
+    ttlMs,
     slots: flags.slots === undefined ? undefined : parseWholeNumber('--slots', flags.slots, 1, SLOTS_MAX),
     waitMs: flags.wait === undefined || flags.wait === false ? 0 : parseDuration('--wait', flags.wait),
   };

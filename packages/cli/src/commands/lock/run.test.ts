@@ -54,7 +54,9 @@ t.test('a command that cannot be run gives the lock back', async (t) => {
   const api = await giving(t);
   const line = ['lock', 'run', 'deploy', '--socket', api.socket, '--'];
   t.same(await runCli([...line, 'no-such-command-here'], { env: { PATH } }), {
-    ...{ code: 127, stdout: '', stderr: 'n3xctl: no-such-command-here: command not found\n' },
+    code: 127,
+    stdout: '',
+    stderr: 'n3xctl: no-such-command-here: command not found\n',
   });
   t.equal((await runCli([...line, '/'], { env: { PATH } })).code, 126);
   t.equal(api.seen('releaseLock').length, 2);
@@ -125,7 +127,10 @@ t.test('signals go to the command', async (t) => {
   const streams = { stdout: new PassThrough(), stderr: new PassThrough(), stdin: new PassThrough() };
   const ended = run(under(api, [], script), {
     ...streams,
-    ...{ env: { PATH }, cwd: '/', startedAtMs: performance.now(), interrupted: new AbortController().signal },
+    env: { PATH },
+    cwd: '/',
+    startedAtMs: performance.now(),
+    interrupted: new AbortController().signal,
     takeSignals: (handler) => {
       send = handler;
       return () => {

@@ -40,7 +40,11 @@ t.test('a claim by hand', async (t) => {
   const made = await runCli(['lock', 'acquire', 'deploy', ...flags, ...socket]);
   t.equal(made.stdout, 'lock deploy: held by ci@n1, token 9; renew it within 27s of the request\n');
   t.same(api.seen('acquireLock')[0]?.body, {
-    ...{ holder: 'ci@n1', reason: 'upgrade', ttlMs: 60_000, wait: false, slots: 2 },
+    holder: 'ci@n1',
+    reason: 'upgrade',
+    ttlMs: 60_000,
+    wait: false,
+    slots: 2,
   });
   t.equal((await runCli(['lock', 'acquire', 'deploy', '-q', ...socket])).stdout, '9\n', 'fit for a script');
   api.on('acquireLock', () => ({ claim: { ...makeClaim(), holdMs: 900 }, lock: makeLock(), index: 9 }));

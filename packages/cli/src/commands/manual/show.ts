@@ -83,7 +83,8 @@ async function show(context: Context, page: Page, anchor: string, mayOpen: boole
     context.tell(`${page.path} has no section ${JSON.stringify(anchor)}: this is the whole page`);
     return show(context, page, '', mayOpen);
   }
-  const [path, url] = [withAnchor(page.path, anchor), urlOf(page, anchor)];
+  const path = withAnchor(page.path, anchor);
+  const url = urlOf(page, anchor);
   const text = `${sections.map(sectionText).join('\n\n')}\n\nIn a browser: ${url}\n`;
   const isForPeople = stdout.isTTY === true && !context.structured && !context.quiet;
   // xdg-open and open drop the anchor of a file's URL, so a section stays in the terminal.

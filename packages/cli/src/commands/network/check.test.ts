@@ -7,7 +7,8 @@ import { runCli } from '../../testing/run-cli.ts';
 t.test('a network is checked from every host', async (t) => {
   const api = await ApiDouble.start(t);
   const run = (...flags: string[]) => runCli(['network', 'check', 'lan', ...flags, '--socket', api.socket]);
-  const [one, two] = [makeHost(), makeHost({ id: 2, name: 'n2' })];
+  const one = makeHost();
+  const two = makeHost({ id: 2, name: 'n2' });
   let hosts = [one, two];
   api.on('getNetwork', () => ({ ...makeNetwork(), users: [], releasedAddresses: [] }));
   api.on('listHosts', () => ({ items: hosts, index: 8, stale: false }));

@@ -48,7 +48,8 @@ t.test('a network is made, changed and deleted', async (t) => {
     spec: {
       ipv4: { subnet: '10.0.0.0/24', gateway: '10.0.0.1', exclude: ['10.0.0.8-10.0.0.11'] },
       ipv6: { subnet: 'fd00::/64', gateway: 'fd00::1' },
-      ...{ dns: ['9.9.9.9'], holdSeconds: 3600 },
+      dns: ['9.9.9.9'],
+      holdSeconds: 3600,
     },
   });
   t.equal((await run('set lan --hold 0 --dns none --gateway none --exclude 10.0.0.9')).stdout, 'network lan: set\n');
@@ -148,7 +149,8 @@ t.test('a gateway on a VLAN is a router', async (t) => {
   for (const flags of ['--vlan 4095', '--vlan 20 --vxlan auto', '--vxlan auto --gateway external']) {
     t.match(await run(flags), { code: 2, stderr: /^n3xctl: [^\n]*--vlan[^\n]*\n$/ }, flags);
   }
-  const [ipv4, link] = [{ subnet: '10.0.0.0/24' }, { vlan: 20, gateway: 'external' }];
+  const ipv4 = { subnet: '10.0.0.0/24' };
+  const link = { vlan: 20, gateway: 'external' };
   const specs = [
     { ipv4, link: { vlan: 20 } },
     { ipv4, link },

@@ -50,7 +50,9 @@ t.test('the commands of the manual work as typed', async (t) => {
 
 t.test('each project has its own names for keys', async (t) => {
   const { root, member, as } = await setUp(t);
-  const [shop, blog, other] = [member('dev', 'shop'), member('writer', 'blog'), member('tester', 'shop')];
+  const shop = member('dev', 'shop');
+  const blog = member('writer', 'blog');
+  const other = member('tester', 'shop');
   const create = (project: string) => `key create ci --role deploy --project ${project}`;
   const principal = async ({ stdout }: { stdout: string }) =>
     JSON.parse((await as({ N3X_TOKEN: stdout.trim() })('whoami -o json')).stdout).principal;

@@ -80,14 +80,17 @@ t.test('projects are made, changed and deleted', async (t) => {
   const project = (...args: string[]) => runCli(['project', ...args, '--socket', api.socket]);
   const use = 'vms 2 of 2 at most, vcpu 6 of 8 at most; 4 guaranteed, of which 3 run';
   t.same(await project('create', 'shop', 'vcpu=4..8', 'vms=2'), {
-    ...{ code: 0, stdout: `project shop: created (${use})\n`, stderr: '' },
+    code: 0,
+    stdout: `project shop: created (${use})\n`,
+    stderr: '',
   });
   changed = false;
   t.equal((await project('set', 'shop', 'vms=2')).stdout, `project shop: unchanged (${use})\n`);
   t.equal((await project('annotate', 'shop', 'owner=kim')).stdout, 'project shop: unchanged\n');
   t.equal((await project('delete', 'shop')).stdout, 'project shop: deleted\n');
   t.same(api.seen('createProject')[0]?.body, {
-    ...{ name: 'shop', quotas: { vcpu: { guaranteed: 4, maximum: 8 }, vms: { maximum: 2 } } },
+    name: 'shop',
+    quotas: { vcpu: { guaranteed: 4, maximum: 8 }, vms: { maximum: 2 } },
   });
   t.same(api.seen('setProject')[0]?.body, { quotas: { vms: { maximum: 2 } } });
   api.on('deleteProject', () => {

@@ -48,7 +48,8 @@ t.test('a log is followed while its host restarts, and no line is shown twice', 
   });
   const run = startCli(['rollout', 'logs', 'n2', '-f', '--socket', api.socket]);
   t.same(await run.result, {
-    ...{ code: 0, stdout: before + after },
+    code: 0,
+    stdout: before + after,
     stderr: 'n3xctl: lost n2, waiting for it\nn3xctl: connected again\n',
   });
 });

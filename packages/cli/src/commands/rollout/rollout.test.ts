@@ -29,7 +29,10 @@ t.test('a plan says what would happen to each host, and how to start it', async 
   ]);
   const planned = await ctl('plan', ...NEW, '--select', 'role=edge', '--max-unavailable', '25%', 'n1', 'n2', 'n3');
   t.match(api.seen('createRollout')[0]?.body, {
-    ...{ plan: true, hosts: ['n1', 'n2', 'n3'], select: { role: 'edge' }, maxUnavailable: '25%' },
+    plan: true,
+    hosts: ['n1', 'n2', 'n3'],
+    select: { role: 'edge' },
+    maxUnavailable: '25%',
   });
   t.match(planned, { code: 0, stderr: '' });
   t.match(planned.stdout, /^HOST +STEP +HOW +FROM +TO +WHY\nn1 +ready +live +25\.11\.1 \(1zzzzzz\) +25\.11\.2 /);
@@ -56,7 +59,8 @@ t.test('a plan without anything to start is dropped', async (t) => {
   const failed = host({ hostId: 2, step: 'failed', message: 'attribute n2 is missing' });
   const other = await double(t, [makeRollout([host({ hostId: 1 }), failed], { state: 'planned' })]);
   t.match(await other.ctl('plan', ...NEW), {
-    ...{ code: 1, stdout: /n2 +failed .*attribute n2 is missing\n[\s\S]*Start it:/ },
+    code: 1,
+    stdout: /n2 +failed .*attribute n2 is missing\n[\s\S]*Start it:/,
     stderr: 'n3xctl: no new system for n2: nothing was changed there\n',
   });
 });
@@ -107,19 +111,19 @@ t.test('the exit code tells failure from success', async (t) => {
   const aborted = makeRollout([went], { state: 'aborted', message: '1 returned' });
   const running = makeRollout([host({ hostId: 1 })]);
   t.match(await (await double(t, [running, aborted])).ctl('start', ...NEW, '--wait'), {
-    ...{ code: 1, stderr: 'n3xctl: rollout r12 was aborted: 1 returned\n' },
+    code: 1,
+    stderr: 'n3xctl: rollout r12 was aborted: 1 returned\n',
   });
   const returning = makeRollout([host({ hostId: 1, back: true })], { state: 'returning' });
   t.equal((await (await double(t, [returning, aborted])).ctl('status', '--watch')).code, 0, 'as the abort asked');
   const kept = makeRollout([host({ hostId: 1, back: true, step: 'updated' })], { state: 'aborted' });
   t.match(await (await double(t, [returning, kept])).ctl('status', '--watch'), {
-    ...{ code: 1, stderr: /and 1 host did not go back\n$/ },
+    code: 1,
+    stderr: /and 1 host did not go back\n$/,
   });
   t.match(await (await double(t, [running])).ctl('start', ...NEW, '--wait', '--timeout', '1s'), {
-    ...{
-      code: 6,
-      stderr: /after 1 s, waiting for rollout r12 \(running, 1 ready\)\nhint: .*n3xctl rollout status r12\n$/,
-    },
+    code: 6,
+    stderr: /after 1 s, waiting for rollout r12 \(running, 1 ready\)\nhint: .*n3xctl rollout status r12\n$/,
   });
 });
 

@@ -12,19 +12,50 @@ const listed = <Item>(items: Item[], index = 9) => ({ items, index, stale: false
 
 const snapshot = (id: string, state: string, ofHost: string) =>
   snapshotViewSchema.parse({
-    ...{ kind: 'snapshot', id, name: id, purpose: 'user', state, vm: 'db', project: 'default', volumes: [] },
-    ...{ atMs: EPOCH_MS, consistency: null, pausedMs: null, note: null, failure: null },
+    kind: 'snapshot',
+    id,
+    name: id,
+    purpose: 'user',
+    state,
+    vm: 'db',
+    project: 'default',
+    volumes: [],
+    atMs: EPOCH_MS,
+    consistency: null,
+    pausedMs: null,
+    note: null,
+    failure: null,
     hosts: [{ host: 'n2', state: ofHost, reachable: true, problem: null }],
   });
 const job = (name: string, type: string, state: string) =>
   jobViewSchema.parse({
-    ...{ kind: 'backup', name, type, state, index: 3, hostId: 1, host: 'n1', vm: 'db', target: 'vault' },
-    ...{ bytes: 0, starts: 1, createdAtMs: EPOCH_MS, modifiedIndex: 3 },
+    kind: 'backup',
+    name,
+    type,
+    state,
+    index: 3,
+    hostId: 1,
+    host: 'n1',
+    vm: 'db',
+    target: 'vault',
+    bytes: 0,
+    starts: 1,
+    createdAtMs: EPOCH_MS,
+    modifiedIndex: 3,
   });
 const image = (name: string, state: string, isWhole: boolean, message = '') =>
   imageViewSchema.parse({
-    ...{ kind: 'image', name, project: 'default', id: 'i3-0', state, message, source: 'upload', content: null },
-    ...{ neededBy: [], createdAtMs: EPOCH_MS, modifiedIndex: 3 },
+    kind: 'image',
+    name,
+    project: 'default',
+    id: 'i3-0',
+    state,
+    message,
+    source: 'upload',
+    content: null,
+    neededBy: [],
+    createdAtMs: EPOCH_MS,
+    modifiedIndex: 3,
     hosts: [{ host: 'n2', pool: 'default', isWhole, reachable: true, progress: null, problem: null }],
   });
 

@@ -8,7 +8,8 @@ import type { Context } from '../../context.ts';
 /** Nobody can register a name under `.internal`, so no public registry can offer another provider in its place. */
 const SOURCE = 'n3x.internal/n3x/n3x';
 /** Lock files have the hash of the script. So it names no path, and another text needs another version. */
-const [VERSION, SCRIPT] = ['1.0.0', '#!/bin/sh\nexec n3xctl tofu serve\n'];
+const VERSION = '1.0.0';
+const SCRIPT = '#!/bin/sh\nexec n3xctl tofu serve\n';
 
 const USAGE = `terraform {
   required_providers {

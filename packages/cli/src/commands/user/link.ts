@@ -64,7 +64,8 @@ export async function link(
   if (name === undefined) {
     throw new UsageError('you are not logged in as a user, so name one: n3xctl user link NAME --role ROLE');
   }
-  const [params, { text, secretHash }] = [{ name }, keySecret()];
+  const params = { name };
+  const { text, secretHash } = keySecret();
   if (name !== own || grant !== undefined) await checkUser(context, name, grant);
   const answer = await (name === own && grant === undefined
     ? context.call('inviteSelf', { body: { secretHash, ttlSeconds } })

@@ -49,20 +49,35 @@ t.test('a conflict names the field', async (t) => {
 
 /** An answer of the scheduler: n1 is full, n2 is chosen. */
 const PLAN = {
-  ...{ name: 'web', strategy: 'most-available' as const, priority: 5, host: null, choice: 'n2', displaces: [] },
+  name: 'web',
+  strategy: 'most-available' as const,
+  priority: 5,
+  host: null,
+  choice: 'n2',
+  displaces: [],
   summary: 'goes to n2',
-  ...{ asOf: 'now' as const, decision: null },
+  asOf: 'now' as const,
+  decision: null,
   hosts: [
     {
-      ...{ host: 'n1', here: false, fits: false, score: null, parts: [] },
+      host: 'n1',
+      here: false,
+      fits: false,
+      score: null,
+      parts: [],
       rules: [{ rule: 'cordoned', text: 'is cordoned', remedy: 'uncordon n1' }],
     },
     {
-      ...{ host: 'n2', here: false, fits: true, rules: [], score: 87.5 },
+      host: 'n2',
+      here: false,
+      fits: true,
+      rules: [],
+      score: 87.5,
       parts: [{ part: 'most-available', points: 87.5 }],
     },
   ],
-  ...{ index: 9, stale: false },
+  index: 9,
+  stale: false,
 };
 
 t.test('a dry run says where it would go, and asks for nothing', async (t) => {
@@ -82,13 +97,11 @@ t.test('a dry run says where it would go, and asks for nothing', async (t) => {
     spec: {
       placement: {
         requireLabels: { zone: 'b' },
-        ...{
-          system: 'x86_64-linux',
-          features: ['kvm'],
-          near: ['app=db'],
-          apart: ['app=web'],
-          strategy: 'least-available',
-        },
+        system: 'x86_64-linux',
+        features: ['kvm'],
+        near: ['app=db'],
+        apart: ['app=web'],
+        strategy: 'least-available',
         limits: [{ label: 'app=web', per: 'zone', max: 2 }],
         prefer: [{ label: 'ssd=yes', weight: 50 }],
         spread: [{ label: 'app=web', per: 'zone', weight: 100 }],
@@ -155,8 +168,14 @@ t.test('explain of a set, and one that is asked about and not made', async (t) =
 t.test('explain as of the decision', async (t) => {
   const api = await ApiDouble.start(t);
   const decision = {
-    ...{ index: 9, atMs: Date.now() - 180_000, maker: 'scheduler' as const, by: 'n1', from: 8 },
-    ...{ considered: 5000, excluded: [{ rule: 'memory', hosts: 12 }], others: 4986 },
+    index: 9,
+    atMs: Date.now() - 180_000,
+    maker: 'scheduler' as const,
+    by: 'n1',
+    from: 8,
+    considered: 5000,
+    excluded: [{ rule: 'memory', hosts: 12 }],
+    others: 4986,
   };
   const then = { ...PLAN, host: 'n2', summary: 'was put on n2', asOf: 'decision' as const };
   api.on('explainVm', () => ({ ...then, decision }));

@@ -146,7 +146,10 @@ async function createSet(
 ): Promise<void> {
   const { name, power } = request;
   const body = (template: VmCreateRequest['spec']) => ({
-    ...{ name, template, replicas: parseReplicas(replicas), power },
+    name,
+    template,
+    replicas: parseReplicas(replicas),
+    power,
     ...setLimits(options),
   });
   if (options.dryRun === true) {

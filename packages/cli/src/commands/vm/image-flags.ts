@@ -38,7 +38,8 @@ export function namedImages<Flags extends VmFlags>(
   const named = (flag: string, text: string): string => {
     if (text.includes('://')) throw new UsageError(`${flag} takes no URL: first run \`n3xctl image create NAME URL\``);
     if (NO_PATH.test(text)) return text;
-    const [path, name] = [resolve(terminal.cwd, text), nameOfFile(basename(text))];
+    const path = resolve(terminal.cwd, text);
+    const name = nameOfFile(basename(text));
     if (!existsSync(path) && WITH_PROJECT.test(text)) return local(flag, text);
     if (!existsSync(path))
       throw new UsageError(`${flag}: there is no file ${text}: name a file, or one of \`n3xctl image list\``);
@@ -76,7 +77,8 @@ export async function uploadFiles(
   const problem = source.kind === 'inline' ? bootProblem(source) : undefined;
   if (problem !== undefined) throw new UsageError(`VM ${vm}: ${problem}`);
   for (const [image, from] of files) {
-    const [hash, name] = [createHash('sha256'), besideVm(vm, image)];
+    const hash = createHash('sha256');
+    const name = besideVm(vm, image);
     try {
       for await (const piece of createReadStream(from, { signal: context.terminal.interrupted })) hash.update(piece);
     } catch (error) {

@@ -15,7 +15,8 @@ async function start(t: Test) {
 t.test('--like copies what two VMs can share, and flags change it', async (t) => {
   const { api, run, sent } = await start(t);
   const source = {
-    ...{ kind: 'inline', interfaces: [{ type: 'tap', network: 'lan', ipv4: '10.7.0.9' }] },
+    kind: 'inline',
+    interfaces: [{ type: 'tap', network: 'lan', ipv4: '10.7.0.9' }],
     forwards: [{ guestPort: 80, hostPort: 8080 }],
     volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/srv', from: 'v7-0' }],
   };

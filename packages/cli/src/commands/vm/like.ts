@@ -34,7 +34,8 @@ function sharedPart(of: Spec): { readonly spec: Spec; readonly leftOut: readonly
 /** Rules about the members of the old set would not keep the new members apart. */
 function withOwnRules(spec: Spec, from: string | undefined, name: string): Spec {
   if (from === undefined) return spec;
-  const [before, after] = [`${SET_LABEL}=${localName(from)}`, `${SET_LABEL}=${localName(name)}`];
+  const before = `${SET_LABEL}=${localName(from)}`;
+  const after = `${SET_LABEL}=${localName(name)}`;
   const renamed: unknown = JSON.parse(JSON.stringify(spec.placement), (_, value) => (value === before ? after : value));
   return { ...spec, placement: placementSchema.parse(renamed) };
 }

@@ -28,7 +28,10 @@ t.test('vm update changes what is named and leaves the rest', async (t) => {
     ifGeneration: 3,
     rebuild: false,
     spec: {
-      ...{ vcpu: 2, memoryMib: 2048, labels: { a: 'b' }, placement: { requireLabels: { zone: 'b' } } },
+      vcpu: 2,
+      memoryMib: 2048,
+      labels: { a: 'b' },
+      placement: { requireLabels: { zone: 'b' } },
       source: { interfaces: [{ type: 'user' }], forwards: [{ guestPort: 81 }] },
     },
   });
@@ -145,7 +148,11 @@ t.test('vm update removes settings', async (t) => {
   const before = makeVm({
     generation: 3,
     spec: {
-      ...{ vcpu: 2, priority: 5, disposable: true, labels: { app: 'web', old: 'yes' }, failover: 'stay' },
+      vcpu: 2,
+      priority: 5,
+      disposable: true,
+      labels: { app: 'web', old: 'yes' },
+      failover: 'stay',
       source: { kind: 'inline', interfaces: [{ type: 'user' }], forwards: [{ guestPort: 80 }] },
       placement: { host: 'n1', requireLabels: { zone: 'a', ssd: 'yes' }, near: ['app=db'], strategy: 'manual' },
       health: { failures: 5, successes: 4 },
@@ -167,7 +174,8 @@ t.test('vm update removes settings', async (t) => {
   t.same((await changed('--require', 'ssd-')).placement.requireLabels, { zone: 'a' });
   t.same((await changed('--require', 'none')).placement.requireLabels, {});
   t.same((await changed('--near', 'none', '--strategy', 'default')).placement, {
-    ...{ host: 'n1', requireLabels: before.spec.placement.requireLabels },
+    host: 'n1',
+    requireLabels: before.spec.placement.requireLabels,
   });
   t.same((await changed('--label', 'old-', '--label', 'env=test')).labels, { app: 'web', env: 'test' });
   t.same((await changed('--label', 'env=test')).labels, { env: 'test' }, 'without KEY- all are replaced');

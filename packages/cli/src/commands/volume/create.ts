@@ -62,7 +62,8 @@ async function createAlone(
 /** `volume create [VM] NAME:SIZE`. */
 export async function create(context: Context, args: readonly string[], flags: CreateFlags): Promise<void> {
   context.refuseStale();
-  const [text = '', name] = [args.at(-1), args.at(-2)];
+  const text = args.at(-1) ?? '';
+  const name = args.at(-2);
   if (name === undefined && !/[:=]/.test(text)) {
     throw new UsageError(
       'volume create: the volume is missing',

@@ -6,9 +6,23 @@ import { runCli } from '../../testing/run-cli.ts';
 
 function makeVolume(change: Partial<VolumeView> = {}): VolumeView {
   return volumeViewSchema.parse({
-    ...{ uid: 'v3-0', name: 'data', state: 'kept', vm: null, formerVm: 'old', host: 'n1', reachable: true },
-    ...{ pool: 'default', sizeMib: 10_240, fsType: 'ext4', usedBytes: 10_000, writer: 7, since: 5, keep: true },
-    ...{ copiedFrom: null, move: null, moveFailure: null },
+    uid: 'v3-0',
+    name: 'data',
+    state: 'kept',
+    vm: null,
+    formerVm: 'old',
+    host: 'n1',
+    reachable: true,
+    pool: 'default',
+    sizeMib: 10_240,
+    fsType: 'ext4',
+    usedBytes: 10_000,
+    writer: 7,
+    since: 5,
+    keep: true,
+    copiedFrom: null,
+    move: null,
+    moveFailure: null,
     ...change,
   });
 }

@@ -127,7 +127,8 @@ t.test('a snapshot is taken, listed, restored and deleted', async (t) => {
 
 t.test('a project has its own volumes and snapshots, and a watch prints their changes', async (t) => {
   const { data, ctl, words } = await setUp(t);
-  const [own] = [data.vm('shop.web'), data.vm('web')];
+  const own = data.vm('shop.web');
+  data.vm('web');
   for (const ref of ['data', 'web-data', 'web/data', 'web.data', 'shop.web/data'])
     t.equal((await ctl(`volume show ${ref} --project shop -q`)).stdout, `${own}\n`, ref);
   t.equal((await ctl('volume list --project shop -q')).stdout, `${own}\n`);

@@ -6,7 +6,14 @@ import { runCli } from '../../testing/run-cli.ts';
 
 const attached = makeVolume();
 const planned = makeVolume({
-  ...{ uid: 'v2', name: 'logs', state: 'planned', host: null, usedBytes: null, writer: 0, since: null, keep: false },
+  uid: 'v2',
+  name: 'logs',
+  state: 'planned',
+  host: null,
+  usedBytes: null,
+  writer: 0,
+  since: null,
+  keep: false,
 });
 const left = makeVolume({ uid: 'v3', state: 'kept', vm: null, formerVm: 'old', usedBytes: 10_000, writer: 4 });
 const away = makeVolume({ uid: 'v4', name: 'far', host: 'n2', reachable: false, vm: 'web' });
@@ -151,7 +158,8 @@ t.test('volume attach, detach and create say what came of it', async (t) => {
     stderr: /volume create: "logs" is not NAME:SIZE\[:MOUNT\[:FSTYPE\]\]/,
   });
   t.match(await ctl('create', 'db', 'name=logs,from=v3'), {
-    ...{ code: 2, stderr: /from=.*\n.*n3xctl volume attach v3 db/ },
+    code: 2,
+    stderr: /from=.*\n.*n3xctl volume attach v3 db/,
   });
   for (const verb of [
     ['attach', 'v3', 'web'],

@@ -9,8 +9,17 @@ import { runCli } from '../../testing/run-cli.ts';
 const OLD_BACKUP = Buffer.concat([
   ...writeBackup(
     {
-      ...{ format: 1, n3xVersion: '0.1.0', commandFormat: 2, clusterId: 'ab'.repeat(16), clusterName: 'home' },
-      ...{ index: 42, term: 3, madeAtMs: 0, madeOn: 'n1', hosts: 3, vms: 0 },
+      format: 1,
+      n3xVersion: '0.1.0',
+      commandFormat: 2,
+      clusterId: 'ab'.repeat(16),
+      clusterName: 'home',
+      index: 42,
+      term: 3,
+      madeAtMs: 0,
+      madeOn: 'n1',
+      hosts: 3,
+      vms: 0,
     },
     [],
   ),
@@ -23,7 +32,13 @@ t.test('without the simulator the scheduler answers, and a note says why', async
     ...({ host: 'n1', event: 'dies', verdict: 'covered', summary: 'the cluster goes on' } as const),
     counts: { total: 0, moves: 0, bound: 0, noRoom: 0, noQuorum: 0 },
     quorum: { holds: true, voters: 3, needed: 2, reachable: 2 },
-    ...{ vms: [], hosts: [], tight: [], assumed: [], index: 42, atMs: 0, stale: false },
+    vms: [],
+    hosts: [],
+    tight: [],
+    assumed: [],
+    index: 42,
+    atMs: 0,
+    stale: false,
   }));
   api.on('getBackup', ({ response }) => {
     response.end(OLD_BACKUP);

@@ -56,7 +56,9 @@ async function fromScheduler(context: Context, name: string, event: HostEvent): 
     query: { ...context.consistency, event },
   });
   return {
-    ...{ summary, ok: verdict === 'covered', endings: [] },
+    summary,
+    ok: verdict === 'covered',
+    endings: [],
     vms: vms.map(({ to, ...fate }) => ({
       ...fate,
       runs: 0,
@@ -64,7 +66,13 @@ async function fromScheduler(context: Context, name: string, event: HostEvent): 
       downMs: null,
       unknown: [],
     })),
-    ...{ tight, assumed, method: 'scheduler', runs: 0, violations: [], index, atMs },
+    tight,
+    assumed,
+    method: 'scheduler',
+    runs: 0,
+    violations: [],
+    index,
+    atMs,
   };
 }
 
@@ -122,7 +130,8 @@ export async function shape(
 export async function vm(context: Context, args: readonly string[], flags: Flags & VmUpdateOptions): Promise<void> {
   const [name = ''] = args;
   const { runs, time, check, shape, maxUnavailable: _most, onFailure: _then, ...changes } = flags;
-  const [limits, ofSet] = [limitsOf(runs, time, shape), setLimits(flags)];
+  const limits = limitsOf(runs, time, shape);
+  const ofSet = setLimits(flags);
   const found = await findEither(context, name, context.requestDeadline());
   if ('vm' in found && Object.keys(ofSet).length > 0) throw notASet(name);
   const present = 'vm' in found ? found.vm.spec : found.set.template;

@@ -8,7 +8,8 @@ export interface Message {
   readonly [field: number]: Item | Item[] | undefined;
 }
 
-const [VARINT, WITH_LENGTH] = [0, 2];
+const VARINT = 0;
+const WITH_LENGTH = 2;
 
 function varint(value: number): number[] {
   return value < 128 ? [value] : [128 + (value % 128), ...varint(Math.floor(value / 128))];
@@ -44,7 +45,8 @@ export class Received {
       return byte < 128 ? byte : byte - 128 + 128 * next();
     };
     while (at < bytes.length) {
-      const [tag, value] = [next(), next()];
+      const tag = next();
+      const value = next();
       const hasLength = tag % 8 === WITH_LENGTH;
       assert(hasLength ? at + value <= bytes.length : tag % 8 === VARINT, 'a field is whole, and of a known type');
       this.#fields.set(tag >>> 3, hasLength ? bytes.subarray(at, at + value) : value);

@@ -13,7 +13,9 @@ import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { BackupAction, BackupFacts, BackupResult } from '../../ports/backups.ts';
 
 /** Time limits in ms: for a snapshot, which may be a full copy; for the log to learn of something; for a build and a boot. */
-const [SNAPSHOT_MS, REPORT_MS, TEST_MS] = [12 * 3_600_000, 10 * 60_000, 120 * 60_000];
+const SNAPSHOT_MS = 12 * 3_600_000;
+const REPORT_MS = 10 * 60_000;
+const TEST_MS = 120 * 60_000;
 
 /** A job that this run of n3xd has begun. */
 export interface Begun {
@@ -167,7 +169,8 @@ function verifyStep(begun: Begun): Step {
 
 function deleteStep(begun: Begun): Step {
   const { job, results } = begun;
-  const [target, listing] = [targetOf(begun), results[0]?.listing];
+  const target = targetOf(begun);
+  const listing = results[0]?.listing;
   if (listing === undefined) return { type: 'list', job: job.name, target };
   if (results.length > 1) return succeeded('deleted');
   const ids = listing.stored.flatMap(({ id }) => (id === job.backup ? id : []));
@@ -182,7 +185,8 @@ function wholeIn(stored: readonly Stored[]): number {
 /** No backup of this cluster runs on the target meanwhile. `forgotten` has the ids of the job's last action. */
 function pruneStep(begun: Begun, forgotten: readonly string[]): Step {
   const { state, job, results, isRepeated } = begun;
-  const [target, listing] = [targetOf(begun), results[0]?.listing];
+  const target = targetOf(begun);
+  const listing = results[0]?.listing;
   if (listing === undefined) return { type: 'list', job: job.name, target };
   if (listing.gap !== undefined) return failed(listing.gap);
   const ids = results.length > 1 ? [] : expired(state, listing.stored).map(({ id }) => id);

@@ -57,7 +57,9 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   readonly #slots = new WeakMap<BackupSchedule, ReturnType<typeof slotsAround>>();
   /** Only a running job waits for other objects than jobs. */
   protected override readonly schedule: Schedule = {
-    ...{ needs: 'backups', pollTicks: 20, restTicks: 1 },
+    needs: 'backups',
+    pollTicks: 20,
+    restTicks: 1,
     revision: (state) => (this.#tasks.size > 0 ? -state.index : state.table('backup').version),
   };
 
@@ -89,7 +91,10 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     }
     if (state.host(hostId)?.reachable !== true) return;
     const { starts, due } = chooseJobs({
-      ...{ state, hostId, wallMs, active },
+      state,
+      hostId,
+      wallMs,
+      active,
       isBegun: (job) => isBegun(job, this.#tasks.get(job.name)),
       slotMs: (schedule) => this.#slotMs(schedule, wallMs),
     });
@@ -133,7 +138,12 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     // A backup that has failed may have written something.
     const left = !end.ok && job.type === 'backup' && (bytes > 0 || task.startsBefore > 0);
     this.host.offer(`backupEnd/${name}`, {
-      ...{ ...end, type: 'backupEnd', hostId, job: name, bytes, message: clip(end.message, 512) },
+      ...end,
+      type: 'backupEnd',
+      hostId,
+      job: name,
+      bytes,
+      message: clip(end.message, 512),
       ...(left ? { isUntidy: true } : {}),
     });
   }

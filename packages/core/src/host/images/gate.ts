@@ -35,7 +35,8 @@ export function volumeImageOn(state: ClusterState, vm: Vm, volume: string, hostI
 /** What a host does about an image. The percentage is a multiple of `steps`. */
 export function copyText(state: ClusterState, copy: ImageCopy | undefined, steps = 1): string {
   if (copy === undefined) return 'no host with room for it is chosen yet';
-  const [{ progress, problem }, host] = [copy, state.host(copy.hostId)];
+  const { progress, problem } = copy;
+  const host = state.host(copy.hostId);
   if (host?.reachable !== true) return `${host?.name ?? 'its host'} is unreachable`;
   if (problem !== undefined) return `${host.name} tries again: ${problem}`;
   if (progress === undefined) return `${host.name} is about to get it`;
@@ -50,7 +51,9 @@ function failed(reason: string, message: string): VolumeHold {
 
 /** Why a host cannot get an image now. */
 function obstacleOf(state: ClusterState, image: Image, hostId: number): string | undefined {
-  const [{ content }, copy, host] = [image, copyOn(image, hostId), state.host(hostId)];
+  const { content } = image;
+  const copy = copyOn(image, hostId);
+  const host = state.host(hostId);
   const trouble = troubleOf(image);
   if (trouble !== undefined || content === undefined || host === undefined) return trouble;
   if (sourcesOf(state, image).length === 0) return 'is only on hosts that are unreachable: bring one back';
@@ -61,7 +64,9 @@ function obstacleOf(state: ClusterState, image: Image, hostId: number): string |
 
 function holdOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): VolumeHold | undefined {
   const { ref, volume } = use;
-  const [image, name, pool] = [imageOf(state, vm.name, ref), imageNameFor(vm.name, ref), volume?.pool ?? DEFAULT_POOL];
+  const image = imageOf(state, vm.name, ref);
+  const name = imageNameFor(vm.name, ref);
+  const pool = volume?.pool ?? DEFAULT_POOL;
   if (volume !== undefined && poolEngine(state.host(hostId), pool) !== undefined) {
     return failed('ImageUnfit', mirroredText(volume.name, pool));
   }

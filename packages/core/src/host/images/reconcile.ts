@@ -70,7 +70,8 @@ function drop({ state, observed, running, trouble }: ImageView, id: string): Ima
 /** The report about unfinished work, if it is news. */
 function lacking(view: ImageView, { name, id }: Image, copy: ImageCopy, failed?: ImageTrouble): ImageStep['report'] {
   const { hostId, since } = copy;
-  const [progress, problem] = [view.progress.get(id), failed && clip(failed.failure.message, IMAGE_PROBLEM_MAX)];
+  const progress = view.progress.get(id);
+  const problem = failed && clip(failed.failure.message, IMAGE_PROBLEM_MAX);
   if (!copy.isWhole && same(copy.progress, progress) && copy.problem === problem) return undefined;
   return { type: 'imageLacking', name, id, hostId, since, ...(progress && { progress }), ...(problem && { problem }) };
 }
@@ -78,11 +79,13 @@ function lacking(view: ImageView, { name, id }: Image, copy: ImageCopy, failed?:
 function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
   const { name, id, source, format } = image;
   const { hostId, pool, since } = copy;
-  const [content, failed] = [view.observed.get(id)?.content, view.trouble(id, 'make')];
+  const content = view.observed.get(id)?.content;
+  const failed = view.trouble(id, 'make');
   if (content !== undefined) return { report: { type: 'imageMade', name, id, hostId, since, content } };
   if (view.running.has(id)) return { report: lacking(view, image, copy) };
   if (failed !== undefined && (!failed.failure.retriable || source.type === 'upload' || failed.attempts >= ATTEMPTS)) {
-    const [failure, isFinal] = [clip(failed.failure.message, IMAGE_PROBLEM_MAX), !failed.failure.retriable];
+    const failure = clip(failed.failure.message, IMAGE_PROBLEM_MAX);
+    const isFinal = !failed.failure.retriable;
     return { report: { type: 'imageFailed', name, id, hostId, since, failure, isFinal } };
   }
   if (failed?.isDue === false) return { report: lacking(view, image, copy, failed) };
@@ -92,7 +95,8 @@ function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
 function stepFor(view: ImageView, image: Image): ImageStep {
   const { state, hostId, observed, running } = view;
   const { name, id, content } = image;
-  const [copy, found] = [copyOn(image, hostId), observed.get(id)];
+  const copy = copyOn(image, hostId);
+  const found = observed.get(id);
   if (content === undefined) return copy === undefined ? drop(view, id) : make(view, image, copy);
   if (found?.content !== undefined) {
     // Another host has taken the download over, and the server has given it another file.

@@ -78,7 +78,10 @@ export class ImageWorker extends Worker<'images', ImageAction> {
       if (isOwn && observed.get(found.id)?.content === undefined) observed.set(found.id, found);
     }
     const steps = reconcileImages({
-      ...{ state, hostId, observed, running: this.lanes(({ id }) => id) },
+      state,
+      hostId,
+      observed,
+      running: this.lanes(({ id }) => id),
       progress: new Map([...this.#moved].map(([id, { told }]) => [id, told])),
       trouble: (id, action) => {
         const trouble = this.#attempts.of(id, action);

@@ -23,7 +23,8 @@ interface Resource extends Mirrored {
 
 function setupOf({ members, drbd }: Mirror, hostId: number): DrbdSetup | undefined {
   const node = members.findIndex((one) => one.hostId === hostId);
-  const [address, peerAddress] = [members[node]?.address, members[1 - node]?.address];
+  const address = members[node]?.address;
+  const peerAddress = members[1 - node]?.address;
   if (drbd === undefined || address === undefined || peerAddress === undefined) return undefined;
   return { ...drbd, node, address, peerAddress };
 }

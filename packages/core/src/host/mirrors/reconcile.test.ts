@@ -40,7 +40,8 @@ await t.test('an image that the peer has filled gets the stamp of the lost one',
 
 await t.test('a promotion that waits when its volume is deleted is refused', async (t) => {
   const { lab, uid, second, found } = takenOver();
-  const [which, waiting] = [lab.which(), found(2, second, { link: 'searching', ask: 'a' })];
+  const which = lab.which();
+  const waiting = found(2, second, { link: 'searching', ask: 'a' });
   lab.apply({ type: 'vmDelete', name: 'db' });
   lab.apply({ type: 'vmRemoved', ...which });
   lab.apply({ type: 'volumeRemoved', hostId: 2, uid });

@@ -66,7 +66,10 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction> {
     const host = state.host(this.host.id);
     if (host === undefined || this.#observed === undefined) return;
     const { actions, proposals } = reconcileMirrors({
-      ...{ state, host, observed: this.#observed, storageAddress: this.#storageAddress },
+      state,
+      host,
+      observed: this.#observed,
+      storageAddress: this.#storageAddress,
       isRemoved: (name) => this.#removed.has(name),
       failure: (name) => {
         const last = this.#attempts.get(name);

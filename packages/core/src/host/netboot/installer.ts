@@ -71,12 +71,14 @@ export class Installer {
   }
 
   #begin(action: InstallerAction): InstallerAction {
-    [this.#isBusy, this.#wants] = [true, undefined];
+    this.#isBusy = true;
+    this.#wants = undefined;
     return action;
   }
 
   #want({ createdIndex }: InstallOrder, step: 'writing' | 'installed' | 'failed', message = ''): undefined {
-    [this.#isBusy, this.#grant] = [false, undefined];
+    this.#isBusy = false;
+    this.#grant = undefined;
     this.#wants = { createdIndex, step, message: clip(message, 1024) };
     return undefined;
   }

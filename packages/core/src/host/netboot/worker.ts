@@ -46,7 +46,8 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'installerHeard' && this.#heard.has(input.peerId)) this.#heard.set(input.peerId, nowMs);
     if (input.type !== 'netbootDone') return;
-    const [action, { outcome }] = [this.ended(input.token), input];
+    const action = this.ended(input.token);
+    const { outcome } = input;
     if (action?.type === 'serve') this.#served = { action, outcome, atMs: nowMs };
     if (this.#building?.token !== input.token) return;
     const retriable = outcome.type === 'failure' && outcome.retriable;
@@ -68,11 +69,13 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     this.#builds.forget((root) => !roots.includes(root));
     this.#heard = new Map(installs.map(({ peerId }) => [peerId, this.#heard.get(peerId) ?? nowMs]));
     for (const install of installs) {
-      const [{ name, createdIndex }, report] = [install, this.#installReport(install, nowMs)];
+      const { name, createdIndex } = install;
+      const report = this.#installReport(install, nowMs);
       if (report) this.host.offer(`installReport/${name}`, { type: 'installReport', name, createdIndex, report });
     }
     for (const image of needed) {
-      const [{ name, askedIndex }, holder] = [image, this.#holder(image)];
+      const { name, askedIndex } = image;
+      const holder = this.#holder(image);
       if (holder === undefined || same(holder, this.#reported(image))) continue;
       this.host.offer(`bootImageReport/${name}`, { type: 'bootImageReport', name, askedIndex, holder });
     }
@@ -119,7 +122,8 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
 
   /** After a restore on a new disk, the log names builds that this host lacks. */
   #built(image: BootImage): BuiltImage | undefined {
-    const [{ root }, served] = [buildOf(image), this.#served?.outcome];
+    const { root } = buildOf(image);
+    const served = this.#served?.outcome;
     const outcome = this.#builds.of(root, purposeOf(image))?.outcome;
     if (outcome?.type === 'image') return outcome.built;
     return served?.type === 'serve' && served.missing?.includes(root) ? undefined : this.#reported(image)?.built;

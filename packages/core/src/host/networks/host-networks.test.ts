@@ -42,17 +42,16 @@ t.test('a host has the networks that n3x connects, with its own guests and the n
   );
   const found = hostNetworks(state, 1);
   t.match(found, {
-    ...{ local: '192.0.2.1', peers: ['192.0.2.2'] },
+    local: '192.0.2.1',
+    peers: ['192.0.2.2'],
     networks: [
       {
-        ...{
-          name: 'lan',
-          carrier: { kind: 'vxlan', id: 42 },
-          mtu: 1430,
-          subnets: ['10.7.0.0/24'],
-          own: ['10.7.0.2/24'],
-          gateways: ['10.7.0.1/24'],
-        },
+        name: 'lan',
+        carrier: { kind: 'vxlan', id: 42 },
+        mtu: 1430,
+        subnets: ['10.7.0.0/24'],
+        own: ['10.7.0.2/24'],
+        gateways: ['10.7.0.1/24'],
         guests: [{ vm: 'web', tap: /^n3-t/, addresses: ['10.7.0.4'] }],
       },
     ],
@@ -166,10 +165,8 @@ t.test('rules come and go one at a time, and an open network keeps them', async 
   const set = (changes: NetworkChanges) => cluster.apply({ type: 'networkSet', name: 'lan', changes });
   // The first two are for the hosts.
   const enforced = () => hostNetworks(cluster.state, 1).networks[0]?.allowed?.slice(2).length;
-  const [web, typo] = [
-    { from: {}, to: { vm: 'web' } },
-    { from: { labels: { role: 'wbe' } }, to: {} },
-  ];
+  const web = { from: {}, to: { vm: 'web' } };
+  const typo = { from: { labels: { role: 'wbe' } }, to: {} };
   t.match(set({ addRule: typo }), { error: { message: /no VM on network lan matches label:role=wbe: .* --force/ } });
   t.match(set({ rules: [web, typo] }), { error: { message: /matches label:role=wbe/ } });
   t.match(set({ removeRule: web }), { error: { message: /has no rule "from=any to=vm:web"/ } });

@@ -41,7 +41,8 @@ function guestsOf(state: ClusterState, hostId: number) {
       if (taps.has(tap)) continue;
       taps.add(tap);
       const ips = FAMILIES.flatMap((family) => given[family] ?? []);
-      const [links, known] = [guests.get(on.name) ?? [], gateways.get(on.name) ?? new Set<string>()];
+      const links = guests.get(on.name) ?? [];
+      const known = gateways.get(on.name) ?? new Set<string>();
       links.push({
         vm: vm.name,
         tap,
@@ -70,7 +71,9 @@ function portsOf(state: ClusterState, hostId: number): PublishedPort[] {
     const address = publishedAddress(state, vm);
     if (address === undefined) return [];
     return source.forwards.map(({ protocol, guestPort }, at) => ({
-      ...{ protocol, address, guestPort },
+      protocol,
+      address,
+      guestPort,
       hostPort: vm.allocation.hostPorts[at] ?? 0,
     }));
   });
@@ -143,7 +146,10 @@ export function hostNetworks(state: ClusterState, hostId: number): HostNetworks 
     const all = members.get(name) ?? [];
     const rules = enforcedRules(spec);
     const common = {
-      ...{ name, createdIndex, carrier, mtu: mtuOf(spec) ?? 0 },
+      name,
+      createdIndex,
+      carrier,
+      mtu: mtuOf(spec) ?? 0,
       subnets: FAMILIES.flatMap((family) => spec[family]?.subnet ?? []),
       own: prefixed((family) => mine?.[family]),
       guests: guests.get(name) ?? [],

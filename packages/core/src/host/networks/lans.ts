@@ -37,7 +37,11 @@ export function lansOf(
     const hosts = [...state.hosts()].flatMap((host) => FAMILIES.flatMap((family) => addressOf(host, family) ?? []));
     const shared = state.cluster?.settings.address;
     return {
-      ...{ name, createdIndex, bridge, guests, hosts: shared ? [...hosts, shared] : hosts },
+      name,
+      createdIndex,
+      bridge,
+      guests,
+      hosts: shared ? [...hosts, shared] : hosts,
       ...rulesOf(state, network),
       ...shapeField(state, spec.shape),
     };

@@ -103,7 +103,9 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
 
   protected reconcile(turn: Turn): void {
     const { state, current, nowMs } = turn;
-    const [host, found, wish] = [state.host(this.host.id), this.#found, this.#wish];
+    const host = state.host(this.host.id);
+    const found = this.#found;
+    const wish = this.#wish;
     const isUsed = state.table('secret').size > 0 || host?.sealKeys !== undefined || wish !== undefined;
     const isIdle = !isUsed && found === undefined;
     this.#settledIn = isIdle ? state : undefined;

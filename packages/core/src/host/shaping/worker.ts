@@ -40,7 +40,8 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type !== 'shapingDone') return;
-    const [action, order] = [this.ended(input.token), this.#order];
+    const action = this.ended(input.token);
+    const order = this.#order;
     if (action === undefined || order === undefined) return;
     order.lookedMs = nowMs;
     order.failure ??= input.failure;
@@ -61,7 +62,8 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
     this.#ranMs = nowMs;
     if (shape === undefined || shape.step === 'failed') return;
     if (this.#order?.index !== shape.index) {
-      const [untilMs, wasConfirmed] = [fromMs + shape.seconds * 1000, shape.step === 'active'];
+      const untilMs = fromMs + shape.seconds * 1000;
+      const wasConfirmed = shape.step === 'active';
       this.#order = { index: shape.index, untilMs, wasConfirmed, stage: 'new', lookedMs: nowMs };
     }
     this.#report(shape, this.#order);
@@ -85,7 +87,8 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
     if (order.stage === 'gone') return undefined;
     if (order.stage === 'over' || step === 'ending') return { type: 'end' };
     if (order.stage === 'on') return nowMs - order.lookedMs < LOOK_MS ? undefined : { type: 'look' };
-    const [links, forMs] = [figuresOf(state.cluster, profile), Math.floor(order.untilMs - nowMs)];
+    const links = figuresOf(state.cluster, profile);
+    const forMs = Math.floor(order.untilMs - nowMs);
     if (links === undefined || forMs < SHAPING_MIN_MS) return { type: 'look' };
     return { type: 'begin', index, links, peers: peersOf(state, this.host.id), forMs };
   }

@@ -83,7 +83,8 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
     // Other snapshots soon give their room back, and a backup must not fail for room that no guest uses yet.
     const isKept = purpose === 'user' || purpose === 'schedule';
     const volumes = owned.map(({ volume }) => ({
-      ...{ ...hostVolume(volume), writer: volume.writer },
+      ...hostVolume(volume),
+      writer: volume.writer,
       ...(isKept && promised(input, snapshot, volume.pool)),
     }));
     const owner = owned.find((one) => one.vm !== undefined)?.vm;
@@ -93,7 +94,11 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
     const shouldRun = isUp && snapshot.of?.stopped !== true;
     const late = lateVolumes(owner ?? {}, owner?.status.bootedRunner);
     steps.actions.push({
-      ...{ type: 'take', id, volumes, ...(vm === undefined ? {} : { vm }), ...(quiesce && { quiesce }) },
+      type: 'take',
+      id,
+      volumes,
+      ...(vm === undefined ? {} : { vm }),
+      ...(quiesce && { quiesce }),
       ...(shouldRun && { shouldRun }),
       ...(late.length > 0 && { late }),
     });
@@ -157,7 +162,9 @@ export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
   const busyLines = new Set([...running].flatMap(([id, type]) => (type === 'fetch' ? linesOf(id) : [])));
   const isUrgent = (id: string): number => Number(state.indexes.snapshots.usersOf(id).length > 0);
   for (const id of [...ids].sort((a, b) => isUrgent(b) - isUrgent(a))) {
-    const [snapshot, found, action] = [table.get(id), observed.get(id), running.get(id)];
+    const snapshot = table.get(id);
+    const found = observed.get(id);
+    const action = running.get(id);
     // What is being deleted must not be reported, even if the log wants it again.
     if (action === 'drop') continue;
     if (snapshot === undefined || !isWanted(state, hostId, id)) {

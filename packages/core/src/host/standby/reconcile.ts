@@ -47,7 +47,9 @@ export interface StandbyWork {
 /** What the host must tell the cluster about a VM; undefined when the cluster knows it. */
 function reportOf(vm: Vm, known: StandbyHost, { held, troubles }: StandbyInput): StandbyReport | undefined {
   const { name, uid } = vm;
-  const [wanted, has, trouble] = [wantedBuild(vm)?.runner, held.get(name), troubles.get(name)];
+  const wanted = wantedBuild(vm)?.runner;
+  const has = held.get(name);
+  const trouble = troubles.get(name);
   if (wanted !== undefined && has !== wanted) {
     const isRefused = known.runner === wanted && known.problem !== undefined;
     if (trouble?.runner === wanted && (trouble.problem.reason !== NOT_COPIED || trouble.attempts >= QUIET_ATTEMPTS)) {

@@ -83,7 +83,10 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
   }
 
   protected reconcile({ state, nowMs }: Turn): void {
-    const [port, held, hostId, troubles] = [this.host.ports.standby, this.#held, this.host.id, this.#troubles];
+    const port = this.host.ports.standby;
+    const held = this.#held;
+    const hostId = this.host.id;
+    const troubles = this.#troubles;
     if (port === undefined || held === null) return;
     const names = state.indexes.standbyOn(hostId);
     troubles.forget((name, { runner }) => (runner === undefined ? !held.has(name) : !names.has(name)));

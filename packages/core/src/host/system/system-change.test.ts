@@ -6,7 +6,8 @@ import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { ObservedChange, ObservedSystem } from '../../ports/system.ts';
 import { nextSystemStep, type SystemStep } from './system-change.ts';
 
-const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
+const OLD = sampleSystem('old');
+const NEW = sampleSystem('new');
 const CHANGE: ObservedChange = { token: 9, decision: 'open', armed: true, isOver: false, message: '' };
 const OK = { ok: true, message: '' };
 
@@ -19,13 +20,33 @@ function stepOf(
   const { state } = new SampleCluster();
   if (host !== undefined) {
     state.put({
-      ...{ kind: 'rollout', name: 'r', createdIndex: 3, modifiedIndex: 3, createdAtMs: 0, spec: sampleRolloutSpec() },
-      ...{ state: 'running', message: '', hosts: [1], accepted: [], commandFormat: 3 },
+      kind: 'rollout',
+      name: 'r',
+      createdIndex: 3,
+      modifiedIndex: 3,
+      createdAtMs: 0,
+      spec: sampleRolloutSpec(),
+      state: 'running',
+      message: '',
+      hosts: [1],
+      accepted: [],
+      commandFormat: 3,
       ...more.rollout,
     });
     state.put({
-      ...{ kind: 'rollouthost', rollout: 'r', hostId: 1, host: 'n1', modifiedIndex: 3, createdAtMs: 0 },
-      ...{ step: 'switching', sinceMs: 0, message: '', token: 9, from: OLD, to: NEW, way: 'live' },
+      kind: 'rollouthost',
+      rollout: 'r',
+      hostId: 1,
+      host: 'n1',
+      modifiedIndex: 3,
+      createdAtMs: 0,
+      step: 'switching',
+      sinceMs: 0,
+      message: '',
+      token: 9,
+      from: OLD,
+      to: NEW,
+      way: 'live',
       ...host,
     });
   }
@@ -137,8 +158,15 @@ t.test('a confined agent leaves the choice of the revision to a server', async (
   cluster.join('n2', { settings: { role: 'agent' } });
   const made = { modifiedIndex: 3, createdAtMs: 0, message: '' };
   state.put({
-    ...{ ...made, kind: 'rollout', name: 'r', createdIndex: 3, spec: sampleRolloutSpec({ flake: 'github:me/infra' }) },
-    ...{ state: 'running', hosts: [1, 2], accepted: [], commandFormat: 4 },
+    ...made,
+    kind: 'rollout',
+    name: 'r',
+    createdIndex: 3,
+    spec: sampleRolloutSpec({ flake: 'github:me/infra' }),
+    state: 'running',
+    hosts: [1, 2],
+    accepted: [],
+    commandFormat: 4,
   });
   for (const hostId of [1, 2]) {
     state.put({ ...made, kind: 'rollouthost', rollout: 'r', hostId, host: `n${hostId}`, step: 'building', sinceMs: 0 });

@@ -4,19 +4,36 @@ import { sampleRolloutSpec, sampleSystem } from '../../machine/sample-rollout.ts
 import type { SystemOutcome } from '../../ports/system.ts';
 import { SystemWorker } from './worker.ts';
 
-const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
+const OLD = sampleSystem('old');
+const NEW = sampleSystem('new');
 
 /** What a host proposes when each attempt to arm its change has this outcome. */
 function proposals(outcome: SystemOutcome): unknown[] {
   const { state } = new SampleCluster();
   const made = { modifiedIndex: 3, createdAtMs: 0, message: '' };
   state.put({
-    ...{ ...made, kind: 'rollout', name: 'r', createdIndex: 3, spec: sampleRolloutSpec() },
-    ...{ state: 'running', hosts: [1], accepted: [], commandFormat: 3 },
+    ...made,
+    kind: 'rollout',
+    name: 'r',
+    createdIndex: 3,
+    spec: sampleRolloutSpec(),
+    state: 'running',
+    hosts: [1],
+    accepted: [],
+    commandFormat: 3,
   });
   state.put({
-    ...{ ...made, kind: 'rollouthost', rollout: 'r', hostId: 1, host: 'n1' },
-    ...{ step: 'switching', sinceMs: 0, token: 9, from: OLD, to: NEW, way: 'live' },
+    ...made,
+    kind: 'rollouthost',
+    rollout: 'r',
+    hostId: 1,
+    host: 'n1',
+    step: 'switching',
+    sinceMs: 0,
+    token: 9,
+    from: OLD,
+    to: NEW,
+    way: 'live',
   });
   const offered = new Map<string, unknown>();
   const begun: number[] = [];

@@ -8,7 +8,8 @@ function killing(cause: Killed['cause']): Host {
   host.run();
   host.settle();
   let killed: Killed | undefined;
-  const [observe, perform] = [host.driver.observe.bind(host.driver), host.driver.perform.bind(host.driver)];
+  const observe = host.driver.observe.bind(host.driver);
+  const perform = host.driver.perform.bind(host.driver);
   host.driver.observe = () => observe().map((vm) => (killed === undefined ? vm : { ...vm, killed }));
   host.driver.perform = (action, nowMs) => {
     const pid = observe()[0]?.process?.pid;

@@ -62,7 +62,8 @@ const PASSING: ReadonlySet<string> = new Set(['unreachable', 'restarting', 'fenc
 
 /** Whether a frozen process is kept although its VM has no host: no other host has taken it, and it may come back here. */
 export function awaitsReturn(state: ClusterState, hostId: number, { name, frozen, managed }: ObservedVm): boolean {
-  const [vm, host] = [state.vm(name), state.host(hostId)];
+  const vm = state.vm(name);
+  const host = state.host(hostId);
   if (frozen !== true || vm === undefined || vm.uid !== managed?.uid || host === undefined) return false;
   if (formerEpoch(vm, hostId) !== managed.epoch) return false;
   return misfits(vm, host, state.indexes).every(({ rule }) => PASSING.has(rule));

@@ -80,7 +80,8 @@ class Builder extends Host {
   }
 
   moveOn(version: string) {
-    const [nixpkgs, microvm] = [pin(REFS.nixpkgs, version), pin(REFS.microvm, version)];
+    const nixpkgs = pin(REFS.nixpkgs, version);
+    const microvm = pin(REFS.microvm, version);
     return this.cluster.apply({ type: 'clusterSourcesSet', nixpkgs, microvm });
   }
 

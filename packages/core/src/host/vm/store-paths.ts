@@ -15,7 +15,8 @@ const PEERS_MAX = 16;
 /** How many of them may be the hosts of other VMs with that source. */
 const USERS_MAX = 4;
 /** How many hosts get the cluster's sources from one, and how many each of them tries. */
-const [FAN_OUT, PARENTS] = [8, 3];
+const FAN_OUT = 8;
+const PARENTS = 3;
 
 function isStoredAt({ stored }: Pin, path: string): boolean {
   return stored?.split('?', 1)[0] === `path:${path}`;
@@ -49,8 +50,12 @@ function rotated<T>(list: readonly T[], by: number): T[] {
 /** The hosts above an agent in a tree that has the servers at its top. */
 function parentsOf(hostId: number, servers: readonly Host[], agents: readonly Host[]): Host[] {
   const above = [...servers, ...agents.filter(({ id }) => id < hostId)];
-  let [first, size] = [0, Math.max(1, servers.length)];
-  while (first + size * (1 + FAN_OUT) <= above.length) [first, size] = [first + size, size * FAN_OUT];
+  let first = 0;
+  let size = Math.max(1, servers.length);
+  while (first + size * (1 + FAN_OUT) <= above.length) {
+    first = first + size;
+    size = size * FAN_OUT;
+  }
   return rotated(above.slice(first, first + size), above.length).slice(0, PARENTS);
 }
 

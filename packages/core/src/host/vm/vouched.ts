@@ -10,7 +10,8 @@ import type { DriverVm } from '../../ports/driver.ts';
 /** `given` without the runners that nobody vouches for. Only the pins that this host must check keep their `agentId`. */
 export function vouchedVm(state: ClusterState, hostId: number, vm: Vm, given: DriverVm): DriverVm {
   const { made, restore, pins, ...rest } = given;
-  const [wanted, { revision }] = [wantedBuild(vm), vm];
+  const wanted = wantedBuild(vm);
+  const { revision } = vm;
   const mayRun = ({ runner }: { readonly runner: string }, ...records: readonly (typeof wanted | typeof revision)[]) =>
     records.some((one) => one?.runner === runner && isVouched(state, hostId, one));
   const judged = (pin: Pin): Pin => {

@@ -63,8 +63,12 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
   const known = knownBuild(vm);
   const restoredVolumes = vmVolumes(vm).flatMap(({ uid, line }) => (line === undefined ? [] : uid));
   const volumes = vmVolumes(vm).map((volume) => ({
-    ...{ uid: volume.uid, name: volume.name, pool: volume.pool },
-    ...{ sizeMib: volume.sizeMib, fsType: volume.fsType, writer: volume.writer },
+    uid: volume.uid,
+    name: volume.name,
+    pool: volume.pool,
+    sizeMib: volume.sizeMib,
+    fsType: volume.fsType,
+    writer: volume.writer,
     ...(volume.madeAs === undefined ? {} : { madeAs: volume.madeAs }),
     ...(volume.mirror === undefined ? {} : { mirror: volume.mirror.name }),
   }));

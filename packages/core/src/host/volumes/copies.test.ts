@@ -96,8 +96,14 @@ class Lab extends JudgedCluster {
   look(hostId: number): readonly VolumeAction[] {
     const { volumes, copies, trouble } = this.disk(hostId);
     const { actions, proposals } = reconcileVolumes({
-      ...{ state: this.state, hostId, observed: volumes, copies },
-      ...{ isBusy: () => false, trouble: () => trouble, mayTell: () => true, mayReport: () => false },
+      state: this.state,
+      hostId,
+      observed: volumes,
+      copies,
+      isBusy: () => false,
+      trouble: () => trouble,
+      mayTell: () => true,
+      mayReport: () => false,
     });
     for (const { command } of proposals) this.must(this.apply(command));
     return actions;
@@ -386,7 +392,11 @@ t.test('room for what is copied is held on the target, and a pool that lacks it 
   const big = new Lab({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100, pool: 'default' }] } });
   const moved = (targetId?: number) =>
     big.apply({
-      ...{ type: 'vmMove', name: 'db', uid: big.vm.uid, epoch: big.vm.assignment?.epoch ?? 0, cause: 'migrate' },
+      type: 'vmMove',
+      name: 'db',
+      uid: big.vm.uid,
+      epoch: big.vm.assignment?.epoch ?? 0,
+      cause: 'migrate',
       ...(targetId === undefined ? {} : { targetId }),
     });
   const host = big.state.hostByName('n2');

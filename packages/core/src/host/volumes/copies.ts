@@ -113,7 +113,9 @@ function newsOf(input: CopyInput, moved: Moved, wanted: readonly { readonly uid:
 function tellOfVm(input: CopyInput, vm: Vm, move: Move, wanted: readonly VmVolume[]): CopyCommand | undefined {
   const { uid, name } = vm;
   const moved = {
-    ...{ uid, index: move.index, copiedBytes: move.copiedBytes ?? 0 },
+    uid,
+    index: move.index,
+    copiedBytes: move.copiedBytes ?? 0,
     isTold: (problem: string) => vm.status.message.includes(problem),
   };
   const news = newsOf(input, moved, wanted);
@@ -135,7 +137,9 @@ function tellOfVm(input: CopyInput, vm: Vm, move: Move, wanted: readonly VmVolum
 function tellOfVolume(input: CopyInput, volume: StoredVolume, move: VolumeMove): CopyCommand | undefined {
   const { uid } = volume;
   const moved = {
-    ...{ uid, index: move.index, copiedBytes: move.copiedBytes ?? 0 },
+    uid,
+    index: move.index,
+    copiedBytes: move.copiedBytes ?? 0,
     isTold: (problem: string) => move.problem === problem,
   };
   const news = newsOf(input, moved, [volume]);

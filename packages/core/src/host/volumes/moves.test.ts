@@ -72,9 +72,14 @@ class Lab extends JudgedCluster {
   /** One look of a host; what it tells is applied. */
   look(hostId: number): readonly VolumeAction[] {
     const { actions, proposals } = reconcileVolumes({
-      ...{ state: this.state, hostId, observed: this.volumes.get(hostId) ?? new Map() },
+      state: this.state,
+      hostId,
+      observed: this.volumes.get(hostId) ?? new Map(),
       copies: this.copies.get(hostId) ?? new Map(),
-      ...{ isBusy: () => false, trouble: () => this.trouble, mayTell: () => true, mayReport: () => false },
+      isBusy: () => false,
+      trouble: () => this.trouble,
+      mayTell: () => true,
+      mayReport: () => false,
     });
     for (const { command } of proposals) this.must(this.apply(command));
     return actions;
@@ -255,7 +260,10 @@ t.test('what cannot be moved says why', (t) => {
 t.test('a pool that is not there or has no room', (t) => {
   const lab = new Lab();
   const settings = (capacityMib: number, name = 'default') => ({
-    ...{ role: 'server' as const, labels: {}, capacity: {}, reserve: { vcpu: 0, memoryMib: 0 } },
+    role: 'server' as const,
+    labels: {},
+    capacity: {},
+    reserve: { vcpu: 0, memoryMib: 0 },
     pools: [{ name, path: '/pool', capacityMib, reserveMib: 0 }],
   });
   const facts = lab.state.host(2)?.facts;

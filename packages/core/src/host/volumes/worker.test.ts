@@ -10,7 +10,9 @@ const FAILED = { failed: [{ pool: 'default', message: 'not mounted' }] };
 
 /** The worker of n1. Each of its actions succeeds, and changes nothing. */
 function workerOf(lab: DataCluster) {
-  const [actions, offered, open]: [VolumeAction[], Command[], number[]] = [[], [], []];
+  const actions: VolumeAction[] = [];
+  const offered: Command[] = [];
+  const open: number[] = [];
   const perform = (token: number, action: VolumeAction): void => {
     open.push(token);
     actions.push(action);

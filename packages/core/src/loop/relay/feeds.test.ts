@@ -10,7 +10,8 @@ t.test('after a burst, a relay feeds its agents over many ticks, and those that 
   const feeds = new Feeds({
     transport: { send: (to: number, feed: FeedMessage) => sent.push([to, feed]) },
     consensus: {
-      ...{ node: { term: 1 }, applied: { index: log.length } },
+      node: { term: 1 },
+      applied: { index: log.length },
       appliedAfter: (index: number, bytes: number) => log.slice(index, index + bytes / data.length),
     },
   } as never);

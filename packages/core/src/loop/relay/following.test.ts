@@ -10,13 +10,20 @@ const LEADER = 1;
 function returning(hostCount: number, first: number, term = 1) {
   const told: [leader: number, term: number][] = [];
   const step = (heartbeat: Message) => told.push([heartbeat.from, heartbeat.term]);
-  let [nowMs, beat] = [0, 0];
+  let nowMs = 0;
+  let beat = 0;
   const connected = new Set<number>();
   const nothing = () => undefined;
   const parts = {
-    ...{ hostId: 9, directHosts: 16, random: new SeededRandom(1), journal: { log: nothing } },
+    hostId: 9,
+    directHosts: 16,
+    random: new SeededRandom(1),
+    journal: { log: nothing },
     consensus: { applied: { index: 1, term: 1 }, node: { term, step } },
-    ...{ runsAlone: nothing, renewLease: nothing, leaderChanged: nothing, state: () => ({ hostCount, host: nothing }) },
+    runsAlone: nothing,
+    renewLease: nothing,
+    leaderChanged: nothing,
+    state: () => ({ hostCount, host: nothing }),
     transport: {
       send: (_to: number, message: FollowMessage) => {
         beat = Math.max(beat, message.beat);

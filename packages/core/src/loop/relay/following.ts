@@ -139,7 +139,8 @@ export class Following {
 
   /** Like `Consensus.propose`. */
   propose(payloads: readonly Uint8Array[]): boolean {
-    const [from, to] = [this.#parts.hostId, this.choice.relay];
+    const from = this.#parts.hostId;
+    const to = this.choice.relay;
     if (!this.#connected.has(to)) return false;
     const entries = payloads.map((data) => ({ type: 'normal', data }) as const);
     this.#parts.transport.send(to, { type: 'raft', message: { type: 'MsgProp', from, to, term: 0, entries } });

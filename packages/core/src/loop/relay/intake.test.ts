@@ -29,7 +29,8 @@ function leader() {
   for (const name of ['n2', 'n3', 'n4']) sample.join(name);
   const state = () => sample.state;
   const intake = new Intake({ hostId: 1, consensus: { node, propose: append }, readable, journal, state } as never, 0);
-  let [nowMs, sent] = [0, 0];
+  let nowMs = 0;
+  let sent = 0;
   const send = (text: string, bytes = 1_000) => intake.propose([Buffer.from(text.padEnd(bytes))]);
   /** Keeps `clients` changes of 1 kB open. Returns the number of new entries. */
   const run = (ms: number, applied: () => number, clients = 0): number => {
@@ -100,7 +101,10 @@ t.test('a change that the relays cannot pass on in time is refused, and its neig
   const commands = new PendingCommands({ commandDone: (...answer: unknown[]) => answers.push(answer) } as never, 10);
   for (const id of [164, 165, 1]) commands.add({ id } as never, String(id), 0);
   propose({
-    ...{ commands, own: {}, nowMs: 0, unreadable: () => undefined },
+    commands,
+    own: {},
+    nowMs: 0,
+    unreadable: () => undefined,
     state: { hostIds: () => new Set([4]) },
     topology: { relays: [1, 2, 3, 4], relayed: new Set(Array(997).keys()) },
     consensus: { propose: (all: Uint8Array[]) => sizes.push(...all.map(({ length }) => length / 1024)) },

@@ -116,7 +116,8 @@ export class Intake {
 
   /** A server may have been removed, or made an agent, while its change was waiting. */
   #mayStillSend(senders: readonly NodeId[], data: Uint8Array): boolean {
-    const [state, proposal] = [this.#parts.state(), this.#parts.readable(data)];
+    const state = this.#parts.state();
+    const proposal = this.#parts.readable(data);
     return (
       proposal !== undefined && senders.every((id) => state.host(id) !== undefined && mayComeFrom(state, id, proposal))
     );

@@ -6,8 +6,10 @@ import { Relays } from './relays.ts';
 t.test(
   'an agent answers a candidate while it has no leader, and names the relays to a host that follows it',
   async (t) => {
-    const [{ state }, nothing] = [new SampleCluster(), () => undefined];
-    let [dialled, beat] = [[0], 0];
+    const { state } = new SampleCluster();
+    const nothing = () => undefined;
+    let dialled = [0];
+    let beat = 0;
     const send = (_to: number, message: { beat: number }): void => {
       beat = Math.max(beat, message.beat);
     };
@@ -17,8 +19,14 @@ t.test(
     const introduced: number[] = [];
     const introduce = (_state: unknown, to: number) => introduced.push(to);
     const parts = {
-      ...{ hostId: 9, random: new SeededRandom(1), journal: { log: nothing }, transport: { send }, state: () => state },
-      ...{ runsAlone: nothing, renewLease: nothing, leaderChanged: nothing },
+      hostId: 9,
+      random: new SeededRandom(1),
+      journal: { log: nothing },
+      transport: { send },
+      state: () => state,
+      runsAlone: nothing,
+      renewLease: nothing,
+      leaderChanged: nothing,
       consensus: { applied: { index: 1, term: 1 }, node: { term: 1, setRelayed: nothing } },
     };
     const relays = new Relays(

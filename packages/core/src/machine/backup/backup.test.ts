@@ -231,7 +231,8 @@ t.test('damage is a warning until a check has read the same data', async (t) => 
     lab.run({ type: 'backupEnd', ...lab.job('verify'), message: 'so it went', bytes: 0, ...end });
     return codes();
   };
-  const [good, damaged] = [{ ok: true }, { ok: false, isUnreadable: true }] as const;
+  const good = { ok: true } as const;
+  const damaged = { ok: false, isUnreadable: true } as const;
   t.same(verify('a', { ok: false }), [], 'a lost connection is no damage');
   t.same(verify('a', damaged), ['BackupUnreadable']);
   lab.run(NOW);
@@ -259,8 +260,17 @@ t.test('a failed prune is a warning until one goes well', async (t) => {
 t.test('no backup expires in a damaged target', async (t) => {
   const lab = new BackedUp();
   const stored = [1, 2].map((order) => ({
-    ...{ ...OF, id: String(order), order, vmUid: lab.db.uid, cluster: '', clusterId: lab.state.cluster?.id ?? '' },
-    ...{ atMs: lab.wallMs, consistency: 'stopped', sizeMib: 1, isWhole: true, schedule: 'nightly' },
+    ...OF,
+    id: String(order),
+    order,
+    vmUid: lab.db.uid,
+    cluster: '',
+    clusterId: lab.state.cluster?.id ?? '',
+    atMs: lab.wallMs,
+    consistency: 'stopped',
+    sizeMib: 1,
+    isWhole: true,
+    schedule: 'nightly',
     scheduleIndex: lab.state.table('backupschedule').get('nightly')?.createdIndex,
   }));
   t.same(expired(lab.state, stored), [stored[0]]);

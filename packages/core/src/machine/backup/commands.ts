@@ -18,7 +18,9 @@ import { hostId, uid } from '../command-fields.ts';
 export const VANISHED_MAX = 256;
 
 const yes = z.literal(true).optional();
-const [name, job, target] = [vmNameSchema, vmNameSchema, nameSchema];
+const name = vmNameSchema;
+const job = vmNameSchema;
+const target = nameSchema;
 const bytes = z.int().min(0);
 /** One backup, with the VM that it is of. */
 const stored = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
@@ -45,7 +47,11 @@ export const BACKUP_COMMANDS = [
    */
   z.strictObject({
     type: z.literal('backupRestore'),
-    ...{ name, uid, spec: vmSpecSchema, on: hostId, of: stored.optional() },
+    name,
+    uid,
+    spec: vmSpecSchema,
+    on: hostId,
+    of: stored.optional(),
     labels: z.array(nameSchema).max(VOLUMES_MAX),
     after: z.enum(['start', 'stay', 'test']),
     stateVersion: since(6, 'omit', stateVersionSchema.optional()),

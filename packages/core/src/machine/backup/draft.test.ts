@@ -75,8 +75,16 @@ class Lab extends DataCluster {
     const { host, leftOut, dataOnly, mayStart } = plan;
     const { name = 'web' } = choices;
     this.run({
-      ...{ type: 'backupRestore', name, uid: name, spec: vmSpecSchema.parse(plan.spec), on: host.id, of: OF, leftOut },
-      ...{ labels: [], after: 'stay', specSizes: volumeSpecs(manifest.spec).map((one) => one.sizeMib) },
+      type: 'backupRestore',
+      name,
+      uid: name,
+      spec: vmSpecSchema.parse(plan.spec),
+      on: host.id,
+      of: OF,
+      leftOut,
+      labels: [],
+      after: 'stay',
+      specSizes: volumeSpecs(manifest.spec).map((one) => one.sizeMib),
       ...(dataOnly && { dataOnly }),
     });
     const text = leftOut.map(({ message }) => message).join('\n');
@@ -235,7 +243,9 @@ t.test('a copy or a test takes nothing from the original', async (t) => {
       interfaces: [{ type: 'tap', network: 'lan', ipv4: '10.0.0.5' }],
       forwards: [{ hostPort: 8080, guestPort: 80 }],
     }),
-    ...{ placement: { host: 'gone' }, readiness: { type: 'tcp', port: 80 }, labels: { a: 'b' } },
+    placement: { host: 'gone' },
+    readiness: { type: 'tcp', port: 80 },
+    labels: { a: 'b' },
   });
   t.same(restoredSpec(manifest, manifest), manifest.spec);
   const copy = restoredSpec(manifest, { name: 'copy', host: 'n2', pool: 'default' });
@@ -244,7 +254,8 @@ t.test('a copy or a test takes nothing from the original', async (t) => {
 });
 
 t.test('a chosen MAC comes back, but not beside the original', async (t) => {
-  const [lab, mac] = [new Lab(), 'bc:24:11:00:00:01'];
+  const lab = new Lab();
+  const mac = 'bc:24:11:00:00:01';
   const asked = guest({ interfaces: [{ type: 'user', mac }] });
   t.same(lab.restore(asked).vm?.allocation.macs, [mac]);
   const copy = lab.restore(asked, { name: 'copy' });
@@ -261,13 +272,12 @@ t.test('any mix of rules comes back, and loses something only if no host fits', 
   });
   const placement = fc.record(
     {
-      ...{
-        host: fc.constantFrom('n1', 'gone'),
-        near: pairs,
-        apart: pairs,
-        limits: fc.array(limit, { minLength: 1, maxLength: 2 }),
-      },
-      ...{ features: fc.subarray(['kvm', 'gpu'], { minLength: 1 }), requireLabels: fc.constant({ rack: 'a' }) },
+      host: fc.constantFrom('n1', 'gone'),
+      near: pairs,
+      apart: pairs,
+      limits: fc.array(limit, { minLength: 1, maxLength: 2 }),
+      features: fc.subarray(['kvm', 'gpu'], { minLength: 1 }),
+      requireLabels: fc.constant({ rack: 'a' }),
     },
     { requiredKeys: [] },
   );
@@ -277,7 +287,9 @@ t.test('any mix of rules comes back, and loses something only if no host fits', 
       const lab = new Lab();
       lab.report(3, { features: ['kvm', 'gpu'] }, { labels: { rack: 'a' } });
       return all.every(([rules, isReplicated], at) => {
-        const [name, one, { state }] = [`vm${at}`, { ...rules, ...(isReplicated && MAX_LOSS) }, lab];
+        const name = `vm${at}`;
+        const one = { ...rules, ...(isReplicated && MAX_LOSS) };
+        const { state } = lab;
         const command = { name, uid: name, spec: manifestOf(one).spec, power: 'stopped' } as const;
         const draft = state.cluster && draftVm(state, state.cluster, command, { index: state.index + 1, atMs: 0 });
         const fits = (host: Host) => draft?.type === 'new' && misfits(draft.vm, host, state.indexes).length === 0;

@@ -167,7 +167,8 @@ function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: 
     const result = draftAddresses(state, name, spec);
     if (result.ok || result.refusal.ok) return drops;
     const { code, details } = result.refusal.error;
-    const [network, address] = [details?.['name'], details?.['address']];
+    const network = details?.['name'];
+    const address = details?.['address'];
     if (typeof network !== 'string') return drops;
     if (typeof address !== 'string') {
       const why = `network ${network} ${code === ERROR_CODES.notFound ? 'does not exist' : 'has no free address'}`;
@@ -214,8 +215,11 @@ function mirrorDrops(spec: VmSpec, host: Host): Drop[] {
   return volumeSpecs(spec)
     .filter(({ pool = DEFAULT_POOL }) => poolEngine(host, pool) !== undefined)
     .map(({ name }) => ({
-      ...{ rule: 'mirror', what: `a mirror of ${name}`, why: 'a restore writes plain images' },
-      ...{ wayBack, apply: (same) => same },
+      rule: 'mirror',
+      what: `a mirror of ${name}`,
+      why: 'a restore writes plain images',
+      wayBack,
+      apply: (same) => same,
     }));
 }
 
@@ -227,9 +231,12 @@ function dropStart(name: string, against: readonly Misfit[], { name: host }: Hos
       : remedy(one, host),
   );
   return {
-    ...{ rule: 'start', what: 'a host to run on', why: `${host} ${against.map(explainMisfit).join(' and ')}` },
+    rule: 'start',
+    what: 'a host to run on',
+    why: `${host} ${against.map(explainMisfit).join(' and ')}`,
     wayBack: `Any volumes are on ${host}. To start it there, ${ways.join('; ')}. \`n3xctl vm update ${name}\` changes its settings`,
-    ...{ stops: true, apply: (same) => same },
+    stops: true,
+    apply: (same) => same,
   };
 }
 
@@ -366,7 +373,10 @@ export function planRestore(
   if (choices.mustStart === true && stopping.length > 0)
     return refused(`the VM cannot boot without ${dropsText(stopping)}`);
   return {
-    ...{ ok: true, host, spec: dropped(wanted, drops), leftOut: reportsOf(name, wanted, drops) },
+    ok: true,
+    host,
+    spec: dropped(wanted, drops),
+    leftOut: reportsOf(name, wanted, drops),
     dataOnly: drops.some(({ rule }) => rule === 'start'),
     mayStart: stopping.length === 0,
   };

@@ -11,7 +11,8 @@ import { activeJobs } from './queue.ts';
 import { scheduledOf } from './record.ts';
 
 /** A scheduled backup is tried this often, with this many ms in between. */
-const [TRIES_MAX, RETRY_MS] = [3, 15 * 60_000];
+const TRIES_MAX = 3;
+const RETRY_MS = 15 * 60_000;
 /** Every schedule runs at least daily. Its backup is overdue after this many hours. */
 export const OVERDUE_HOURS = 30;
 /** Time in ms after which the jobs of an unreachable host fail. */

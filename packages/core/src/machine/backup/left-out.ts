@@ -191,8 +191,10 @@ function limitText({ max, label, per }: NonNullable<Placement['limits']>[number]
 export function dropsFor(misfit: Misfit, spec: VmSpec, host: Host): Drop[] {
   const why = `${host.name} ${describeMisfit(misfit)}`;
   const drop = (rule: Rule, value: string | number, apply: Drop['apply']): Drop => ({
-    ...{ rule, what: `--${rule} ${value}` },
-    ...{ why, apply },
+    rule,
+    what: `--${rule} ${value}`,
+    why,
+    apply,
   });
   const maxLoss = (): Drop[] =>
     spec.maxLossSeconds === undefined

@@ -52,7 +52,16 @@ export function addJob(tx: Transaction, host: Host, asked: Asked): BackupJob {
   const vm = asked.creates?.name ?? asked.vm;
   const name = qualifiedName(vm === undefined ? DEFAULT_PROJECT : projectOf(vm), `j${tx.index}`);
   return tx.put({
-    ...{ kind: 'backup', name, index: tx.index, hostId: host.id, host: host.name, state: 'waiting' },
-    ...{ starts: 0, bytes: 0, createdAtMs: tx.atMs, modifiedIndex: tx.index, ...asked },
+    kind: 'backup',
+    name,
+    index: tx.index,
+    hostId: host.id,
+    host: host.name,
+    state: 'waiting',
+    starts: 0,
+    bytes: 0,
+    createdAtMs: tx.atMs,
+    modifiedIndex: tx.index,
+    ...asked,
   });
 }

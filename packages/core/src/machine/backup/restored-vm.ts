@@ -70,7 +70,8 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     source = { ...source, volumes };
   }
   tx.put({
-    ...{ ...vm, spec: { ...vm.spec, source } },
+    ...vm,
+    spec: { ...vm.spec, source },
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: command.hardware ?? FIRST_HARDWARE }),

@@ -48,7 +48,11 @@ function save(
   const pins = (vm.status.built?.pins ?? []).map(({ role: _role, agentId: _agentId, ...pin }) => pin);
   const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
   const saved = {
-    ...{ name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) },
+    name,
+    uid,
+    spec,
+    pins,
+    ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: vm.hardware }),
     ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
@@ -76,7 +80,8 @@ export function applyBackupExport(tx: Transaction, { name, quiesce }: BackupComm
 /** `backupDue`. A refusal counts as a try, and becomes an event. */
 export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDue'>): Verdict {
   const { hostId, slotMs } = command;
-  const [found, schedule] = [tx.state.vm(command.name), tx.state.table('backupschedule').get(command.schedule)];
+  const found = tx.state.vm(command.name);
+  const schedule = tx.state.table('backupschedule').get(command.schedule);
   if (found === undefined || schedule === undefined || dataHostId(found) !== hostId) return unchanged();
   // A host that has just returned must not use up a try.
   if (tx.state.host(hostId)?.reachable !== true || !isDue(tx.state, schedule, found, slotMs, tx.atMs))
@@ -95,7 +100,8 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
 
 /** `backupOverdue`. */
 export function applyBackupOverdue(tx: Transaction, command: BackupCommand<'backupOverdue'>): Verdict {
-  const [vm, schedule] = [tx.state.vm(command.name), tx.state.table('backupschedule').get(command.schedule)];
+  const vm = tx.state.vm(command.name);
+  const schedule = tx.state.table('backupschedule').get(command.schedule);
   if (vm === undefined || schedule === undefined || !isNewlyOverdue(tx.state, schedule, vm, tx.atMs))
     return unchanged();
   putScheduled(tx, vm, { ...scheduledOf(vm, schedule.name), overdue: true });

@@ -14,9 +14,20 @@ function scene(others: Partial<Stored>[], schedule: Partial<BackupSchedule> = { 
   const nightly = { kind: 'backupschedule', name: 'nightly', settings, createdAtMs: 0, modifiedIndex: 1 } as const;
   new Transaction(lab.state, lab.state.index, 0).put({ ...nightly, ...schedule });
   const stored = others.map((one, at) => ({
-    ...{ id: '', target: 'vault', vm: 'db', vmUid: 'a', cluster: '', clusterId: lab.state.cluster?.id ?? '' },
-    ...{ schedule: 'nightly', scheduleIndex: schedule.createdIndex, atMs: 50_000 - at, order: 100 - at },
-    ...{ consistency: '', sizeMib: 1, isWhole: true, ...one },
+    id: '',
+    target: 'vault',
+    vm: 'db',
+    vmUid: 'a',
+    cluster: '',
+    clusterId: lab.state.cluster?.id ?? '',
+    schedule: 'nightly',
+    scheduleIndex: schedule.createdIndex,
+    atMs: 50_000 - at,
+    order: 100 - at,
+    consistency: '',
+    sizeMib: 1,
+    isWhole: true,
+    ...one,
   }));
   return { lab, stored, expired: () => expired(lab.state, stored).map(({ id }) => id) };
 }
@@ -66,10 +77,8 @@ t.test('the log orders the backups of each cluster, whatever their clocks said',
 });
 
 t.test('the log says whether a backup is of a living project, whatever the clocks said', async (t) => {
-  const [slow, fast] = [
-    { vm: 'shop.db', atMs: 0 },
-    { vm: 'shop.db', atMs: 9e12 },
-  ];
+  const slow = { vm: 'shop.db', atMs: 0 };
+  const fast = { vm: 'shop.db', atMs: 9e12 };
   const { lab, stored } = scene([slow, { ...fast, order: 1 }, { ...fast, order: undefined }]);
   lab.apply({ type: 'projectCreate', name: 'shop', quotas: {} }, { atMs: 5_000 });
   t.same(

@@ -15,7 +15,8 @@ const ADD: Command = { type: 'backupTargetAdd', name: target, settings: { reposi
 function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
   const jobs = activeJobs(state);
   const { name: job = 'j1', hostId = 1, type } = jobs[pick % jobs.length] ?? {};
-  const [on, name] = [1 + (pick % 3), `copy${pick % 2}`];
+  const on = 1 + (pick % 3);
+  const name = `copy${pick % 2}`;
   const restore = { type: 'backupRestore' as const, name, uid: `u${state.index}`, spec, on, labels: [] };
   const made = type === 'backup' ? { made: { id: of.backup, atMs: wallMs, isBase: true } } : {};
   const settings = { target, select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };

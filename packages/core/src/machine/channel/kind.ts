@@ -80,10 +80,12 @@ function applySend(tx: Transaction, { name, hostId, after }: ChannelCommand<'cha
 }
 
 function applySent(tx: Transaction, { name, hostId, index, failure }: ChannelCommand<'channelSent'>): Verdict {
-  const [found, host] = [tx.state.table('channel').get(name), tx.state.host(hostId)?.name];
+  const found = tx.state.table('channel').get(name);
+  const host = tx.state.host(hostId)?.name;
   if (found?.sending?.index !== index || found.sending.hostId !== hostId || host === undefined) return unchanged();
   const { sending: _, ...channel } = found;
-  const [sent, hasFailed] = [noticesOf(found, index), channel.last?.failure !== undefined];
+  const sent = noticesOf(found, index);
+  const hasFailed = channel.last?.failure !== undefined;
   const attempt = { index, host, atMs: tx.atMs };
   if (failure === undefined) {
     tx.put({ ...channel, queue: channel.queue.slice(sent.length), dropped: 0, last: { ...attempt, failures: 0 } });

@@ -71,7 +71,9 @@ export class NotifyCluster extends SampleCluster {
   /** Lets time pass. */
   run(seconds: number): void {
     for (const end = this.second + seconds; this.second < end; this.second++) {
-      const [{ state }, { selfId, control }, nowMs] = [this, this.#leader, this.second * 1000];
+      const { state } = this;
+      const { selfId, control } = this.#leader;
+      const nowMs = this.second * 1000;
       for (const decision of control.plan(state, nowMs, { selfId, wallMs: SAMPLE_START_MS + nowMs })) {
         if (decision.type === 'command') this.apply(decision.command);
       }

@@ -50,13 +50,16 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
       `a thread carries ${vcpuOvercommit} vcpu, ${before.vcpuOvercommit ?? 1} before`,
     );
   }
-  const [was, is] = [leaseText(leaseTimingOf(before)), leaseText(timing)];
+  const was = leaseText(leaseTimingOf(before));
+  const is = leaseText(timing);
   if (was !== is) tx.event(about, 'LeasesChanged', `leases last ${is}; ${was} before`);
-  const [waited, waits] = [restartLeaseSeconds(before), restartLeaseSeconds(after)];
+  const waited = restartLeaseSeconds(before);
+  const waits = restartLeaseSeconds(after);
   if (waited !== waits) {
     tx.event(about, 'RestartLeaseChanged', `n3xd may take ${waits} s to restart, ${waited} s before`);
   }
-  const [kept, keeps] = [outageWaitSeconds(before), outageWaitSeconds(after)];
+  const kept = outageWaitSeconds(before);
+  const keeps = outageWaitSeconds(after);
   if (kept !== keeps)
     tx.event(about, 'OutageWaitChanged', `if most agents are lost, failovers wait ${keeps} s, ${kept} s before`);
   return done();

@@ -20,7 +20,8 @@ function withData() {
   lab.run({ type: 'vmSnapshot', name: 'db', as: 'old' });
   lab.stop();
   lab.run(PROTECT);
-  const [replaced, snapshot] = [lab.uid(1), lab.all('user')[0]?.id ?? ''];
+  const replaced = lab.uid(1);
+  const snapshot = lab.all('user')[0]?.id ?? '';
   lab.run({ type: 'volumeRestore', uid: replaced, snapshot });
   lab.create('other');
   return { lab, replaced, snapshot };
@@ -103,7 +104,8 @@ t.test('a backup schedule cannot get a smaller retention', async (t) => {
 
 t.test('a set keeps its protected VM, also when that is lost', async (t) => {
   const lab = new DataCluster();
-  const [name, template] = ['web', sampleSpec({ ...DISK, failover: 'stay' })];
+  const name = 'web';
+  const template = sampleSpec({ ...DISK, failover: 'stay' });
   lab.run({ type: 'vmSetCreate', name, uid: 'set', template, replicas: 2, maxUnavailable: 2, onFailure: 'pause' });
   const step = (): number => planSets(lab.state).filter((one) => 'command' in one && lab.apply(one.command)).length;
   step();

@@ -37,7 +37,9 @@ function formerClaimsOf(
 export function settleDevices(tx: Transaction, isRemoved: boolean): void {
   const devices = tx.state.table('device');
   if (devices.size === 0) return;
-  const [old, next, gone]: [Vm[], Vm[], string[]] = [[], [], []];
+  const old: Vm[] = [];
+  const next: Vm[] = [];
+  const gone: string[] = [];
   for (const { kind, name, before, object } of tx.changesSoFar()) {
     const hadDevices = before?.kind === 'vm' && claimedDevices(before.spec).length > 0;
     if (hadDevices && !isRemoved && moveOf(before)?.step !== 'copy') old.push(before);

@@ -91,7 +91,9 @@ t.test('one apply hands a device on, and the host holds the second VM back', asy
   lab.assign('b');
   t.match(said(lab.update('b', { devices: ['gpu'] })), 'VM b is on n1, which has device gpu in use by a');
   const items = Object.entries({ a: using({}), b: using() }).map(([name, spec]) => ({
-    ...{ kind: 'vm' as const, name, owns: true },
+    kind: 'vm' as const,
+    name,
+    owns: true,
     steps: [{ type: 'vmUpdate' as const, name, spec, rebuild: false }],
   }));
   lab.apply({ type: 'collectionApply', name: 'all', request: 1, base: baseOf(lab.state, 'all', items), items });
@@ -134,7 +136,9 @@ t.test('a restore leaves out what it cannot keep, and a test gets no device', as
   const spec = using({ devices: ['gpu', 'tpu'], ...FILMS });
   const isFormed = (one: ClusterState): one is Parameters<typeof planRestore>[0] => one.cluster !== undefined;
   t.match(isFormed(state) && planRestore(state, spec, { name: 'b' }, 0), {
-    ...{ host: { name: 'n1' }, mayStart: false, spec: { source: { ...FILMS, devices: undefined } } },
+    host: { name: 'n1' },
+    mayStart: false,
+    spec: { source: { ...FILMS, devices: undefined } },
     leftOut: [{ message: /tpu does not exist; n1 has device gpu in use by a.*--device gpu --device tpu/ }],
   });
   t.same(testSpec(spec)?.source, using({}).source);

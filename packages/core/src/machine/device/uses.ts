@@ -47,7 +47,8 @@ export function whyUnusable(
   spec: VmSpec,
   name: string,
 ): readonly [why: string, wayOut: string] | undefined {
-  const [device, project] = [state.table('device').get(name), projectOf(owner)];
+  const device = state.table('device').get(name);
+  const project = projectOf(owner);
   if (device === undefined)
     return [
       `device ${name} does not exist`,

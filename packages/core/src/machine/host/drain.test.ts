@@ -16,7 +16,10 @@ function lab(): SampleCluster {
 
 const drain = (cluster: SampleCluster, parallel = 2, deadlineMs?: number): CommandResult =>
   cluster.apply({
-    ...{ type: 'hostDrain', name: 'n1', mode: 'drain', parallel },
+    type: 'hostDrain',
+    name: 'n1',
+    mode: 'drain',
+    parallel,
     ...(deadlineMs === undefined ? {} : { deadlineMs }),
   });
 
@@ -76,7 +79,10 @@ t.test('where a drain came to is noted once, and only of this drain', (t) => {
   const { index } = drain(cluster);
   const note = (outcome: 'drained' | 'stuck' | undefined, message: string, of = index) =>
     cluster.apply({
-      ...{ type: 'hostDrainNote', hostId: 1, index: of, message },
+      type: 'hostDrainNote',
+      hostId: 1,
+      index: of,
+      message,
       ...(outcome === undefined ? {} : { outcome }),
     });
   t.match(note('drained', ''), { ok: false, error: { code: 'N3X_CONFLICT', message: /not empty: 3 VMs left/ } });

@@ -48,8 +48,11 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
   }
   const onHost = [...tx.state.vmsOnHost(host.id)].length;
   const drain: Drain = {
-    ...{ mode, parallel, index: before?.index ?? tx.index },
-    ...{ startedAtMs: before?.startedAtMs ?? tx.atMs, total: before?.total ?? onHost },
+    mode,
+    parallel,
+    index: before?.index ?? tx.index,
+    startedAtMs: before?.startedAtMs ?? tx.atMs,
+    total: before?.total ?? onHost,
     ...(deadlineMs === undefined ? {} : { deadlineMs }),
     ...(isOff === undefined ? {} : { isOff }),
   };

@@ -175,7 +175,8 @@ t.test('a lost host is removed, and its VMs say what became of them', async (t) 
   cluster.apply({ type: 'hostRemoved', hostId: 3 });
   t.equal(cluster.state.vm('going'), undefined);
   t.match(cluster.state.vm('web'), {
-    ...{ power: 'stopped', assignment: null },
+    power: 'stopped',
+    assignment: null,
     status: { phase: 'lost', reason: 'HostRemoved', message: /^host n3 was removed: start it to make it anew/ },
   });
   t.same(checkInvariants(cluster.state), []);

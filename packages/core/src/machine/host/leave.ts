@@ -177,7 +177,8 @@ export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemov
 function fateText(tx: Transaction, host: Host): string {
   const vms = [...tx.state.vmsOnHost(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1));
   if (vms.length === 0) return 'it had no VMs';
-  const [moving, lost] = [vms.filter(({ spec }) => isFenced(spec)), vms.filter(({ spec }) => !isFenced(spec))];
+  const moving = vms.filter(({ spec }) => isFenced(spec));
+  const lost = vms.filter(({ spec }) => !isFenced(spec));
   const parts: string[] = [];
   if (moving.length > 0)
     parts.push(

@@ -63,7 +63,8 @@ t.test('a promise that comes late stands for as long as the longest before it', 
 
 t.test('while a host restarts it is given no VMs, and those it has say why they wait', (t) => {
   const { cluster } = lab();
-  const [vm, host] = [cluster.state.vm('web'), cluster.state.host(2)];
+  const vm = cluster.state.vm('web');
+  const host = cluster.state.host(2);
   if (vm === undefined || host === undefined) throw new Error('there is no VM or no host');
   t.match(misfits(vm, host, cluster.state.indexes), [{ rule: 'restarting' }]);
   t.equal(effectiveStatus(vm, host).phase, vm.status.phase, 'as long as it is heard from');

@@ -66,7 +66,8 @@ function passOn(tx: Transaction, image: Image, hostId: number, why: string): Ver
 /** `imageAssign`. */
 export function applyAssign(tx: Transaction, command: ImageCommand<'imageAssign'>): Verdict {
   const { on: hostId, pool } = command;
-  const [image, host] = [find(tx, command), tx.state.host(hostId)];
+  const image = find(tx, command);
+  const host = tx.state.host(hostId);
   if (image === undefined || host === undefined || image.failure !== undefined) return unchanged();
   if (copyOn(image, hostId) !== undefined) return unchanged();
   if (image.content === undefined && image.copies.length > 0) return unchanged();
@@ -110,9 +111,11 @@ export function applyLacking(tx: Transaction, command: ImageCommand<'imageLackin
 /** `imageMade`. Only now is the size known, so the quota and the room are checked here. */
 export function applyMade(tx: Transaction, command: ImageCommand<'imageMade'>): Verdict {
   const { hostId, content } = command;
-  const [found, host] = [findCopy(tx, command, hostId), tx.state.host(hostId)];
+  const found = findCopy(tx, command, hostId);
+  const host = tx.state.host(hostId);
   if (found === undefined || host === undefined || found.image.content !== undefined) return unchanged();
-  const [{ image }, { pool }] = [found, found.copy];
+  const { image } = found;
+  const { pool } = found.copy;
   const over = dataRefusal(tx.state, image.name, 'it is too large', { adds: { diskMib: content.usedMib } });
   if (over?.ok === false) return fail(tx, image, over.error.message);
   const lack = shortage(tx.state, host, [{ pool, sizeMib: content.usedMib }]);

@@ -38,7 +38,8 @@ function isRepeated(image: Image, request: ImageRequest): boolean {
 export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCreate'>): Verdict {
   const { name, request, on } = command;
   const { state } = tx;
-  const [project, known] = [projectOf(name), state.table('image').get(name)];
+  const project = projectOf(name);
+  const known = state.table('image').get(name);
   if (findProject(state, project) === undefined) return unknownProject(project);
   if (known !== undefined && (imageState(known) === 'pending' || imageState(known) === 'ready')) {
     if (isRepeated(known, request)) return unchanged();

@@ -13,8 +13,12 @@ import { JudgedCluster } from '../test-judged.ts';
 
 /** A disk of 100 MiB with 40 MiB of data. */
 export const CONTENT: ImageContent = {
-  ...{ type: 'disk', format: 'qcow2', sha256: 'a'.repeat(64), digest: 'b'.repeat(64) },
-  ...{ bytes: 100 * 1_048_576, usedMib: 40 },
+  type: 'disk',
+  format: 'qcow2',
+  sha256: 'a'.repeat(64),
+  digest: 'b'.repeat(64),
+  bytes: 100 * 1_048_576,
+  usedMib: 40,
 };
 const HOSTS = [1, 2, 3, 4];
 const ROUNDS = 8;
@@ -81,7 +85,11 @@ export class ImageCluster extends JudgedCluster {
     const observed = this.disks.get(hostId) ?? new Map<string, ObservedImage>();
     const failure = { ok: false, reason: 'DownloadFailed', message: 'no route', retriable: true } as const;
     const steps = reconcileImages({
-      ...{ state: this.state, hostId, observed, running: new Map(), progress: new Map() },
+      state: this.state,
+      hostId,
+      observed,
+      running: new Map(),
+      progress: new Map(),
       trouble: (_, type) =>
         type === 'make' && this.offline.has(hostId) ? { failure, attempts: 3, isDue: true } : undefined,
     });

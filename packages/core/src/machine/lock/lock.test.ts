@@ -34,7 +34,9 @@ class Lab extends SampleCluster {
     const claim = [...(lock?.holders ?? []), ...(lock?.waiters ?? [])].find((one) => one.holder === holder);
     const ticket = claim?.ticket ?? 1;
     return this.apply({
-      ...{ type: 'lockExpire', name: 'deploy', ticket },
+      type: 'lockExpire',
+      name: 'deploy',
+      ticket,
       renewedIndex: renewedIndex ?? claim?.renewedIndex ?? 1,
     });
   }

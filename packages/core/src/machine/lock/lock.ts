@@ -86,8 +86,13 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
   if (own !== undefined) return whoseRollout(name, own) ?? renew(tx, lock, own, ttlMs);
   const { index, atMs } = tx;
   const claim: LockWaiter = {
-    ...{ holder, reason, ticket: index, ttlMs, renewedIndex: index },
-    ...{ requestedAtMs: atMs, renewedAtMs: atMs },
+    holder,
+    reason,
+    ticket: index,
+    ttlMs,
+    renewedIndex: index,
+    requestedAtMs: atMs,
+    renewedAtMs: atMs,
   };
   if (lock.holders.length < lock.slots) {
     const host = hostId === undefined ? undefined : tx.state.host(hostId);

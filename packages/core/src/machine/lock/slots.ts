@@ -41,8 +41,13 @@ export function whyOtherSlots(lock: Lock | undefined, slots: number | undefined)
 /** A new lock without holders. */
 export function newLock(tx: Transaction, name: string, slots = 1): Lock {
   return {
-    ...{ kind: 'lock', name, modifiedIndex: tx.index, createdAtMs: tx.atMs },
-    ...{ slots, holders: [], waiters: [] },
+    kind: 'lock',
+    name,
+    modifiedIndex: tx.index,
+    createdAtMs: tx.atMs,
+    slots,
+    holders: [],
+    waiters: [],
   };
 }
 
@@ -84,10 +89,18 @@ export function takeSlot(tx: Transaction, { spec }: Rollout, { rollout, hostId, 
   const { index, atMs } = tx;
   const lock = tx.state.table('lock').get(spec.lock) ?? newLock(tx, spec.lock, spec.lockSlots);
   const hold: LockHold = {
-    ...{ holder: holderFor({ rollout, host }), reason: 'rollout', rollout, hostId, ticket: index, token: index },
+    holder: holderFor({ rollout, host }),
+    reason: 'rollout',
+    rollout,
+    hostId,
+    ticket: index,
+    token: index,
     // No session is counted: the slot is free when the host is through.
-    ...{ ttlMs: LOCK_TTL_MS_RANGE[1], renewedIndex: index },
-    ...{ requestedAtMs: atMs, renewedAtMs: atMs, acquiredAtMs: atMs },
+    ttlMs: LOCK_TTL_MS_RANGE[1],
+    renewedIndex: index,
+    requestedAtMs: atMs,
+    renewedAtMs: atMs,
+    acquiredAtMs: atMs,
   };
   tx.put({ ...lock, holders: [...lock.holders, hold] });
   tx.event(aboutLock(lock.name), 'LockAcquired', `by rollout ${rollout} for ${host}, token ${index}`);

@@ -28,7 +28,8 @@ export function copiedText(vm: Vm, move: Move): string {
 
 /** The VM has left its host, and the target now copies its volumes from there. */
 export function startCopying(tx: Transaction, vm: Vm, move: Move, targetId: number): Verdict {
-  const [from, to] = [hostNameOf(tx.state, vm.assignment?.hostId), hostNameOf(tx.state, targetId)];
+  const from = hostNameOf(tx.state, vm.assignment?.hostId);
+  const to = hostNameOf(tx.state, targetId);
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   const names = volumesToCopy(vm, targetId).map(({ name }) => name);
   const message = `copies ${names.join(', ')} from ${from} to ${to}`;

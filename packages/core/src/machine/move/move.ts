@@ -111,7 +111,11 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
   // A stopped VM needs no build, and an evacuation does not wait for one.
   const step = vm.power === 'running' && cause !== 'evacuate' ? 'prepare' : 'leave';
   const moving: Move = {
-    ...{ cause, step, index: tx.index, sinceMs: tx.atMs, ...way },
+    cause,
+    step,
+    index: tx.index,
+    sinceMs: tx.atMs,
+    ...way,
     ...(target === undefined ? {} : { targetId: target.id }),
     ...(command.weighing === undefined ? {} : { weighing: command.weighing }),
   };
@@ -146,7 +150,8 @@ export function applyVmMove(tx: Transaction, command: MoveCommand<'vmMove'>): Ve
 
 /** `clusterRebalance`. Skips VMs that have moved since, and moves that no longer fit. Reports the first reason. */
 export function applyClusterRebalance(tx: Transaction, command: MoveCommand<'clusterRebalance'>): Verdict {
-  let [moved, left] = [0, 0];
+  let moved = 0;
+  let left = 0;
   let reason: Verdict | undefined;
   for (const move of command.moves) {
     const verdict = beginMove(tx, { ...move, cause: 'rebalance' });

@@ -13,7 +13,8 @@ import { LARGE, LiveCluster, RUNNER, SMALL } from './test-live.ts';
 
 t.test('one entry hands over the VM and its volumes, even disposable ones', async (t) => {
   const lab = new LiveCluster({ disposable: true });
-  const [uid, of] = [lab.uid(), lab.stream()];
+  const uid = lab.uid();
+  const of = lab.stream();
   lab.apply({ type: 'vmHandedOver', ...of, hostId: 3, pid: 9 });
   lab.apply({ type: 'vmMoveStreaming', ...of, hostId: 3, failure: 'no' });
   t.equal(lab.move?.step, 'stream', 'a third host has no say');

@@ -5,8 +5,14 @@ import type { BuiltInstall, DiskLayout } from '../../model/install.ts';
 
 /** A layout with one disk. */
 export const SAMPLE_LAYOUT: DiskLayout = {
-  ...{ system: 'x86_64-linux', firmware: ['uefi'], netboots: false, dataDir: '/var/lib/n3x', name: null },
-  ...{ disks: { main: ['disk-main-root'] }, pools: [], mounts: ['/'] },
+  system: 'x86_64-linux',
+  firmware: ['uefi'],
+  netboots: false,
+  dataDir: '/var/lib/n3x',
+  name: null,
+  disks: { main: ['disk-main-root'] },
+  pools: [],
+  mounts: ['/'],
 };
 
 /** A store path whose hash is one digit, repeated. */
@@ -27,10 +33,23 @@ export function sampleMachine(
   mac = '02:00:00:00:00:01',
 ): BareMachine {
   return {
-    ...{ system: 'x86_64-linux', vcpu: 4, memoryMib: 16_384, model: 'Mini PC', cpu: 'Intel(R) N100' },
-    ...{ firmware: 'uefi', secureBoot: false, watchdog: '', macs: [mac] },
+    system: 'x86_64-linux',
+    vcpu: 4,
+    memoryMib: 16_384,
+    model: 'Mini PC',
+    cpu: 'Intel(R) N100',
+    firmware: 'uefi',
+    secureBoot: false,
+    watchdog: '',
+    macs: [mac],
     disks: disks.map((disk, at) => ({
-      ...{ name: `nvme${at}n1`, model: '', sizeMib: 524_288, uuid: '', labels: [], pools: [], isMounted: false },
+      name: `nvme${at}n1`,
+      model: '',
+      sizeMib: 524_288,
+      uuid: '',
+      labels: [],
+      pools: [],
+      isMounted: false,
       ...disk,
     })),
   };

@@ -34,21 +34,17 @@ export class NetbootCluster extends JudgedCluster {
 
   accept(changes: Partial<NetbootCommand<'installAccept'>> = {}): CommandResult {
     return this.apply({
-      ...{
-        type: 'installAccept',
-        name: 'n3',
-        peerId: 'key',
-        hostId: 2,
-        flake: 'path:/infra',
-        class: 'edge',
-        role: 'agent',
-      },
-      ...{
-        layout: SAMPLE_LAYOUT,
-        wipe: { main: 'A' },
-        files: {},
-        machine: sampleMachine([{ serial: 'A' }, { serial: 'B' }]),
-      },
+      type: 'installAccept',
+      name: 'n3',
+      peerId: 'key',
+      hostId: 2,
+      flake: 'path:/infra',
+      class: 'edge',
+      role: 'agent',
+      layout: SAMPLE_LAYOUT,
+      wipe: { main: 'A' },
+      files: {},
+      machine: sampleMachine([{ serial: 'A' }, { serial: 'B' }]),
       ...changes,
     });
   }

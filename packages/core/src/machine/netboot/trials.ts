@@ -19,7 +19,8 @@ import { isBootServer, servingOf, wantImage, whyNotServed } from './images.ts';
 
 /** A host has built its new system. The boot servers build its image. */
 export function wantTrialImage(tx: Transaction, { locked, spec }: Rollout, hostId: number, to: string): void {
-  const [host, flake] = [tx.state.host(hostId), locked ?? spec.flake];
+  const host = tx.state.host(hostId);
+  const flake = locked ?? spec.flake;
   if (host?.netboot === undefined || flake === undefined) return;
   wantImage(tx, to, flake, configurationsOf(host.name, hostLabels(host)[CLASS_LABEL]));
 }

@@ -115,7 +115,10 @@ class Draft {
     const { subnet } = plan;
     const refuse = (code: 'refused' | 'conflict', why: string): Verdict =>
       no(ERROR_CODES[code], `VM ${this.#vm} cannot have address ${text} of network ${network.name}: ${why}`, {
-        ...{ kind: 'network', name: network.name, vm: this.#vm, address: text },
+        kind: 'network',
+        name: network.name,
+        vm: this.#vm,
+        address: text,
       });
     if (!contains(subnet, only(address))) {
       return refuse('refused', `it is not in ${network.spec[address.family]?.subnet}`);
@@ -207,7 +210,9 @@ function addressFor(draft: Draft, state: ClusterState, vm: string, wanted: Wante
   const { vlan, bridge } = first.spec.link ?? {};
   const { position, network } = wanted;
   return {
-    ...{ position, network, ...ips },
+    position,
+    network,
+    ...ips,
     ...(dns.length === 0 ? {} : { dns }),
     ...(mtu === undefined ? {} : { mtu }),
     ...(vlan === undefined ? {} : { vlan }),

@@ -57,7 +57,8 @@ function checkNetwork(state: ClusterState, network: Network, found: string[]): v
   for (const other of state.table('network').all()) {
     if (other.name <= name) continue;
     for (const family of ALL) {
-      const [a, b] = [parseSubnet(network.spec[family]?.subnet ?? ''), parseSubnet(other.spec[family]?.subnet ?? '')];
+      const a = parseSubnet(network.spec[family]?.subnet ?? '');
+      const b = parseSubnet(other.spec[family]?.subnet ?? '');
       if (a !== undefined && b !== undefined && a.first <= b.last && b.first <= a.last) {
         found.push(`networks ${name} and ${other.name} overlap`);
       }

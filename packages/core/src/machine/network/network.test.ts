@@ -61,12 +61,16 @@ t.test('VMs get one address after the other, and each interface its own', (t) =>
   lab.on('b', [...LAN, { network: 'dual' }, { network: 'dual' }]);
   t.same(lab.state.vm('a')?.allocation.addresses, [
     {
-      ...{ position: 0, network: 'lan', dns: ['9.9.9.9', '10.0.0.3'] },
+      position: 0,
+      network: 'lan',
+      dns: ['9.9.9.9', '10.0.0.3'],
       ipv4: { address: '10.0.0.2', prefix: 29, gateway: '10.0.0.1' },
     },
     {
-      ...{ position: 1, network: 'dual' },
-      ...{ ipv4: { address: '10.1.0.10', prefix: 24 }, ipv6: { address: 'fd00::1', prefix: 64 } },
+      position: 1,
+      network: 'dual',
+      ipv4: { address: '10.1.0.10', prefix: 24 },
+      ipv6: { address: 'fd00::1', prefix: 64 },
     },
   ]);
   // A name server within the subnet is given by request only.

@@ -160,8 +160,16 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
   const refusal = carrierRefusal(tx, name, spec) ?? bridgeRefusal(tx.state, name, spec);
   if (refusal !== undefined) return refusal;
   tx.put({
-    ...{ kind: 'network', name, createdIndex: tx.index, generation: 1, modifiedIndex: tx.index },
-    ...{ createdAtMs: tx.atMs, spec, last: {}, released: 0, freed: 0 },
+    kind: 'network',
+    name,
+    createdIndex: tx.index,
+    generation: 1,
+    modifiedIndex: tx.index,
+    createdAtMs: tx.atMs,
+    spec,
+    last: {},
+    released: 0,
+    freed: 0,
     ...nameServerOf(spec),
   });
   tx.event(about(name), 'Created', `created with ${specText(spec)}`);
@@ -273,7 +281,9 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
   }
   const addressesMoved = !same({ ...network.spec, holdSeconds: 0 }, { ...spec, holdSeconds: 0 });
   tx.put({
-    ...{ ...network, spec, generation: network.generation + 1 },
+    ...network,
+    spec,
+    generation: network.generation + 1,
     // Addresses that were excluded before may be allowed now, so the search starts again.
     ...(addressesMoved ? { last: {} } : {}),
     ...(spec.holdSeconds === 0 ? { freed: network.released } : {}),

@@ -74,7 +74,8 @@ t.test('a warning lasts until the host confirms the end, or a user clears the fa
   const { cluster, shape } = lab();
   const codes = () => [...clusterWarnings(cluster.state)].map(({ code }) => code);
   const over = { type: 'hostShaped', hostId: 2, isOn: false } as const;
-  const [former, { index }] = [shape('n2', 'satellite'), shape('n2', 'lossy')];
+  const former = shape('n2', 'satellite');
+  const { index } = shape('n2', 'lossy');
   shape('n2', null);
   cluster.apply({ ...over, index: former.index });
   t.same(codes(), ['HostShaped']);

@@ -122,9 +122,11 @@ function adds(state: ClusterState, name: string, resource: QuotaResource, change
   if (changes.some(({ object }) => object?.kind === 'event' && object.reason === 'SizeFound')) return false;
   const own = (list: readonly (ClusterObject | null | undefined)[]): Counted[] =>
     list.filter(isCounted).filter((object) => ownerOf(object) === name);
-  const [old, made] = [own(changes.map(({ before }) => before)), own(changes.map(({ object }) => object))];
+  const old = own(changes.map(({ before }) => before));
+  const made = own(changes.map(({ object }) => object));
   const now = objectsOf(state, name);
-  const [before, after] = [usageOf([...now.filter((one) => !made.includes(one)), ...old]), usageOf(now)];
+  const before = usageOf([...now.filter((one) => !made.includes(one)), ...old]);
+  const after = usageOf(now);
   if (after[resource] <= before[resource]) return false;
   if (resource === 'snapshotMib') return after.askedMib > before.askedMib;
   const isFailover = changes.some(

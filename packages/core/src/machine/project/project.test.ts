@@ -204,7 +204,11 @@ t.test('VMs that a guarantee covers do not give way to other projects, whatever 
   const preempt = (name: string, ...victims: string[]) => {
     const { uid = '', modifiedIndex = 0 } = cluster.state.vm(name) ?? {};
     return cluster.apply({
-      ...{ type: 'vmPreempt', name, uid, hostId: 1, baseIndex: modifiedIndex },
+      type: 'vmPreempt',
+      name,
+      uid,
+      hostId: 1,
+      baseIndex: modifiedIndex,
       victims: victims.map((victim) => {
         const vm = cluster.state.vm(victim);
         return { name: victim, uid: vm?.uid ?? '', epoch: vm?.assignment?.epoch ?? 0 };

@@ -142,7 +142,10 @@ export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'pro
   const refusal = refusalOf(tx.state, name, {}, quotas);
   if (refusal !== undefined) return refusal;
   const project: Project = {
-    ...{ kind: 'project', name, modifiedIndex: tx.index, createdAtMs: tx.atMs },
+    kind: 'project',
+    name,
+    modifiedIndex: tx.index,
+    createdAtMs: tx.atMs,
     ...(inForce(tx.state, 6) ? { createdIndex: tx.index } : {}),
     ...settings,
   };

@@ -164,7 +164,8 @@ export function dataRefusal(
 
 /** The sizes of volumes, and the room for the snapshots that their schedules have yet to take. */
 function volumesUse(state: ClusterState, project: string, volumes: readonly (VmVolume | StoredVolume)[]): Amounts {
-  let [diskMib, snapshotMib] = [0, 0];
+  let diskMib = 0;
+  let snapshotMib = 0;
   for (const volume of volumes) {
     diskMib += volumeUse(volume);
     const planned = scheduleUse(volume);

@@ -19,7 +19,8 @@ function wantsToBuild(state: ClusterState, rollout: Rollout, hostId: number): bo
 export function isQueuedBuilder(state: ClusterState, rollout: Rollout, hostId: number): boolean {
   if (!wantsToBuild(state, rollout, hostId)) return false;
   const { hosts } = rollout;
-  const [own, isLate] = [hosts.indexOf(hostId), isConfined(state, hostId)];
+  const own = hosts.indexOf(hostId);
+  const isLate = isConfined(state, hostId);
   let ahead = 0;
   // The hosts right before a queued one are usually still building, so a search backwards ends early.
   for (let back = 1; back < hosts.length && ahead < BUILDERS_MAX; back++) {

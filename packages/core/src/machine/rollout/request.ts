@@ -24,9 +24,11 @@ function countOf(state: ClusterState, { hosts, select = {} }: Request): number {
 export function rolloutCommand(state: ClusterState, request: Request): Create {
   const { name, hosts, select, plan, flake, canary, lock, lockSlots, ...spec } = request;
   return {
-    ...{ type: 'rolloutCreate', plan },
+    type: 'rolloutCreate',
+    plan,
     spec: {
-      ...{ ...spec, canary: canary ?? (countOf(state, request) >= CANARY_FROM ? 1 : 0) },
+      ...spec,
+      canary: canary ?? (countOf(state, request) >= CANARY_FROM ? 1 : 0),
       ...(flake === undefined ? {} : { flake }),
       ...(lock === undefined ? {} : { lock }),
       ...(lockSlots === undefined ? {} : { lockSlots }),

@@ -11,7 +11,8 @@ import { SampleCluster, sampleFacts } from '../sample.ts';
 import { sampleRolloutSpec, sampleSystem } from '../sample-rollout.ts';
 import type { RolloutControl, RolloutReport } from './commands.ts';
 
-const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
+const OLD = sampleSystem('old');
+const NEW = sampleSystem('new');
 
 /** A cluster of voters in which every step is checked. */
 class Lab extends SampleCluster {

@@ -150,15 +150,30 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
   if (refusal !== undefined) return refusal;
   const { index, atMs } = tx;
   const rollout: Rollout = {
-    ...{ kind: 'rollout', name, createdIndex: index, modifiedIndex: index, createdAtMs: atMs, spec, message: '' },
-    ...{ state: plan ? 'planned' : 'running', hosts: members.map(({ id }) => id), accepted: [] },
+    kind: 'rollout',
+    name,
+    createdIndex: index,
+    modifiedIndex: index,
+    createdAtMs: atMs,
+    spec,
+    message: '',
+    state: plan ? 'planned' : 'running',
+    hosts: members.map(({ id }) => id),
+    accepted: [],
     commandFormat: tx.state.cluster?.commandFormat ?? 1,
   };
   tx.put(rollout);
   for (const host of members) {
     tx.put<RolloutHost>({
-      ...{ kind: 'rollouthost', rollout: name, hostId: host.id, host: host.name, modifiedIndex: index },
-      ...{ createdAtMs: atMs, step: 'building', sinceMs: atMs, message: '' },
+      kind: 'rollouthost',
+      rollout: name,
+      hostId: host.id,
+      host: host.name,
+      modifiedIndex: index,
+      createdAtMs: atMs,
+      step: 'building',
+      sinceMs: atMs,
+      message: '',
     });
   }
   tx.event(
@@ -189,7 +204,8 @@ export function setStep(
   change: Partial<RolloutHost> & Pick<RolloutHost, 'step'>,
 ): void {
   const rollout = tx.state.table('rollout').get(host.rollout);
-  const [before, after] = [isTaken(host), isTaken(change)];
+  const before = isTaken(host);
+  const after = isTaken(change);
   if (rollout !== undefined && after && !before) takeSlot(tx, rollout, host);
   if (rollout !== undefined && before && !after) freeSlot(tx, rollout, host);
   const { mayStop: _mayStop, yields: _yields, ...lasting } = host;

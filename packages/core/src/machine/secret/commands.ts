@@ -25,7 +25,10 @@ const baseIndex = z.int().min(0);
 export const SECRET_COMMANDS = [
   /** Without `draft.value`, the value is the same as before. With `rotate`, it must replace another one. */
   z.strictObject({
-    ...{ type: z.literal('secretSet'), name, follow: followSchema.optional(), rotate: z.boolean() },
+    type: z.literal('secretSet'),
+    name,
+    follow: followSchema.optional(),
+    rotate: z.boolean(),
     draft: z.strictObject({ baseIndex, value: z.strictObject({ sealed: sealedSchema, wraps }).optional() }),
   }),
   z.strictObject({ type: z.literal('secretDelete'), name, draft: z.strictObject({ baseIndex }) }),

@@ -116,7 +116,8 @@ for (const flags of [{}, { compromised: true }] as const) {
 
 t.test('outdated work has no effect, and nothing takes the last way to a value', async (t) => {
   const { cluster, state, settle, pw, readers } = lab();
-  const [late, { valueIndex }] = [sampleSecret(state, 'pw'), pw()];
+  const late = sampleSecret(state, 'pw');
+  const { valueIndex } = pw();
   cluster.apply(sampleSecret(state, 'pw'));
   t.match(cluster.apply(late), { error: { code: 'N3X_CONFLICT' } });
   cluster.apply({ type: 'secretWrap', secrets: [{ name: 'pw', valueIndex, wraps: sampleWraps(state, [2]) }] });

@@ -76,10 +76,20 @@ export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSe
   }
   const version = (known?.version ?? 0) + 1;
   const bare: Secret = {
-    ...{ kind: 'secret', name, version, createdAtMs: known?.createdAtMs ?? tx.atMs, setAtMs: tx.atMs },
-    ...{ modifiedIndex: tx.index, changedIndex: tx.index, valueIndex: tx.index, sealed: draft.value.sealed },
-    ...{ follow: command.follow ?? known?.follow ?? 'restart', hosts: known?.hosts ?? [] },
-    ...{ wraps: [], toldHostIds: [], exposedBy: [] },
+    kind: 'secret',
+    name,
+    version,
+    createdAtMs: known?.createdAtMs ?? tx.atMs,
+    setAtMs: tx.atMs,
+    modifiedIndex: tx.index,
+    changedIndex: tx.index,
+    valueIndex: tx.index,
+    sealed: draft.value.sealed,
+    follow: command.follow ?? known?.follow ?? 'restart',
+    hosts: known?.hosts ?? [],
+    wraps: [],
+    toldHostIds: [],
+    exposedBy: [],
   };
   const uses = secretUses(state);
   const secret = rewrapped(state, bare, draft.value.wraps, uses);

@@ -72,7 +72,8 @@ export function exposeSecrets(tx: Transaction, host: Host): void {
   for (const secret of [...tx.state.table('secret').all()]) {
     const knew = secret.toldHostIds.includes(host.id);
     const next: Secret = {
-      ...{ ...secret, ...withoutHost(secret, host) },
+      ...secret,
+      ...withoutHost(secret, host),
       // A later host with the same name must not inherit the secret.
       hosts: secret.hosts === 'all' ? 'all' : secret.hosts.filter((name) => name !== host.name),
       toldHostIds: secret.toldHostIds.filter((id) => id !== host.id),

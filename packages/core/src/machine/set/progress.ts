@@ -87,7 +87,11 @@ function placeOf(state: ClusterState, set: VmSet, ordinal: number): Place {
   }
   const available = isAvailable(state, found);
   return {
-    ...{ ordinal, name, vm: found, taken: false, available },
+    ordinal,
+    name,
+    vm: found,
+    taken: false,
+    available,
     mayServe: available || wasAvailable(state, found),
     unproven: isUnproven(found) || isRestarting(found),
     updated: found.memberOf.template === set.current && !found.deleting,

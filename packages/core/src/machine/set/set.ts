@@ -92,8 +92,19 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
   const missing = templateRefusal(tx.state, name, template) ?? imageRefusal(tx.state, name, specImages(template));
   if (missing !== undefined) return missing;
   tx.put({
-    ...{ kind: 'vmset', name, uid: command.uid, generation: 1, modifiedIndex: tx.index, createdAtMs: tx.atMs },
-    ...{ replicas, span: replicas, maxUnavailable, onFailure, current: 1, good: 1, deleting: false },
+    kind: 'vmset',
+    name,
+    uid: command.uid,
+    generation: 1,
+    modifiedIndex: tx.index,
+    createdAtMs: tx.atMs,
+    replicas,
+    span: replicas,
+    maxUnavailable,
+    onFailure,
+    current: 1,
+    good: 1,
+    deleting: false,
     ...(power === undefined ? {} : { power }),
     revisions: [{ number: 1, atMs: tx.atMs, template, ...firstPins(tx.state, template, 'new'), outcome: 'pending' }],
   });

@@ -103,7 +103,8 @@ t.test('a short limit for lost data shortens that wait', async (t) => {
 
 t.test('a VM fails over by itself, and what it wrote later stays on the old host', async (t) => {
   const lab = new DataCluster(MOVES);
-  const [old, replica] = [lab.uid(), newest(lab)];
+  const old = lab.uid();
+  const replica = newest(lab);
   lab.idle.add(2);
   lab.settle(300);
   lab.lose();
@@ -267,7 +268,9 @@ t.test('a stop that its host has confirmed is proof enough, even if the host die
     lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 300 } });
     return lab;
   };
-  const [confirmed, unheard, again] = [replicated(), replicated(), replicated()];
+  const confirmed = replicated();
+  const unheard = replicated();
+  const again = replicated();
   for (const lab of [confirmed, again]) lab.stop();
   for (const lab of [confirmed, unheard, again]) lab.reach(1, false);
   again.run({ type: 'vmSetPower', name: 'db', power: 'running' });

@@ -137,7 +137,13 @@ export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verd
   for (const volume of volumes) for (const old of snapshotsOf(state, volume)) if (old.name === name) tx.delete(old);
   const of = vm && { uid: vm.uid, generation: vm.generation, build: vm.revision?.generation ?? 1 };
   tx.put<Snapshot>({
-    ...{ kind: 'snapshot', id, name, purpose, hostId: first.place.hostId, atMs: tx.atMs, modifiedIndex: tx.index },
+    kind: 'snapshot',
+    id,
+    name,
+    purpose,
+    hostId: first.place.hostId,
+    atMs: tx.atMs,
+    modifiedIndex: tx.index,
     vm: owner,
     ...(vm === undefined || of === undefined ? {} : { of: isStopped(state, vm) ? { ...of, stopped: true } : of }),
     ...(request.for === undefined ? {} : { for: request.for }),

@@ -51,7 +51,10 @@ export function replacements(
     if (part === undefined) return [];
     const { former: _f, usedBytes: _u, problem: _p, growing: _g, ...kept } = old;
     const next: VmVolume = {
-      ...{ ...kept, uid: volumeUid(index, position), line: part.line, writer: 0 },
+      ...kept,
+      uid: volumeUid(index, position),
+      line: part.line,
+      writer: 0,
       place: { hostId: host.id, host: host.name, since: index },
       origin: { type: 'snapshot', snapshot: snapshot.id, uid: part.uid },
     };
@@ -175,11 +178,20 @@ function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: 
   const { pool, sizeMib, fsType, madeAs = part.name } = part;
   const uid = volumeUid(tx.index, 0);
   tx.put<StoredVolume>({
-    ...{ kind: 'volume', uid, name: as, pool, sizeMib, fsType, created: true, writer: 0, formerVm: snapshot.vm },
+    kind: 'volume',
+    uid,
+    name: as,
+    pool,
+    sizeMib,
+    fsType,
+    created: true,
+    writer: 0,
+    formerVm: snapshot.vm,
     ...(madeAs === as ? {} : { madeAs }),
     place: { hostId: host.id, host: host.name, since: tx.index },
     origin: { type: 'snapshot', snapshot: snapshot.id, uid: part.uid },
-    ...{ createdAtMs: tx.atMs, modifiedIndex: tx.index },
+    createdAtMs: tx.atMs,
+    modifiedIndex: tx.index,
   });
   putSpread(tx, snapshot);
   tx.event({ kind: 'volume', name: uid }, 'Restored', `${as} is made from snapshot ${snapshot.name} on ${host.name}`);

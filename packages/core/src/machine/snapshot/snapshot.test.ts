@@ -78,7 +78,9 @@ t.test('without reflinks, other hypervisors must be stopped', async (t) => {
 t.test('a restore needs a stopped VM, overwrites nothing, and keeps the other snapshots', async (t) => {
   const lab = new DataCluster();
   lab.run({ type: 'volumeSnapshot', uid: lab.uid(), as: 'first' });
-  const [old, log, snapshot] = [lab.uid(), lab.uid(1), only(lab)];
+  const old = lab.uid();
+  const log = lab.uid(1);
+  const snapshot = only(lab);
   lab.run({ type: 'volumeSnapshot', uid: old, as: 'second' });
   t.match(said(lab.apply({ type: 'volumeRestore', uid: old, snapshot })), /stop it before its volumes are restored/);
   lab.stop();
@@ -138,7 +140,8 @@ t.test('snapshots go with their last volume', async (t) => {
   const lab = new DataCluster();
   lab.run({ type: 'vmSnapshot', name: 'db' });
   lab.stop();
-  const [data, log] = [lab.uid(), lab.uid(1)];
+  const data = lab.uid();
+  const log = lab.uid(1);
   for (const uid of [data, log]) {
     t.equal(lab.all().length, 1);
     lab.run({ type: 'volumeDetach', uid });
@@ -190,7 +193,9 @@ t.test('a volume without a VM gets one more scheduled snapshot each time that a 
 t.test('a moving VM runs until the target has a snapshot, and its own snapshots follow it', async (t) => {
   const lab = new DataCluster();
   lab.run({ type: 'vmSnapshot', name: 'db', as: 'mine' });
-  const [name, uid, epoch] = ['db', 'uid-db', lab.db.assignment?.epoch ?? 0];
+  const name = 'db';
+  const uid = 'uid-db';
+  const epoch = lab.db.assignment?.epoch ?? 0;
   lab.idle.add(2);
   lab.run({ type: 'vmMove', name, uid, epoch, cause: 'migrate', targetId: 2 });
   const index = lab.all('move')[0]?.for ?? 0;

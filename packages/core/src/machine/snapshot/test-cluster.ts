@@ -142,9 +142,14 @@ export class DataCluster extends JudgedCluster {
     for (const report of steps.reports) this.apply(report);
     const volumes = this.volumes.get(hostId) ?? new Map<string, ObservedVolume>();
     const { actions, proposals } = reconcileVolumes({
-      ...{ state, hostId, observed: volumes, copies: new Map() },
-      ...{ isBusy: (_: string, { type }: VolumeAction) => type === 'copy', trouble: () => undefined },
-      ...{ mayTell: () => false, mayReport: () => false },
+      state,
+      hostId,
+      observed: volumes,
+      copies: new Map(),
+      isBusy: (_: string, { type }: VolumeAction) => type === 'copy',
+      trouble: () => undefined,
+      mayTell: () => false,
+      mayReport: () => false,
     });
     for (const { type, volume } of actions) {
       if (type === 'remove') volumes.delete(volume.uid);

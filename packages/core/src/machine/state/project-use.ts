@@ -127,7 +127,8 @@ export class ProjectUses {
   #addToSchedule(project: string, line: string, more: Schedule): void {
     const key = `${project}/${line}`;
     const before = this.#schedules.get(key) ?? NO_SCHEDULE;
-    const [planned, taken] = [before.planned + more.planned, before.taken + more.taken];
+    const planned = before.planned + more.planned;
+    const taken = before.taken + more.taken;
     if (planned === 0 && taken === 0) this.#schedules.delete(key);
     else this.#schedules.set(key, { planned, taken });
     this.#addSnapshots(project, Math.max(planned, taken) - Math.max(before.planned, before.taken));

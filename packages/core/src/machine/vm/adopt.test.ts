@@ -3,7 +3,11 @@ import { checkInvariants } from '../invariants.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';
 
 const adopt = (changes: Readonly<Record<string, unknown>> = {}) => ({
-  ...{ type: 'vmAdopt' as const, name: 'web', uid: 'vm-1', power: 'running' as const, hostId: 1 },
+  type: 'vmAdopt' as const,
+  name: 'web',
+  uid: 'vm-1',
+  power: 'running' as const,
+  hostId: 1,
   spec: sampleSpec({ source: { kind: 'flake', ref: 'github:me/vms', attribute: 'web' }, failover: 'stay' }),
   ...changes,
 });

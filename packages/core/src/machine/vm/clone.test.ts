@@ -7,11 +7,10 @@ const CLONE = { type: 'vmClone', name: 'db', to: 'copy', uid: 'uid-copy', power:
 
 t.test('a clone gets the data on any host, a new identity, and leaves no snapshot', async (t) => {
   const source = {
-    ...{ kind: 'inline' as const, volumes: [{ name: 'data', sizeMib: 100 }] },
-    ...{
-      interfaces: [{ type: 'user' as const, mac: '52:54:00:00:00:01' }],
-      forwards: [{ hostPort: 8080, guestPort: 80 }],
-    },
+    kind: 'inline' as const,
+    volumes: [{ name: 'data', sizeMib: 100 }],
+    interfaces: [{ type: 'user' as const, mac: '52:54:00:00:00:01' }],
+    forwards: [{ hostPort: 8080, guestPort: 80 }],
   };
   const lab = new DataCluster({ source }, { backend: 'ext4', snapshots: 'copy', changes: false });
   lab.run({ type: 'volumeGrow', uid: lab.uid(), sizeMib: 150 });

@@ -32,7 +32,8 @@ t.test('a VM whose lease has run out waits for another host, and its old one kno
 
 t.test('a VM with a volume awaits a host that was shut down, unless that is given up or back', async (t) => {
   const { cluster } = lab();
-  const [vm, up] = [cluster.state.vm('web'), cluster.state.host(2)];
+  const vm = cluster.state.vm('web');
+  const up = cluster.state.host(2);
   if (vm === undefined || up === undefined) throw new Error('the sample is incomplete');
   const off = { ...up, reachable: false, guestsOff: true } as const;
   t.notOk(awaitsBoot(vm, off));

@@ -129,7 +129,8 @@ function checkIndexes(state: ClusterState, found: string[]): void {
       counted.add(vm);
       zone.add(vm);
     }
-    const [right, indexed] = [counted.summary(), state.load(host.id).summary()];
+    const right = counted.summary();
+    const indexed = state.load(host.id).summary();
     if (right !== indexed) found.push(`${host.name}: usage is ${right}, but the index has ${indexed}`);
     const names = new Set(state.indexes.onHost(host.id));
     if (names.size !== vms.length || vms.some((vm) => !names.has(vm.name)))
@@ -140,7 +141,8 @@ function checkIndexes(state: ClusterState, found: string[]): void {
     }
   }
   for (const [name, zone] of zones) {
-    const [right, indexed] = [zone.summary(), state.indexes.zone(name).summary()];
+    const right = zone.summary();
+    const indexed = state.indexes.zone(name).summary();
     if (right !== indexed) found.push(`zone ${name}: usage is ${right}, but the index has ${indexed}`);
   }
 }
@@ -156,7 +158,8 @@ export function checkVms(state: ClusterState, found: string[]): void {
 function checkHold(state: ClusterState, vm: Vm, targetId: number, found: string[]): void {
   const counted = new Occupancy('host');
   for (const other of [...state.vmsOnHost(targetId), ...state.vmsMovingTo(targetId)]) counted.add(other);
-  const [right, indexed] = [counted.summary(), state.load(targetId).summary()];
+  const right = counted.summary();
+  const indexed = state.load(targetId).summary();
   if (right !== indexed)
     found.push(`${vm.name} moves to host ${targetId}: usage there is ${right}, but the index has ${indexed}`);
 }

@@ -37,7 +37,8 @@ class Lab extends SampleCluster {
 
   removed(name: string): void {
     const { uid, assignment } = this.vm(name);
-    const [hostId, epoch] = [assignment?.hostId ?? 0, assignment?.epoch ?? 0];
+    const hostId = assignment?.hostId ?? 0;
+    const epoch = assignment?.epoch ?? 0;
     t.match(this.apply({ type: 'vmRemoved', name, uid, hostId, epoch }), { ok: true });
     t.same(checkInvariants(this.state), []);
   }

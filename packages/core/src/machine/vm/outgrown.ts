@@ -11,8 +11,10 @@ import { lastReady } from './revisions.ts';
  * Which resources a host lacks when a VM on it grows from `before` to `after`, as text; undefined when there is room.
  */
 export function lackOfRoom(state: ClusterState, host: Host, before: Vm, after: Vm): string | undefined {
-  const [had, needs] = [vmResources(before), vmResources(after)];
-  const [capacity, load] = [hostCapacity(host), state.load(host.id)];
+  const had = vmResources(before);
+  const needs = vmResources(after);
+  const capacity = hostCapacity(host);
+  const load = state.load(host.id);
   const vcpu = capacity.vcpu - load.vcpu + had.vcpu;
   const memoryMib = capacity.memoryMib - load.memoryMib + had.memoryMib;
   const lacks: string[] = [];

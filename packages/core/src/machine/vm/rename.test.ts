@@ -23,8 +23,17 @@ t.test('snapshots, replicas, replaced volumes and backups follow', async (t) => 
     ['main', 'main'],
   );
   const backup = (vm: string, vmUid: string, clusterId = lab.state.cluster?.id ?? '') => ({
-    ...{ id: '', target: 'vault', vm, vmUid, cluster: '', clusterId },
-    ...{ atMs: 0, schedule: null, consistency: 'stopped', sizeMib: 1, isWhole: true },
+    id: '',
+    target: 'vault',
+    vm,
+    vmUid,
+    cluster: '',
+    clusterId,
+    atMs: 0,
+    schedule: null,
+    consistency: 'stopped',
+    sizeMib: 1,
+    isWhole: true,
   });
   const stored = [
     backup('db', uid),

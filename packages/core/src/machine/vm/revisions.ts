@@ -31,7 +31,10 @@ export function asPast(vm: Vm, failure?: string): PastRevision {
     const ready = failure === undefined && firstWasReady(status);
     const runner = status.bootedRunner ?? status.currentRunner;
     return {
-      ...{ generation: 1, atMs: vm.createdAtMs, spec: vm.spec, ...template },
+      generation: 1,
+      atMs: vm.createdAtMs,
+      spec: vm.spec,
+      ...template,
       outcome: ready ? 'ready' : failure === undefined ? 'replaced' : 'failed',
       ...(failure === undefined ? {} : { message: failure }),
       ...(ready && runner !== undefined ? { runner, ...agentOf(status) } : {}),
@@ -42,7 +45,10 @@ export function asPast(vm: Vm, failure?: string): PastRevision {
   const { generation, atMs, state, rebuilds, restores, runner, evaluated } = revision;
   const message = failure ?? revision.message;
   return {
-    ...{ generation, atMs, spec: vm.spec, ...template },
+    generation,
+    atMs,
+    spec: vm.spec,
+    ...template,
     outcome: failure !== undefined || state === 'failed' ? 'failed' : state === 'ready' ? 'ready' : 'replaced',
     ...(rebuilds === undefined ? {} : { rebuilds }),
     ...(restores === undefined ? {} : { restores }),
@@ -98,10 +104,15 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   return {
     ...vm,
     // Earlier exits and halts say nothing about the new build.
-    ...{ spec, generation, poweredGeneration: generation },
+    spec,
+    generation,
+    poweredGeneration: generation,
     restarts: vm.restarts + (needsRestart(vm.spec, spec) ? 1 : 0),
     revision: {
-      ...{ generation, index: tx.index, atMs: tx.atMs, state: 'pending' },
+      generation,
+      index: tx.index,
+      atMs: tx.atMs,
+      state: 'pending',
       ...(rebuilds === undefined || rebuilds === 0 ? {} : { rebuilds }),
       ...(restores === undefined ? {} : { restores: restores.generation }),
       ...(runner === undefined ? {} : { runner, ...agentOf(restores) }),

@@ -146,7 +146,8 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
   const host = state.host(after.assignment?.hostId ?? 0);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
-  const [had, needs] = [vmResources(before), vmResources(after)];
+  const had = vmResources(before);
+  const needs = vmResources(after);
   const newRules = !same(before.spec.placement, after.spec.placement) || !same(before.spec.labels, after.spec.labels);
   const against = misfits(after, host, loads).filter(({ rule }) => {
     if (ABOUT_COMING.has(rule)) return false;

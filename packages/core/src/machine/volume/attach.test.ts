@@ -202,7 +202,8 @@ t.test('what is refused, and why', (t) => {
   lab.put('far', inline(DATA), 2);
   lab.put('web', inline({ name: 'logs', sizeMib: 1024, mountPoint: '/logs' }));
   for (const name of ['db', 'far', 'web']) lab.stop(name);
-  const [uid, far] = [lab.uid('db'), lab.uid('far')];
+  const uid = lab.uid('db');
+  const far = lab.uid('far');
   t.match(lab.attach('v1-9', 'web'), refusal('volume v1-9 does not exist: `n3xctl volume list` shows those that do'));
   t.match(lab.detach('v1-9'), refusal(/^volume v1-9 does not exist/));
   t.match(lab.attach(uid, 'nope'), refusal(/^VM nope does not exist/));
@@ -286,7 +287,8 @@ t.test('a VM without a host takes volumes that can be in one place only', (t) =>
   lab.put('db', inline(DATA));
   lab.put('far', inline(DATA), 2);
   for (const name of ['db', 'far']) lab.stop(name);
-  const [uid, far] = [lab.uid('db'), lab.uid('far')];
+  const uid = lab.uid('db');
+  const far = lab.uid('far');
   for (const one of [uid, far]) lab.detach(one);
   lab.create('new', { ...inline(), placement: { strategy: 'manual' } });
   t.match(lab.attach(uid, 'new'), { ok: true, changed: true });
@@ -377,7 +379,8 @@ t.test('no update, edit or rollback changes the list of volumes', (t) => {
   const gate = { generation: revision?.generation ?? 0, outcome: 'failed', message: 'it does not boot' } as const;
   const next = { ...status, phase: 'failed', observedGeneration: generation } as const;
   lab.apply({
-    ...{ type: 'vmReport', hostId: 1 },
+    type: 'vmReport',
+    hostId: 1,
     reports: [{ name: 'db', uid: vmUid, epoch: assignment?.epoch ?? 0, status: next, gate }],
   });
   t.match(lab.vm('db'), { revision: { state: 'failed' }, spec: { source: { volumes: { length: 0 } } } });
@@ -448,7 +451,13 @@ t.test('a host that was taken out has taken its volumes along', (t) => {
 
 t.test('a volume keeps the name that its file system bears', (t) => {
   const volume: VmVolume = {
-    ...{ uid: 'v1-0', name: 'a', sizeMib: 1, fsType: 'ext4', pool: 'default', created: true, writer: 0 },
+    uid: 'v1-0',
+    name: 'a',
+    sizeMib: 1,
+    fsType: 'ext4',
+    pool: 'default',
+    created: true,
+    writer: 0,
   };
   const b = renamed(volume, 'b');
   t.match(b, { name: 'b', madeAs: 'a' });

@@ -102,7 +102,8 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm, volume: string
   const host = state.host(after.assignment?.hostId ?? 0);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
-  const [had, needs] = [vmResources(before), vmResources(after)];
+  const had = vmResources(before);
+  const needs = vmResources(after);
   const against = misfits(after, host, loads).filter(({ rule }) => {
     if (anew || rule === 'data' || rule === 'pool' || rule === 'disk' || rule === 'snapshots') return true;
     return (rule === 'vcpu' && needs.vcpu > had.vcpu) || (rule === 'memory' && needs.memoryMib > had.memoryMib);
@@ -220,7 +221,10 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
   const known = volumeOf(tx.state, uid)?.volume;
   const { sizeMib = 1, fsType = 'ext4', pool = DEFAULT_POOL } = known ?? {};
   const asked: Volume = {
-    ...{ name: command.as ?? known?.name ?? uid, sizeMib, fsType, from: uid },
+    name: command.as ?? known?.name ?? uid,
+    sizeMib,
+    fsType,
+    from: uid,
     ...(command.mountPoint === undefined ? {} : { mountPoint: command.mountPoint }),
     ...(pool === DEFAULT_POOL ? {} : { pool }),
   };

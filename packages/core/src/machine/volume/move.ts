@@ -158,7 +158,8 @@ export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'v
   const place = { hostId: target.id, host: target.name, since: tx.index, move: move.index, alone: true as const };
   tx.put({
     ...rest,
-    ...{ place, writer: Math.max(volume.writer, command.epoch) },
+    place,
+    writer: Math.max(volume.writer, command.epoch),
     ...(former === undefined ? {} : { former }),
   });
   tx.event(about(volume.uid), 'Moved', `${volume.name} is on ${target.name}, off ${former?.host ?? 'its host'}`);

@@ -110,7 +110,8 @@ t.test('a volume with more than half of its pool is restored if the data that it
   const lab = new DataCluster();
   lab.pool(1, { sizeMib: 260 });
   lab.run({ type: 'vmSnapshot', name: 'db' });
-  const [snapshot, old] = [lab.all()[0]?.id ?? '', lab.uid()];
+  const snapshot = lab.all()[0]?.id ?? '';
+  const old = lab.uid();
   const restore = (more = {}) => said(lab.apply({ type: 'volumeRestore', uid: lab.uid(), snapshot, ...more }));
   const waysOut = /move or delete other volumes of n1, or enlarge the pool or raise its `overcommit`, and restart n3xd/;
   lab.stop();

@@ -105,7 +105,8 @@ export function promisedMib(
       (place?.hostId === host.id || moving?.targetId === host.id) && deleting !== true && replaced === undefined,
   );
   const ofVms = [...state.vmsOnHost(host.id), ...state.vmsMovingTo(host.id)].flatMap(vmVolumes);
-  let [size, used] = [0, 0];
+  let size = 0;
+  let used = 0;
   for (const volume of [...ofVms, ...stored]) {
     if (volume.pool !== pool || isFilled(volume)) continue;
     size += volume.sizeMib;

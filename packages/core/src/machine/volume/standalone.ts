@@ -27,7 +27,8 @@ function hostProblem(state: ClusterState, host: Host, pool: string, sizeMib: num
 export function applyVolumeCreateDetached(tx: Transaction, command: VolumeCommand<'volumeCreateDetached'>): Verdict {
   const { state, index } = tx;
   const { sizeMib, fsType, pool = DEFAULT_POOL } = command;
-  const [project, name] = [projectOf(command.name), localName(command.name)];
+  const project = projectOf(command.name);
+  const name = localName(command.name);
   const failed = `volume ${name} cannot be created`;
   if (findProject(state, project) === undefined) return unknownProject(project);
   for (const other of state.table('volume').all()) {
@@ -52,8 +53,19 @@ export function applyVolumeCreateDetached(tx: Transaction, command: VolumeComman
   }
   const uid = volumeUid(index, 0);
   tx.put<StoredVolume>({
-    ...{ kind: 'volume', uid, name, pool, sizeMib, fsType, created: true, writer: 0, origin: { type: 'empty' } },
-    ...{ formerVm: command.name, standalone: true, createdAtMs: tx.atMs, modifiedIndex: index },
+    kind: 'volume',
+    uid,
+    name,
+    pool,
+    sizeMib,
+    fsType,
+    created: true,
+    writer: 0,
+    origin: { type: 'empty' },
+    formerVm: command.name,
+    standalone: true,
+    createdAtMs: tx.atMs,
+    modifiedIndex: index,
     place: { hostId: host.id, host: host.name, since: index },
   });
   tx.event({ kind: 'volume', name: uid }, 'Created', `${name} is created on ${host.name}, without a VM`);

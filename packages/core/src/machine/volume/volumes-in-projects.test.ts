@@ -60,7 +60,8 @@ class Shop extends SampleCluster {
 }
 
 const recreate = (name: string, volumes?: string[]): Command => ({
-  ...{ type: 'volumeRecreate', name },
+  type: 'volumeRecreate',
+  name,
   ...(volumes === undefined ? {} : { volumes }),
 });
 

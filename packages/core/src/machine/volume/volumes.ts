@@ -39,7 +39,13 @@ export function placeText(volume: Pick<VmVolume, 'place'>): string {
 /** A volume that has not been created yet. */
 export function freshVolume({ name, sizeMib, fsType, pool, keep }: Volume, uid: string): VmVolume {
   return {
-    ...{ uid, name, sizeMib, fsType, pool: pool ?? DEFAULT_POOL, created: false, writer: 0 },
+    uid,
+    name,
+    sizeMib,
+    fsType,
+    pool: pool ?? DEFAULT_POOL,
+    created: false,
+    writer: 0,
     ...(keep === true ? { keep: true } : {}),
   };
 }
@@ -146,7 +152,10 @@ function stored(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean): voi
   const { keep: _, ...fields } = volume;
   tx.put({
     ...fields,
-    ...{ kind: 'volume', formerVm: vm.name, createdAtMs: tx.atMs, modifiedIndex: tx.index },
+    kind: 'volume',
+    formerVm: vm.name,
+    createdAtMs: tx.atMs,
+    modifiedIndex: tx.index,
     ...(isKept ? {} : { deleting: true }),
   });
 }

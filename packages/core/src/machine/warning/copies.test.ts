@@ -49,7 +49,8 @@ t.test('a backup is as asked, fails, is overdue, and is as asked again', async (
   const lab = new Lab();
   lab.schedule();
   t.same(lab.copies(HOUR_MS).backup, {
-    ...{ atMs: null, isCurrent: false },
+    atMs: null,
+    isCurrent: false,
     asked: { withoutMs: HOUR_MS, isLate: false, failures: 0 },
   });
   t.same([lab.codes(30 * HOUR_MS), lab.codes(30 * HOUR_MS + 1)], [[], ['BackupOverdue']], 'also without any job');
@@ -57,7 +58,8 @@ t.test('a backup is as asked, fails, is overdue, and is as asked again', async (
   const { wallMs: atMs } = lab;
   lab.backUp(false);
   t.match(lab.copies().backup, {
-    ...{ atMs, asked: { withoutMs: HOUR_MS, isLate: false, failures: 1 } },
+    atMs,
+    asked: { withoutMs: HOUR_MS, isLate: false, failures: 1 },
     problem: { code: 'BackupFailed', message: 'its backup to vault failed: the disk is full' },
   });
   t.match(lab.copies(30 * HOUR_MS).backup?.problem, { code: 'BackupOverdue', message: /nightly .* the disk is full$/ });

@@ -103,7 +103,8 @@ function* scheduleWarnings(state: ClusterState, schedule: BackupSchedule): Gener
 }
 
 function* imageWarnings(state: ClusterState, image: Image): Generator<Warning> {
-  const [trouble, stuck] = [troubleOf(image), image.content && image.copies.find(({ problem }) => problem)];
+  const trouble = troubleOf(image);
+  const stuck = image.content && image.copies.find(({ problem }) => problem);
   if (trouble !== undefined)
     yield warning(image, 'state', image.content ? 'ImageLost' : 'ImageFailed', `it ${trouble}`);
   else if (stuck !== undefined) {

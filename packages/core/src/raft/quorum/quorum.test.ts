@@ -30,7 +30,8 @@ t.test('a joint decision is that of both halves, in either order, and the empty 
   fc.assert(
     fc.property(ids, ids, acks, (a, b, acked) => {
       const indexer = (id: number): number => acked[id] ?? 0;
-      const [x, y] = [new Set(a), new Set(b)];
+      const x = new Set(a);
+      const y = new Set(b);
       const both = jointCommitted({ incoming: x, outgoing: y }, indexer);
       const swapped = jointCommitted({ incoming: y, outgoing: x }, indexer);
       const expected = Math.min(majorityCommitted(x, indexer), majorityCommitted(y, indexer));

@@ -41,7 +41,8 @@ export function drawAxis(scene: Scene): void {
   context.font = SMALL_FONT;
   parts.forEach(({ text, from, until }, at) => {
     if (until <= from || until < view.from || from > view.until) return;
-    const [left, right] = [Math.max(view.left, view.x(from)), Math.min(view.right, view.x(until))];
+    const left = Math.max(view.left, view.x(from));
+    const right = Math.min(view.right, view.x(until));
     if (at !== 1) {
       context.fillStyle = palette.lane;
       context.fillRect(left, 0, right - left, layout.height);
@@ -178,7 +179,8 @@ export function drawPointer({ context, view, layout, palette }: Scene, x: number
 
 /** The selected part. */
 export function drawChosen({ context, layout, palette, view }: Scene, from: number, until: number): void {
-  const [left, right] = [Math.min(from, until), Math.max(from, until)];
+  const left = Math.min(from, until);
+  const right = Math.max(from, until);
   context.fillStyle = palette.accent;
   context.globalAlpha = 0.18;
   context.fillRect(left, 0, right - left, layout.height);
@@ -216,7 +218,8 @@ export function drawOverview(scene: Scene, height: number): void {
     context.fillStyle = palette.violation;
     context.fillRect(scale(verdict.happenedUs) - 1, 2, 2.5, height - 4);
   }
-  const [left, right] = [scale(view.from), scale(view.until)];
+  const left = scale(view.from);
+  const right = scale(view.until);
   context.fillStyle = palette.accent;
   context.globalAlpha = 0.16;
   context.fillRect(left, 1, Math.max(3, right - left), height - 2);

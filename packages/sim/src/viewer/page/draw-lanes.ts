@@ -36,7 +36,8 @@ export function drawBands(scene: Scene): void {
 }
 
 function drawRole({ context, view, layout, palette }: Scene, span: RoleSpan, top: number, height: number): void {
-  const [begin, end] = [Math.max(layout.left, view.x(span.from)), Math.min(view.right, view.x(span.until))];
+  const begin = Math.max(layout.left, view.x(span.from));
+  const end = Math.min(view.right, view.x(span.until));
   const width = end - begin;
   context.fillStyle = palette.roles[span.role] ?? palette.faint;
   context.fillRect(begin, top, Math.max(0.5, width), height);
@@ -95,7 +96,8 @@ function drawStrips({ context, model, view, palette }: Scene, host: number, top:
 /** Disk writes as ticks below the hosts' bands. Votes stand out. */
 export function drawWrites({ context, model, view, layout, palette }: Scene): void {
   const { at, host, vote } = model.tables.writes;
-  const [first, end] = [lowerBound(at, view.from), lowerBound(at, view.until)];
+  const first = lowerBound(at, view.from);
+  const end = lowerBound(at, view.until);
   if (end - first > WRITES_MAX) return;
   for (let row = first; row < end; row++) {
     const band = layout.hosts[host[row] ?? 0]?.band;
@@ -150,7 +152,8 @@ export function drawLeaders(scene: Scene): void {
   hatch(context, lane.from, top, lane.until - lane.from, height, palette.violation);
   for (const { from, until, host, term } of model.leaders) {
     if (until < view.from || from > view.until) continue;
-    const [begin, end] = [Math.max(view.left, view.x(from)), Math.min(view.right, view.x(until))];
+    const begin = Math.max(view.left, view.x(from));
+    const end = Math.min(view.right, view.x(until));
     context.fillStyle = palette.hosts[host % palette.hosts.length] ?? palette.faint;
     context.fillRect(begin, top, Math.max(1, end - begin), height);
     context.fillStyle = palette.back;

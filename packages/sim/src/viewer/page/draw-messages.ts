@@ -36,11 +36,14 @@ export function messagesInView({ model, view, isShown }: Scene): number[] | unde
 /** Position of a message's arrow: from the edge of one band to the facing edge of the other. */
 export function arrowOf({ model, view, layout }: Scene, row: number): Arrow | undefined {
   const { sent, from, to, fate } = model.tables.messages;
-  const [a, b] = [layout.hosts[from[row] ?? 0]?.band, layout.hosts[to[row] ?? 0]?.band];
+  const a = layout.hosts[from[row] ?? 0]?.band;
+  const b = layout.hosts[to[row] ?? 0]?.band;
   if (a === undefined || b === undefined) return undefined;
   const isDown = b.top > a.top;
-  const [y0, y1] = [isDown ? a.top + a.height : a.top, isDown ? b.top : b.top + b.height];
-  const [x0, x1] = [view.x(sent[row] ?? 0), view.x(model.arrival(row))];
+  const y0 = isDown ? a.top + a.height : a.top;
+  const y1 = isDown ? b.top : b.top + b.height;
+  const x0 = view.x(sent[row] ?? 0);
+  const x1 = view.x(model.arrival(row));
   const arrives = fate[row] === FATE_DELIVERED || fate[row] === FATE_DOUBLED;
   // A lost message ends halfway.
   return arrives ? { row, x0, y0, x1, y1, arrives } : { row, x0, y0, x1: (x0 + x1) / 2, y1: (y0 + y1) / 2, arrives };

@@ -72,7 +72,13 @@ export function layOut(model: RunModel, width: number, least: number): Layout {
   const clientsTop = top + count * lane + GAP;
   const vmsTop = clientsTop + clients.height + (clients.height > 0 ? 2 * GAP : 0);
   return {
-    ...{ left: LEFT, width: Math.max(1, width - LEFT - RIGHT), axis, faults, faultRows, leader, hosts },
+    left: LEFT,
+    width: Math.max(1, width - LEFT - RIGHT),
+    axis,
+    faults,
+    faultRows,
+    leader,
+    hosts,
     clients: { ...clients, top: clientsTop },
     vms: { ...vms, top: vmsTop },
     height: Math.max(least, vmsTop + vms.height + GAP),

@@ -118,7 +118,8 @@ class Page {
   #fitted(of: { canvas: HTMLCanvasElement; context: CanvasRenderingContext2D }): { width: number; height: number } {
     const { width, height } = of.canvas.getBoundingClientRect();
     const ratio = devicePixelRatio;
-    const [wide, tall] = [Math.round(width * ratio), Math.round(height * ratio)];
+    const wide = Math.round(width * ratio);
+    const tall = Math.round(height * ratio);
     if (of.canvas.width !== wide || of.canvas.height !== tall) {
       of.canvas.width = wide;
       of.canvas.height = tall;
@@ -285,8 +286,14 @@ class Page {
 
   #listen(): void {
     const buttons: Readonly<Record<string, string>> = {
-      ...{ fit: '0', 'zoom-in': '+', 'zoom-out': '-', previous: 'p', next: 'n', violation: 'v' },
-      ...{ 'panel-toggle': 's', theme: 't' },
+      fit: '0',
+      'zoom-in': '+',
+      'zoom-out': '-',
+      previous: 'p',
+      next: 'n',
+      violation: 'v',
+      'panel-toggle': 's',
+      theme: 't',
     };
     for (const [id, key] of Object.entries(buttons)) {
       byId(id).addEventListener('click', () => {
@@ -380,7 +387,8 @@ class Page {
     const move = (event: PointerEvent): void => {
       const share =
         (event.clientX - canvas.getBoundingClientRect().left - this.#view.left) / (this.#view.right - this.#view.left);
-      const [middle, half] = [share * this.#view.endUs, this.#view.span / 2];
+      const middle = share * this.#view.endUs;
+      const half = this.#view.span / 2;
       this.#view.show(middle - half, middle + half);
       this.plan();
     };

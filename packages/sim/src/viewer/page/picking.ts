@@ -75,7 +75,8 @@ function nearest(scene: Scene, rows: readonly number[], x: number, y: number): n
     const arrow = arrowOf(scene, row);
     if (arrow === undefined) continue;
     const { x0, y0, x1, y1 } = arrow;
-    const [dx, dy] = [x1 - x0, y1 - y0];
+    const dx = x1 - x0;
+    const dy = y1 - y0;
     const length = dx * dx + dy * dy;
     const share = length === 0 ? 0 : Math.max(0, Math.min(1, ((x - x0) * dx + (y - y0) * dy) / length));
     const distance = Math.hypot(x - (x0 + share * dx), y - (y0 + share * dy));

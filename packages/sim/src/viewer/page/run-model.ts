@@ -69,18 +69,25 @@ export class RunModel {
       .sort((a, b) => a.from - b.from);
     const { faults, operations, vms, messages, density, applies } = tables;
     this.faults = faults.from.map((from, row) => ({
-      ...{ from, until: faults.until[row] ?? from, text: recording.texts[faults.text[row] ?? 0] ?? '' },
+      from,
+      until: faults.until[row] ?? from,
+      text: recording.texts[faults.text[row] ?? 0] ?? '',
       hosts: recording.hosts.flatMap((_, host) => (hasBit(faults.hosts[row] ?? 0, host) ? [host] : [])),
     }));
     this.operations = operations.from.map((from, row) => ({
-      ...{ from, until: operations.until[row] ?? from, client: operations.client[row] ?? 0 },
-      ...{ outcome: operations.outcome[row] ?? 0, host: recording.hosts[(operations.host[row] ?? 0) - 1] },
+      from,
+      until: operations.until[row] ?? from,
+      client: operations.client[row] ?? 0,
+      outcome: operations.outcome[row] ?? 0,
+      host: recording.hosts[(operations.host[row] ?? 0) - 1],
       asked: recording.texts[operations.asked[row] ?? 0] ?? '',
       answered: recording.texts[operations.answered[row] ?? 0] ?? '',
     }));
     this.clients = [...new Set(operations.client)].sort((a, b) => a - b);
     this.vms = vms.from.map((from, row) => ({
-      ...{ from, until: (vms.until[row] ?? from) + 1_000_000, host: vms.host[row] ?? 0 },
+      from,
+      until: (vms.until[row] ?? from) + 1_000_000,
+      host: vms.host[row] ?? 0,
       name: recording.texts[vms.name[row] ?? 0] ?? '',
     }));
     this.vmNames = [...new Set(this.vms.map(({ name }) => name))].sort();

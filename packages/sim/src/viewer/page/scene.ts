@@ -30,7 +30,8 @@ export function fitText(context: CanvasRenderingContext2D, text: string, x: numb
     context.fillText(text, x, y);
     return;
   }
-  let [low, high] = [0, text.length];
+  let low = 0;
+  let high = text.length;
   while (low < high) {
     const middle = (low + high + 1) >>> 1;
     if (context.measureText(text.slice(0, middle) + ELLIPSIS).width <= width) low = middle;

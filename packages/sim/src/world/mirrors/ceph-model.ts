@@ -35,7 +35,11 @@ export class CephModel implements EngineModel {
     return this.#mappings
       .filter((one) => one.hostId === hostId)
       .map(({ name, epoch, isFormatted, client }) => ({
-        ...{ name, pool: 'rbd', epoch, isFormatted, isOpen: client !== undefined },
+        name,
+        pool: 'rbd',
+        epoch,
+        isFormatted,
+        isOpen: client !== undefined,
         ...(client === undefined ? {} : { client }),
       }));
   }
@@ -74,7 +78,8 @@ export class CephModel implements EngineModel {
   }
 
   write(hostId: number, name: string, id: number): 'acknowledged' | 'held' {
-    const [mapping, image] = [this.#find(hostId, name), this.#images.get(name)];
+    const mapping = this.#find(hostId, name);
+    const image = this.#images.get(name);
     if (mapping === undefined || image === undefined || !this.#isServed(mapping)) return 'held';
     image.add(id);
     return 'acknowledged';

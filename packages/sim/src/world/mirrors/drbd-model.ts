@@ -7,7 +7,9 @@ import type { DrbdSetup, MirrorAction, ObservedDrbd, ObservedMirror } from '@n3x
 import { type EngineModel, type Surroundings, WORK_MS } from './engine.ts';
 
 /** Mean times in ms until an end notices a broken connection, finds its peer, and has copied an image. */
-const [NOTICE_MS, MEET_MS, COPY_MS] = [1_500, 1_000, 700];
+const NOTICE_MS = 1_500;
+const MEET_MS = 1_000;
+const COPY_MS = 700;
 
 /** The state of a resource in the kernel. It ends with the power. */
 interface Kernel {
@@ -146,7 +148,8 @@ export class DrbdModel implements EngineModel {
   #begin(image: Up): 'done' | 'failed' {
     const peer = this.#peerOf(image);
     if (peer === undefined) return 'failed';
-    [image.isWhole, peer.isWhole] = [true, true];
+    image.isWhole = true;
+    peer.isWhole = true;
     return 'done';
   }
 
@@ -162,7 +165,10 @@ export class DrbdModel implements EngineModel {
   /** With `letsGo`, writes are acknowledged again, also to a guest that still runs and so keeps the device. */
   #demote(image: Up, letsGo: boolean): 'done' | 'failed' {
     const { kernel, hostId, name } = image;
-    if (letsGo && kernel.isFrozen) [image.wasAlone, kernel.isFrozen] = [true, false];
+    if (letsGo && kernel.isFrozen) {
+      image.wasAlone = true;
+      kernel.isFrozen = false;
+    }
     if (kernel.isFrozen || this.#around.isBusy(hostId, name)) return 'failed';
     kernel.isPrimary = false;
     return 'done';
@@ -175,8 +181,10 @@ export class DrbdModel implements EngineModel {
       this.#break(image);
       this.#lose(kernel, 'alone');
     }
-    if (action.type === 'connect' && kernel.link === 'alone')
-      [kernel.link, kernel.discards] = ['searching', action.discards];
+    if (action.type === 'connect' && kernel.link === 'alone') {
+      kernel.link = 'searching';
+      kernel.discards = action.discards;
+    }
     if (action.type === 'answer' && kernel.ask === action.ask) {
       kernel.ask = undefined;
       if (!action.isGranted || kernel.link === 'connected') return;
@@ -200,7 +208,8 @@ export class DrbdModel implements EngineModel {
       return 'waits';
     }
     image.wasAlone ||= kernel.link !== 'connected';
-    [kernel.isPrimary, kernel.discards] = [true, false];
+    kernel.isPrimary = true;
+    kernel.discards = false;
     return 'done';
   }
 
@@ -230,8 +239,10 @@ export class DrbdModel implements EngineModel {
       if (image.kernel.isFrozen) image.kernel.ask ??= `ask-${++this.#asks}`;
       const peer = this.#peerOf(image);
       if (peer?.isWhole !== true || image.isWhole || !this.#isDue(COPY_MS)) continue;
-      [image.data, image.isWhole] = [new Set(peer.data), true];
-      [image.wasAlone, peer.wasAlone] = [false, false];
+      image.data = new Set(peer.data);
+      image.isWhole = true;
+      image.wasAlone = false;
+      peer.wasAlone = false;
       copied.push(image.name);
     }
     return copied;
@@ -257,8 +268,12 @@ export class DrbdModel implements EngineModel {
   }
 
   #lose(kernel: Kernel, link: Kernel['link']): void {
-    [kernel.link, kernel.peer] = [link, undefined];
-    if (kernel.isPrimary) [kernel.isFrozen, kernel.ask] = [true, `ask-${++this.#asks}`];
+    kernel.link = link;
+    kernel.peer = undefined;
+    if (kernel.isPrimary) {
+      kernel.isFrozen = true;
+      kernel.ask = `ask-${++this.#asks}`;
+    }
   }
 
   #meet(a: Up, b: Up): void {
@@ -272,9 +287,16 @@ export class DrbdModel implements EngineModel {
     ] as const) {
       one.kernel.discards = false;
       one.kernel.link = isRefused ? 'alone' : 'connected';
-      if (!isRefused) [one.kernel.peer, one.kernel.isFrozen, one.isPeerOutdated] = [other, false, false];
+      if (!isRefused) {
+        one.kernel.peer = other;
+        one.kernel.isFrozen = false;
+        one.isPeerOutdated = false;
+      }
     }
-    if (target !== undefined && !isRefused) [target.data, target.isWhole] = [new Set(), false];
+    if (target !== undefined && !isRefused) {
+      target.data = new Set();
+      target.isWhole = false;
+    }
   }
 
   /** Breaks a connection. Each end notices that later, and keeps its last picture of the other until then. */

@@ -6,7 +6,8 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { DriverTime } from '../driver-parts.ts';
 
 /** One of so many reports is late, by at most so many ms. */
-const [ONE_OF, LATE_MS] = [5, 15_000];
+const ONE_OF = 5;
+const LATE_MS = 15_000;
 
 /** The types of the commands that a message proposes. */
 export function proposedTypes(sent: PeerMessage): string[] {

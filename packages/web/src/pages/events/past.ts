@@ -34,7 +34,8 @@ async function momentAt(at: number, signal: AbortSignal): Promise<Moment> {
 
 function comparison(past: readonly VmBrief[], present: readonly VmBrief[]): View {
   const byName = (all: readonly VmBrief[]) => new Map(all.map((vm) => [vm.name, vm]));
-  const [before, now] = [byName(past), byName(present)];
+  const before = byName(past);
+  const now = byName(present);
   const differs = (a?: VmBrief, b?: VmBrief) =>
     a?.uid !== b?.uid || a?.phase !== b?.phase || a?.hostName !== b?.hostName;
   const state = (vm?: VmBrief) => vm && [vmBadge(vm), vm.hostName && ` on ${vm.hostName}`];

@@ -38,7 +38,9 @@ import { Doctor, Leftovers } from './findings.ts';
 const MOVES = { moving: 'busy', waiting: 'quiet', stuck: 'warn' } as const;
 
 function actions({ name, drain, cordonedSinceMs, reachable }: HostView): View {
-  const [names, params, cordoned] = [[name], { name }, cordonedSinceMs === undefined];
+  const names = [name];
+  const params = { name };
+  const cordoned = cordonedSinceMs === undefined;
   return [
     reachable && h('a', { class: 'button', href: `/whatif?host=${name}` }, 'What if it died now?'),
     drain === undefined

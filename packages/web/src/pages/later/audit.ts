@@ -12,7 +12,8 @@ import { useListing } from '../../parts/listing.ts';
 import { empty, page } from '../../parts/page.ts';
 
 /** The lines at first, and after the user has asked for more. */
-const [LINES, LINES_MAX] = [100, 5000];
+const LINES = 100;
+const LINES_MAX = 5000;
 
 type Line = RouteResult<'getAudit'>;
 
@@ -33,8 +34,10 @@ function parsed(text: string) {
 
 /** The page. A read asks every host, so it repeats only on request. */
 export function AuditPage(): View {
-  const [[only, setOnly], [chosen, choose]] = [useParameter('only'), useParameter('project')];
-  const [[limit, setLimit], [round, setRound]] = [useState(LINES), useState(0)];
+  const [only, setOnly] = useParameter('only');
+  const [chosen, choose] = useParameter('project');
+  const [limit, setLimit] = useState(LINES);
+  const [round, setRound] = useState(0);
   const scopes = governed();
   const project = chosen || scopes[0] || undefined;
   const query = { project, limit, refused: only === 'refused' };

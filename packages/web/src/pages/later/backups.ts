@@ -23,7 +23,8 @@ const addTarget = (primary: boolean) =>
   formButton({ label: 'Add target', needs: 'backuptarget.add', primary, form: (forms) => forms.addTarget() });
 
 function backupActions(one: BackupView): View {
-  const [target, names] = [projectTarget(one.vm), [one.id.slice(0, 8)]];
+  const target = projectTarget(one.vm);
+  const names = [one.id.slice(0, 8)];
   const input = { ...PATIENT, body: { backup: one.id, target: one.target } };
   return [
     formButton({ label: 'Restore', needs: 'backup.restore', target, form: (forms) => forms.restoreBackup(one) }),

@@ -17,7 +17,9 @@ import { roles } from '../../parts/words.ts';
 import { formButton } from '../form-button.ts';
 
 function userActions(user: User): View {
-  const [names, params, disabled] = [[user.name], { name: user.name }, !user.disabled];
+  const names = [user.name];
+  const params = { name: user.name };
+  const disabled = !user.disabled;
   return [
     formButton({
       label: 'Change roles',

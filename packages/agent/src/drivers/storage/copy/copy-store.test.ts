@@ -11,8 +11,13 @@ import { COPY_FILE, type CopyImage } from './copy-store.ts';
 
 const VOLUME = { uid: 'v5-0', name: 'data', pool: 'default', sizeMib: 1, fsType: 'ext4' as const };
 const HEADER: CopyHeader = {
-  ...{ name: 'data', sizeMib: 1, fsType: 'ext4', epoch: 7 },
-  ...{ imageBytes: 4 * CHUNK_BYTES, usedBytes: 0, chunkBytes: CHUNK_BYTES },
+  name: 'data',
+  sizeMib: 1,
+  fsType: 'ext4',
+  epoch: 7,
+  imageBytes: 4 * CHUNK_BYTES,
+  usedBytes: 0,
+  chunkBytes: CHUNK_BYTES,
 };
 const chunk = (text: string): Buffer => Buffer.alloc(CHUNK_BYTES, text);
 

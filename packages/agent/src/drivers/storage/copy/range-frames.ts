@@ -202,7 +202,8 @@ export function decodeBlocks(key: Uint8Array, blocks: readonly Block[], payload:
   if (!digest.equals(payload.subarray(-TAG_BYTES))) throw wrong('does not match its digest');
   const verdicts = body.subarray(body.length - blocks.length);
   const having = (verdict: number) => blocks.filter((_, index) => verdicts[index] === verdict);
-  const [zeros, sent] = [having(VERDICT.zero), having(VERDICT.data)];
+  const zeros = having(VERDICT.zero);
+  const sent = having(VERDICT.data);
   const same = having(VERDICT.same).filter((block) => block.digest !== undefined);
   const length = sent.reduce((sum, block) => sum + block.length, 0);
   if (zeros.length + sent.length + same.length !== blocks.length || length + blocks.length !== body.length) {

@@ -57,11 +57,13 @@ function samplesOf(ranges: readonly ByteRange[]): ByteRange[] {
 
 /** Cuts ranges into blocks, and groups those into the lists of single questions. */
 export function* questionsOf(ranges: readonly ByteRange[]): Generator<ByteRange[]> {
-  let [blocks, bytes]: [ByteRange[], number] = [[], 0];
+  let blocks: ByteRange[] = [];
+  let bytes: number = 0;
   for (const block of cut(ranges, BLOCK_BYTES)) {
     if (blocks.length === READ_BLOCKS || bytes + block.length > READ_BYTES) {
       yield blocks;
-      [blocks, bytes] = [[], 0];
+      blocks = [];
+      bytes = 0;
     }
     blocks.push(block);
     bytes += block.length;

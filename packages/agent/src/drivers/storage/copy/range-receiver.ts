@@ -217,7 +217,8 @@ class Transfer {
   /** The bytes for which the source's changes tell the difference to this image. */
   async #sharedBytes(): Promise<number> {
     const { base } = this.#receiving;
-    const [began, theirs] = [this.#receipt.base, this.#facts.base];
+    const began = this.#receipt.base;
+    const theirs = this.#facts.base;
     if (base === undefined || theirs?.changedBytes === undefined) return 0;
     if (began?.snapshot !== base.ref.snapshot || began.uid !== base.ref.uid) return 0;
     return Math.min(theirs.bytes, (await base.driver.size(base.directory))?.bytes ?? 0);

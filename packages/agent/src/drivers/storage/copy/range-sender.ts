@@ -47,7 +47,8 @@ export async function sendRanges(sending: Sending, key: Uint8Array, base: Pooled
   const survey = await channel.during(surveyOf(sending, base));
   await channel.send(encode('facts', survey.facts));
   // One buffer is filled from the disk while the other one is sent.
-  let [buffer, other] = [new BlocksBuffer(), new BlocksBuffer()];
+  let buffer = new BlocksBuffer();
+  let other = new BlocksBuffer();
   let sent = Promise.resolve();
   for (;;) {
     const question = await channel.next();
@@ -95,7 +96,8 @@ function mapOf({ facts, data, changes }: Survey, offset: number): ImageMap {
 
 /** Decides which blocks are sent, and moves their bytes to the start of `data`. */
 function judge(key: Uint8Array, blocks: readonly Block[], data: Buffer): { bytes: number; verdicts: number[] } {
-  let [at, bytes] = [0, 0];
+  let at = 0;
+  let bytes = 0;
   const verdicts = blocks.map(({ length, digest }) => {
     const start = at;
     at += length;

@@ -21,7 +21,8 @@ function bytesOf(ranges: readonly ByteRange[]): number[] {
 t.test('operations on ranges agree with those on sets of bytes', async (t) => {
   const result = fc.check(
     fc.property(lists, lists, (one, other) => {
-      const [a, b] = [new Set(bytesOf(one)), new Set(bytesOf(other))];
+      const a = new Set(bytesOf(one));
+      const b = new Set(bytesOf(other));
       const is = (ranges: ByteRange[], set: Set<number>) =>
         `${bytesOf(ranges)}` === `${[...set].sort((x, y) => x - y)}`;
       const pieces = [...cut(one, 4)];

@@ -20,7 +20,8 @@ export function bytesIn(ranges: Ranges): number {
 
 /** Index of the first range that ends after `offset`. */
 export function firstAfter(ranges: Ranges, offset: number): number {
-  let [low, high] = [0, ranges.length];
+  let low = 0;
+  let high = ranges.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     const range = ranges[middle];

@@ -20,7 +20,8 @@ async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal
   const whole = data.flatMap((one) => span(Math.floor(one.offset / MIB) * MIB, Math.ceil(endOf(one) / MIB) * MIB));
   const ranges = cut(common(span(0, bytes), union(whole, [])), MIB);
   const zeros = Buffer.alloc(MIB);
-  let [buffer, other] = [pagedBuffer(MIB, 0), pagedBuffer(MIB, 0)];
+  let buffer = pagedBuffer(MIB, 0);
+  let other = pagedBuffer(MIB, 0);
   const read = async () => {
     const next = ranges.next();
     if (next.done) return undefined;
@@ -59,7 +60,8 @@ export class ImageDigest {
   async add(ranges: readonly ByteRange[], data: Uint8Array): Promise<void> {
     let at = 0;
     for (const { offset, length } of cut(union(ranges, []), MIB)) {
-      const [start, part] = [offset - (offset % MIB), data.subarray(at, at + length)];
+      const start = offset - (offset % MIB);
+      const part = data.subarray(at, at + length);
       at += length;
       if (start !== this.#begun) this.#endBlock();
       this.#begun = start;

@@ -44,16 +44,25 @@ async function hosts(t: Test, reserveMib = 0) {
     const store = new ImageStore(volumes, member);
     const waiting: ((outcome: DriverOutcome) => void)[] = [];
     const driver = new ImageDriver({
-      ...{ store, pools, member, journal, source: () => ({ name: 'n1', open }) },
+      store,
+      pools,
+      member,
+      journal,
+      source: () => ({ name: 'n1', open }),
       deliver: (input) => input.type === 'imageDone' && waiting[input.token]?.(input.outcome),
     });
     const act = (action: ImageAction) => new Promise((done) => driver.perform(waiting.push(done) - 1, action));
     return { volumes, store, driver, act };
   };
-  const [one, two] = [host(1), host(2)];
+  const one = host(1);
+  const two = host(2);
   const server: VolumeServer = new VolumeServer({
-    ...{ store: one.volumes, snapshots: new SnapshotStore(one.volumes), pace: new Pace(0), journal },
-    ...{ mayServe: () => ({ ok: false, message: 'no' }), maySendSnapshot: () => 'no' },
+    store: one.volumes,
+    snapshots: new SnapshotStore(one.volumes),
+    pace: new Pace(0),
+    journal,
+    mayServe: () => ({ ok: false, message: 'no' }),
+    maySendSnapshot: () => 'no',
     imageFor: (_, wanted) => one.store.whole(wanted),
   });
   t.teardown(async () => {
@@ -111,7 +120,8 @@ t.test('a copy that continues has the same digest', async (t) => {
   const { one, two, make, client } = await hosts(t);
   client.write(WHOLE);
   await make();
-  const [{ content }, { directory }] = [await one.store.whole(id), await two.store.begin(id, 'b')];
+  const { content } = await one.store.whole(id);
+  const { directory } = await two.store.begin(id, 'b');
   await writeFile(join(directory, 'volume.img'), Buffer.concat([DATA.subarray(0, MIB)], 4 * MIB));
   await writeReceipt(directory, { format: 1, imageBytes: 4 * MIB, doneBytes: MIB });
   t.same(await two.act({ type: 'fetch', id, pool: 'b', content, sourceId: 1 }), { ok: true });
@@ -144,7 +154,10 @@ t.test('a volume has all of its image, or does not exist', async (t) => {
 });
 
 t.test('an upload that ends early, is too large, finds no room or is deleted makes no image', async (t) => {
-  const [early, large, full, deleted] = [await hosts(t), await hosts(t), await hosts(t, 2 ** 32), await hosts(t)];
+  const early = await hosts(t);
+  const large = await hosts(t);
+  const full = await hosts(t, 2 ** 32);
+  const deleted = await hosts(t);
   early.client.end(framed(DATA));
   t.match(await early.make(), { message: 'the upload broke off' });
   large.client.write(WHOLE);

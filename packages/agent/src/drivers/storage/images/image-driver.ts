@@ -16,7 +16,9 @@ import type { Pool } from '../pools/pool.ts';
 import type { ImageStore } from './image-store.ts';
 
 /** In ms: the time between two checks of the pools, between two reports of progress, and for actions when n3xd ends. */
-const [LOOK_MS, PROGRESS_MS, CLOSE_MS] = [10_000, 500, 2_000];
+const LOOK_MS = 10_000;
+const PROGRESS_MS = 500;
+const CLOSE_MS = 2_000;
 
 /** Options of the driver. */
 export interface ImageDriverOptions {

@@ -28,7 +28,8 @@ import type { PooledImage } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
 
-const [FOLDER, RECORD_FILE] = ['images', 'image.json'];
+const FOLDER = 'images';
+const RECORD_FILE = 'image.json';
 const ENTRY = /^(i\d{1,16}-\d{1,6})(?:@[0-9a-f]{8})?$/;
 const MIB = 1_048_576;
 
@@ -133,7 +134,11 @@ export class ImageStore {
     return (await this.list())
       .filter(({ id, isOwn, mark }) => (isOwn ? isLostIndex(cluster, imageIndex(id)) : mark !== undefined))
       .map(({ pool, directory: path, mark, content, isOwn }) => ({
-        ...{ what: `${pool}/${FOLDER}/${basename(path)}`, pool, path, mark, ...(isOwn && { isOwn }) },
+        what: `${pool}/${FOLDER}/${basename(path)}`,
+        pool,
+        path,
+        mark,
+        ...(isOwn && { isOwn }),
         usedBytes: (content?.usedMib ?? 0) * MIB,
       }));
   }
@@ -141,7 +146,8 @@ export class ImageStore {
   /** The file or device of an image, which runners can read and not write. A device loses that at each boot. */
   async pathForRunner(id: string): Promise<string> {
     const { driver, directory } = await this.whole(id);
-    const [path, owner] = [await driver.open(directory), await findOwner()];
+    const path = await driver.open(directory);
+    const owner = await findOwner();
     await chmod(path, 0o440);
     if (owner !== undefined) await chown(path, 0, owner.gid);
     return path;
@@ -150,7 +156,8 @@ export class ImageStore {
   /** Creates a volume that begins with the data of an image, and does not depend on it afterwards. */
   createVolume(volume: HostVolume, id: string): Promise<void> {
     return this.#volumes.make(volume, async (driver, directory) => {
-      const [image, bytes] = [await this.whole(id), volume.sizeMib * MIB];
+      const image = await this.whole(id);
+      const bytes = volume.sizeMib * MIB;
       if (image.content.bytes > bytes) {
         throw new DriverFailure('Unsupported', `volume ${volume.name} is smaller than its image`, false);
       }
@@ -196,10 +203,12 @@ export class ImageStore {
     const folder = join(this.#volumes.pool(pool), FOLDER);
     const places: ImagePlace[] = [];
     for (const name of await reads.run(pool, () => namesIn(folder))) {
-      const [id, directory] = [ENTRY.exec(name)?.[1], join(folder, name)];
+      const id = ENTRY.exec(name)?.[1];
+      const directory = join(folder, name);
       if (id === undefined || id !== (only ?? id)) continue;
       const read = async (): Promise<ImagePlace> => {
-        const [mark, content] = [await readMark(directory), await contentIn(directory)];
+        const mark = await readMark(directory);
+        const content = await contentIn(directory);
         const found = { id, pool, ...(mark && { mark }), ...(content && { content }) };
         return { ...found, directory, driver: this.#volumes.driver(pool), isOwn: await this.#marks.isOwn(directory) };
       };

@@ -55,7 +55,8 @@ function addressOf(source: Exclude<Make['source'], { type: 'upload' }>) {
 async function takeSource(work: Work, action: Make, to: string, client: Client): Promise<string> {
   const { source, limitMib } = action;
   const full = new AbortController();
-  const [signal, limitBytes] = [AbortSignal.any([work.signal, full.signal]), limitMib * MIB];
+  const signal = AbortSignal.any([work.signal, full.signal]);
+  const limitBytes = limitMib * MIB;
   let checkedBytes = Number.NEGATIVE_INFINITY;
   const onProgress = (bytes: number, totalBytes?: number): void => {
     const step = source.type === 'upload' ? 'uploading' : 'downloading';
@@ -83,14 +84,19 @@ export async function makeImage(work: Work, action: Make, client: Client): Promi
   const { place, signal, reserveBytes } = work;
   const { driver, directory, pool } = place;
   const intake = join(directory, INTAKE);
-  const [input, hasFiles] = [join(intake, 'source'), driver instanceof DirectoryPool];
+  const input = join(intake, 'source');
+  const hasFiles = driver instanceof DirectoryPool;
   // This gives the directory the flags for images, which the converted file inherits.
   if (hasFiles) await driver.create(directory, 0);
   await mkdir(intake, { recursive: true, mode: 0o700 });
   const sha256 = await takeSource(work, action, input, client);
   work.onProgress({ step: 'converting', bytes: 0 });
   const { path, ...found } = await convertImage({
-    ...{ input, directory: intake, format: action.format, limitBytes: action.limitMib * MIB, signal },
+    input,
+    directory: intake,
+    format: action.format,
+    limitBytes: action.limitMib * MIB,
+    signal,
     checkRoom: (bytes) => checkRoom(work, bytes),
   });
   const raw = hasFiles ? place : { directory: intake, driver: new DirectoryPool(intake, exec) };

@@ -23,7 +23,8 @@ export interface Receiving {
 async function* unframed(input: Readable): AsyncGenerator<Buffer> {
   const idle = setTimeout(() => input.destroy(), IDLE_MS);
   const header = Buffer.alloc(4);
-  let [filled, left] = [0, 0];
+  let filled = 0;
+  let left = 0;
   let cause: unknown;
   try {
     for await (const chunk of input satisfies AsyncIterable<Buffer>) {
@@ -52,7 +53,8 @@ async function* unframed(input: Readable): AsyncGenerator<Buffer> {
 /** Resolves with the SHA-256 of the file. The caller removes the file after a failure. */
 export async function receiveUpload({ input, to, sha256, limitBytes, onProgress }: Receiving): Promise<string> {
   await using file = await open(to, 'w', 0o600);
-  const [hash, sparse] = [createHash('sha256'), new SparseFile(file)];
+  const hash = createHash('sha256');
+  const sparse = new SparseFile(file);
   for await (const part of unframed(input)) {
     if (sparse.bytes + part.length > limitBytes) throw tooLarge(limitBytes);
     hash.update(part);

@@ -33,8 +33,12 @@ const HELPER = '/sys/module/drbd/parameters/usermode_helper';
 const HANDLER_LATE_MS = 5_000;
 
 const setupSchema = z.strictObject({
-  ...{ minor: z.int(), port: z.int(), pairedAt: z.int(), node: z.int() },
-  ...{ address: z.string(), peerAddress: z.string() },
+  minor: z.int(),
+  port: z.int(),
+  pairedAt: z.int(),
+  node: z.int(),
+  address: z.string(),
+  peerAddress: z.string(),
 });
 
 /** Options of the engine. */

@@ -15,11 +15,11 @@ await t.test('a start links the device, or fails and links nothing', async (t) =
   const vm = driverVm(there(lab.state.vm('db')), lab.which().epoch);
   const nothing = () => undefined;
   const common = {
-    ...{
-      pools: [{ name: 'default', path, keys: { type: 'drbd' as const } }],
-      journal: { log: nothing, fatal: nothing },
-    },
-    ...{ own: () => Promise.resolve(), onDone: nothing, onObserved: nothing },
+    pools: [{ name: 'default', path, keys: { type: 'drbd' as const } }],
+    journal: { log: nothing, fatal: nothing },
+    own: () => Promise.resolve(),
+    onDone: nothing,
+    onObserved: nothing,
   };
   const attach = (mirrors: Pick<MirrorDriver, 'device'>) => {
     const source = () => ({ name: 'n2', open: () => Promise.reject(new Error('nothing is copied')) });

@@ -144,7 +144,8 @@ export class DirectoryPool implements PoolDriver {
 
   async changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined> {
     if (!(await this.#clones())) return undefined;
-    const [old, now] = [await stat(imageIn(base)), await stat(imageIn(directory))];
+    const old = await stat(imageIn(base));
+    const now = await stat(imageIn(directory));
     // Places on two file systems have nothing to do with each other.
     if (old.dev !== now.dev) return undefined;
     const before = await listExtents(this.#exec, imageIn(base));
@@ -181,7 +182,8 @@ export class DirectoryPool implements PoolDriver {
   }
 
   async #duplicate({ from, to, isApart }: ImagePair): Promise<void> {
-    const [source, target] = [imageIn(from), imageIn(to)];
+    const source = imageIn(from);
+    const target = imageIn(to);
     await rm(target, { force: true });
     if (isApart === true) return await copySmall(source, target);
     if (!(await this.#clones())) return await this.#copy(source, target);
@@ -240,7 +242,8 @@ function imageIn(directory: string): string {
 
 /** `copyFile` would share blocks where it can. The zeros at the end become a hole. */
 async function copySmall(source: string, target: string): Promise<void> {
-  const [data, zeros] = [await readFile(source), Buffer.alloc(4096)];
+  const data = await readFile(source);
+  const zeros = Buffer.alloc(4096);
   let end = data.length;
   while (end >= zeros.length && zeros.compare(data, end - zeros.length, end) === 0) end -= zeros.length;
   await using file = await open(target, 'wx', CLOSED_MODE);

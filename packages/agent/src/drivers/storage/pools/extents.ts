@@ -33,7 +33,8 @@ export function parseExtent(line: string): Extent | 'zeros' | undefined {
 export async function listExtents(exec: Exec, file: string): Promise<Extent[] | undefined> {
   const extents: Extent[] = [];
   const abort = new AbortController();
-  let [rest, end] = ['', 0];
+  let rest = '';
+  let end = 0;
   const onOutput = (chunk: Uint8Array, stream: string): void => {
     if (stream !== 'stdout' || abort.signal.aborted) return;
     const lines = (rest + Buffer.from(chunk).toString('latin1')).split('\n');
@@ -51,7 +52,10 @@ export async function listExtents(exec: Exec, file: string): Promise<Extent[] | 
     }
   };
   const result = await exec(['filefrag', '-v', '-s', '-b1', file], {
-    ...{ env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS, keepBytes: 8192, signal: abort.signal },
+    env: toolEnvironment(),
+    timeoutMs: LIST_TIMEOUT_MS,
+    keepBytes: 8192,
+    signal: abort.signal,
     onOutput,
   });
   return result.code === 0 && !abort.signal.aborted && SUMMARY.test(result.stdout) ? extents : undefined;
@@ -79,9 +83,12 @@ export function joinRanges(ranges: Iterable<ByteRange>, bytes: number): ByteRang
 
 /** The ranges in which two files of one file system have neither the same blocks nor both a hole, in order. */
 export function* differingRanges(one: readonly Extent[], other: readonly Extent[]): Generator<ByteRange> {
-  let [i, j, at] = [0, 0, 0];
+  let i = 0;
+  let j = 0;
+  let at = 0;
   while (i < one.length || j < other.length) {
-    const [a, b] = [stretchAt(one[i], at), stretchAt(other[j], at)];
+    const a = stretchAt(one[i], at);
+    const b = stretchAt(other[j], at);
     const end = Math.min(a.end, b.end);
     if (a.place === undefined || a.place !== b.place) yield { offset: at, length: end - at };
     at = end;

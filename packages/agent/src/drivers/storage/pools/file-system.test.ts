@@ -7,7 +7,8 @@ import { makeFileSystem } from './file-system.ts';
 
 t.test('a new file system has no feature that an older guest lacks', async (t) => {
   const directory = await scratch(t);
-  const [image, config] = [join(directory, 'image'), join(directory, 'mke2fs.conf')];
+  const image = join(directory, 'image');
+  const config = join(directory, 'mke2fs.conf');
   await writeFile(image, '');
   await truncate(image, 320 * 2 ** 20);
   const options = { env: { ...toolEnvironment(), MKE2FS_CONFIG: config }, timeoutMs: 120_000 };

@@ -31,7 +31,8 @@ t.test('a pool is known again, and nothing is made where its disk is not mounted
 });
 
 t.test('no VM is made again where the disk with the directory of microVMs is not mounted', async (t) => {
-  const [path, own] = [join(directory, 'microvms'), join(directory, 'own')];
+  const path = join(directory, 'microvms');
+  const own = join(directory, 'own');
   const marks = new PoolMarks(own);
   const pool = { name: 'default', path: join(path, '.volumes') };
   await Promise.all([marks.checkStateDirectory(path), marks.check(pool), marks.checkStateDirectory(path)]);
@@ -46,7 +47,8 @@ t.test('no VM is made again where the disk with the directory of microVMs is not
 });
 
 t.test('a disk of another host or pool is not this one, until somebody says so', async (t) => {
-  const [one, other] = [new PoolMarks(join(directory, 'one')), new PoolMarks(join(directory, 'other'))];
+  const one = new PoolMarks(join(directory, 'one'));
+  const other = new PoolMarks(join(directory, 'other'));
   const pool = { name: 'slow', path: join(directory, 'slow') };
   await one.check(pool);
   await other.check(pool);

@@ -69,7 +69,8 @@ export class PoolMarks {
 
   async #check(pool: Pool, what: string): Promise<void> {
     if (await this.verify(pool, what)) return;
-    const [there, own] = [join(pool.path, MARK_FILE), join(this.#directory, `${pool.name}.json`)];
+    const there = join(pool.path, MARK_FILE);
+    const own = join(this.#directory, `${pool.name}.json`);
     const found = await read(there);
     const id = found ?? randomBytes(16).toString('hex');
     if (found === undefined) {

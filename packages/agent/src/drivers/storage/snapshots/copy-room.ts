@@ -14,7 +14,8 @@ export async function checkCopyRoom(store: VolumeStore, pool: string, bytes: num
   const promisedMib = Math.ceil(
     volumes.reduce((sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB), 0),
   );
-  const [freeMib, neededMib] = [Math.floor((await store.freeBytes({ pool })) / MIB), Math.ceil(bytes / MIB)];
+  const freeMib = Math.floor((await store.freeBytes({ pool })) / MIB);
+  const neededMib = Math.ceil(bytes / MIB);
   if (freeMib - neededMib >= reserveMib + promisedMib) return;
   const wayOut = freeMib - neededMib < reserveMib ? '' : ", or raise the pool's `overcommit`";
   const message = `the pool ${pool} has ${freeMib} MiB free, keeps ${reserveMib} MiB in reserve and ${promisedMib} MiB for its volumes, and the copy needs ${neededMib} MiB: delete snapshots or volumes${wayOut}`;

@@ -41,7 +41,8 @@ export class CopyTarget implements DiskMirror {
   readonly offer = async (bytes: number, use: (path: string) => Promise<unknown>): Promise<void> => {
     const { driver, directory } = this.#to;
     await driver.create(directory, bytes);
-    const [path, lent] = [await driver.open(directory), join(this.#from.directory, LENT_FILE)];
+    const path = await driver.open(directory);
+    const lent = join(this.#from.directory, LENT_FILE);
     const file = await open(path, 'r+');
     this.#file = file;
     const { uid, gid } = await file.stat();

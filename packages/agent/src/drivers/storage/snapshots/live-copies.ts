@@ -119,7 +119,7 @@ export class LiveCopies {
       await pause(Math.min(ms, LOOK_MS.longest), signal);
       await check();
     }
-    for (let [round, tookMs] = [0, SYNC.quickMs]; round < SYNC.rounds && tookMs >= SYNC.quickMs; round += 1) {
+    for (let round = 0, tookMs = SYNC.quickMs; round < SYNC.rounds && tookMs >= SYNC.quickMs; round += 1) {
       const began = performance.now();
       for (const target of targets) await target.sync();
       tookMs = performance.now() - began;

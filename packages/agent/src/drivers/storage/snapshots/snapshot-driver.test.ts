@@ -27,13 +27,21 @@ async function hostOf(t: Test, reserveMib = 0) {
   const journal = { log: () => undefined, fatal: () => undefined };
   const volumes = new VolumeDriver({
     pools: ['default', 'fast'].map((name) => ({ name, path: join(root, name), reserveMib })),
-    ...{ hostName: 'n1', journal, onDone, marks: new PoolMarks(join(root, 'marks')) },
-    ...{ own: async () => undefined, onObserved: () => undefined, member: () => ({ state, hostId: 1 }) },
+    hostName: 'n1',
+    journal,
+    onDone,
+    marks: new PoolMarks(join(root, 'marks')),
+    own: async () => undefined,
+    onObserved: () => undefined,
+    member: () => ({ state, hostId: 1 }),
     source: () => ({ name: 'n2', open: () => Promise.reject(new Error('nothing is copied')) }),
   });
   const seen: { snapshots: readonly ObservedSnapshot[]; guest?: RunningGuest } = { snapshots: [] };
   const driver = new SnapshotDriver({
-    ...{ volumes: volumes.store, snapshots: volumes.snapshots, journal, onDone },
+    volumes: volumes.store,
+    snapshots: volumes.snapshots,
+    journal,
+    onDone,
     guests: { isRunning: async () => seen.guest !== undefined, hold: (_, work) => work(seen.guest) },
     async fetch({ id, volumes: asked }, signal) {
       await volumes.snapshots.receive(id, asked);
@@ -65,10 +73,8 @@ t.test('a snapshot is taken once, outlives its volume, and is restored', async (
   await writeFile(path('fast/v5-1/volume.img'), 'later', { flag: 'r+' });
   await act(TAKE);
   await act({ type: 'remove', volume: TWO });
-  const [volume, from] = [
-    { ...TWO, uid: 'v20-0', sizeMib: 3 },
-    { snapshot: 's9', uid: TWO.uid },
-  ];
+  const volume = { ...TWO, uid: 'v20-0', sizeMib: 3 };
+  const from = { snapshot: 's9', uid: TWO.uid };
   t.match(await act({ type: 'restore', volume: { ...volume, pool: 'default' }, from }), { message: /only there/ });
   t.same(await act({ type: 'restore', volume, from }), { ok: true });
   await act({ type: 'drop', id: 's9' });

@@ -53,7 +53,12 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
     const received = await CopyLink.use(`volume ${uid} of snapshot ${id}`, options, async (link) => {
       if (!link.hasRanges) throw link.refused('its n3xd is too old for snapshots: upgrade it', true);
       return await receiveRanges({
-        ...{ link, image, pool, onDurable, wanted: { snapshot: id, uid }, base: await baseIn(images, base) },
+        link,
+        image,
+        pool,
+        onDurable,
+        wanted: { snapshot: id, uid },
+        base: await baseIn(images, base),
         reserveBytes: ((options.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0) + promisedMib) * 1_048_576,
         admissions: options.admissions,
         trustMs: options.isForMove ? TRUST_MS.beforeMove : TRUST_MS.replica,

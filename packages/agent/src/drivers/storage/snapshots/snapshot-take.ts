@@ -101,7 +101,9 @@ async function byLiveCopy(
     ({ from }) => !copyPools.has(from.pool) || isOfMachine(from) || unplugged.includes(from),
   );
   return await copies.make({
-    ...{ guest, signal, images: parts.filter((part) => !instant.includes(part)) },
+    guest,
+    signal,
+    images: parts.filter((part) => !instant.includes(part)),
     checkRoom: (pool, bytes) => checkCopyRoom(volumes, pool, bytes),
     async finish(detach) {
       const estimateMs = await prepare(instant.map(({ from }) => from));
@@ -196,7 +198,8 @@ async function ofRunning(
     const message = `${guest.name} would be paused for about ${Math.round(estimateMs / 1000)} s, because its images are fragmented: stop it first, or take snapshots of single volumes`;
     throw new DriverFailure('Unsupported', message, false);
   }
-  let [atMs, pausedMs] = [0, 0];
+  let atMs = 0;
+  let pausedMs = 0;
   const timed = async (): Promise<void> => {
     atMs = Date.now();
     if (!mustPause) return await clone();

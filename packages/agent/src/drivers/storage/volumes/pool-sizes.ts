@@ -32,7 +32,8 @@ export function measurePools(
     try {
       return { name, sizeMib, can: await reads.run(name, () => driver.abilities()) };
     } catch (error) {
-      const [backend, note] = [pool.keys?.type ?? 'directory', describeError(error).slice(0, 256)];
+      const backend = pool.keys?.type ?? 'directory';
+      const note = describeError(error).slice(0, 256);
       return { name, sizeMib, can: { backend, snapshots: 'none', changes: false, note } };
     }
   };

@@ -99,11 +99,15 @@ export class Copying {
     });
     const base = { protocol: VOLUME_PROTOCOL, maxStreams: 8, log };
     this.streams = new MemberStreams({
-      ...{ ...base, node: near.node, transport: near.transport },
+      ...base,
+      node: near.node,
+      transport: near.transport,
       onStream: (duplex) => duplex.destroy(),
     });
     this.#served = new MemberStreams({
-      ...{ ...base, node: far.node, transport: far.transport },
+      ...base,
+      node: far.node,
+      transport: far.transport,
       onStream: (duplex, from) => void this.server.serve(duplex, from),
     });
   }
@@ -146,7 +150,10 @@ export class Copying {
       return { duplex: watched(await this.streams.open(1), tamper, tally), hasRanges: false };
     };
     await copyVolume({
-      ...{ store: this.target, volume: VOLUME, move: MOVE, signal: new AbortController().signal },
+      store: this.target,
+      volume: VOLUME,
+      move: MOVE,
+      signal: new AbortController().signal,
       source: { name: 'n1', open: openStream },
       onDurable: () => undefined,
       ...options,

@@ -52,7 +52,11 @@ export async function copyVolume(options: CopyOptions): Promise<Received | undef
 
 function byRanges({ volume, move, base, onDurable }: CopyOptions, link: CopyLink, image: CopyImage): Promise<Received> {
   return receiveRanges({
-    ...{ link, image, base, pool: volume.pool, wanted: { uid: volume.uid, move } },
+    link,
+    image,
+    base,
+    pool: volume.pool,
+    wanted: { uid: volume.uid, move },
     trustMs: TRUST_MS.move,
     async begin({ stamp, imageBytes }) {
       if (stamp === undefined) throw link.broken('it has no stamp');

@@ -91,13 +91,21 @@ t.test('an image is linked, and a link of before replaced', async (t) => {
 t.test('a failed creation is reported and leaves nothing that looks like a volume', async (t) => {
   const directory = await scratch(t);
   const failing = storeIn(directory, async () => ({
-    ...{ code: 1, signal: null, stdout: '', timedOut: false },
+    code: 1,
+    signal: null,
+    stdout: '',
+    timedOut: false,
     stderr: 'mkfs.ext4: No space left on device',
   }));
   await t.rejects(failing.create(VOLUME), { reason: 'DiskFull', message: /No space left/ });
   t.equal(await failing.find(VOLUME), undefined);
   const missing = storeIn(directory, async () => ({
-    ...{ code: null, signal: null, stdout: '', stderr: '', timedOut: false, spawnError: 'ENOENT' },
+    code: null,
+    signal: null,
+    stdout: '',
+    stderr: '',
+    timedOut: false,
+    spawnError: 'ENOENT',
   }));
   await t.rejects(missing.create(VOLUME), {
     reason: 'FileSystemFailed',

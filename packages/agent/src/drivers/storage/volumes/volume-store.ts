@@ -187,12 +187,13 @@ export class VolumeStore {
         if (isOwn !== false && !isForgotten) continue;
         const volume = await tried(() => this.#read({ uid, pool }, path));
         found.push({
-          ...{ what: `${pool}/${basename(path)}`, pool, path, usedBytes: volume?.usedBytes ?? 0 },
-          ...{
-            mark: await tried(() => readMark(path)),
-            ...(volume && { name: volume.stamp.name }),
-            ...(isOwn && { isOwn }),
-          },
+          what: `${pool}/${basename(path)}`,
+          pool,
+          path,
+          usedBytes: volume?.usedBytes ?? 0,
+          mark: await tried(() => readMark(path)),
+          ...(volume && { name: volume.stamp.name }),
+          ...(isOwn && { isOwn }),
         });
       }
     }

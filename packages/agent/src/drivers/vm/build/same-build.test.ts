@@ -94,7 +94,8 @@ t.test('references of an inline guest stay the same until it is rebuilt', async 
 
   await publish(300);
   t.same(await host.act({ type: 'build', vm }), { ok: true });
-  const [first, text] = [builtOf(host, 'web'), await textOf()];
+  const first = builtOf(host, 'web');
+  const text = await textOf();
   t.match(first.pins, [{ ref, locked: /nixpkgs.tar.gz\?narHash=/ }]);
 
   await publish(301);

@@ -47,7 +47,8 @@ t.test('a slow binary cache does not hold up a runner that another host has', as
     await writeFile(join(runner, 'bin/microvm-run'), '');
     return true;
   };
-  const [asked, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const asked = Promise.withResolvers<void>();
+  const answer = Promise.withResolvers<void>();
   const nix = new Nix(NIX);
   nix.substitute = async (runner) => {
     asked.resolve();

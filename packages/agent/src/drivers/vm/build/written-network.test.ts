@@ -21,7 +21,9 @@ const allocation: Allocation = {
   interfaceNames: ['n3x9x0', 'n3x9x1', 'n3x9x2'],
   hostPorts: [],
   addresses: [1, 2].map((position) => ({
-    ...{ position, network: 'lan', dns: ['9.9.9.9', '2620:fe::fe'] },
+    position,
+    network: 'lan',
+    dns: ['9.9.9.9', '2620:fe::fe'],
     ipv4: { address: `10.0.0.${position}`, prefix: 24, gateway: '10.0.0.254' },
     ipv6: { address: `fd00::${position}`, prefix: 64 },
   })),
@@ -31,7 +33,13 @@ const allocation: Allocation = {
 async function evaluated(t: Test, ref: string, apply: string): Promise<unknown> {
   const directory = await scratch(t);
   const written = writeFlake({
-    ...{ name: 'vm', uid: 'u', spec, allocation, system: 'x86_64-linux', nixpkgs: ref, microvm: ref },
+    name: 'vm',
+    uid: 'u',
+    spec,
+    allocation,
+    system: 'x86_64-linux',
+    nixpkgs: ref,
+    microvm: ref,
   });
   const flake = join(directory, 'vm');
   for (const [file, text] of Object.entries(written.files)) {

@@ -25,7 +25,8 @@ t.test("n3xd connects only to a socket of the VM's user, in the VM's directory",
       await once(child, 'exit');
     }
   };
-  const [silent, refused] = [{ code: 'N3X_UNREACHABLE' }, { code: 'N3X_REFUSED' }];
+  const silent = { code: 'N3X_UNREACHABLE' };
+  const refused = { code: 'N3X_REFUSED' };
   t.equal(await screen('-vnc', 'unix:vnc.sock'), 'RFB');
   t.equal(await screen('-vnc', 'unix:vnc.sock,share=ignore'), 'RFB');
   await t.rejects(screen(), silent, 'the runner is still a script');

@@ -22,7 +22,8 @@ const LOOK_MS = 100;
 /** The disks count as in step with this many bytes left. The guest's pause includes them. */
 const BACKLOG_BYTES = 8 * MIB;
 /** Time in ms without a new low of the backlog: until the guest's writes must wait for the target, and until the move fails. */
-const [BRAKE_MS, STUCK_MS] = [5_000, 60_000];
+const BRAKE_MS = 5_000;
+const STUCK_MS = 60_000;
 
 type Disk = HostVolume & Drive & { readonly id: string };
 
@@ -53,7 +54,8 @@ export class DiskSender {
 
   /** Resolves when the target is in step. Its copies of the `based` volumes have most of the data already. */
   async copy(based: readonly string[]): Promise<void> {
-    const [qemu, peer] = [this.#qemu, this.#peer];
+    const qemu = this.#qemu;
+    const peer = this.#peer;
     // QEMU serves no device during the handshake.
     peer.patienceMs = PATIENCE_MS.short;
     for (const { id, uid } of this.#disks) {

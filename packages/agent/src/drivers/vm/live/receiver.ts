@@ -26,9 +26,11 @@ import { relay } from './relay.ts';
 import type { Guest, Session } from './session.ts';
 import { storeDiskHash } from './store-disk.ts';
 
-const [DISKS_SOCKET, MEMORY_SOCKET] = ['receive-disks.sock', 'receive-memory.sock'];
+const DISKS_SOCKET = 'receive-disks.sock';
+const MEMORY_SOCKET = 'receive-memory.sock';
 /** Time limits in ms: for the source to accept a link, and for the work after it has let go. */
-const [DIAL_MS, FINISH_MS] = [20_000, 20_000];
+const DIAL_MS = 20_000;
+const FINISH_MS = 20_000;
 /** Time in ms between two syncs of a copy. The last one is part of the guest's pause, and must find little to do. */
 const SYNC_MS = 500;
 
@@ -81,7 +83,8 @@ async function compare(
 ): Promise<void> {
   const duplex = await dial(order, session, `compare-${uid}`);
   const source = { name: order.source.name, open: () => Promise.resolve({ duplex, hasRanges: true }) };
-  const [wanted, beganMs] = [{ uid, move: session.transfer.move }, performance.now()];
+  const wanted = { uid, move: session.transfer.move };
+  const beganMs = performance.now();
   const received = await CopyLink.use(`volume ${uid}`, { source, signal: session.signal }, (link) =>
     receiveRanges({ link, image, pool, wanted, trustMs: 0, onDurable: () => Promise.resolve() }),
   );

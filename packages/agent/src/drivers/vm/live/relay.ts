@@ -21,7 +21,8 @@ function pump(from: Duplex, to: Duplex, end: () => void): void {
       if (to.writableLength < BATCH_BYTES) from.resume();
     });
     if (to.writableLength >= 4 * BATCH_BYTES) from.pause();
-    [batch, length] = [spare.pop() ?? Buffer.allocUnsafe(BATCH_BYTES), 0];
+    batch = spare.pop() ?? Buffer.allocUnsafe(BATCH_BYTES);
+    length = 0;
   };
   // The reader uses the bytes of a piece again.
   from.on('data', (piece: Uint8Array) => {
@@ -29,7 +30,8 @@ function pump(from: Duplex, to: Duplex, end: () => void): void {
       if (length === 0) setImmediate(flush);
       const part = piece.subarray(at, at + BATCH_BYTES - length);
       batch.set(part, length);
-      [at, length] = [at + part.length, length + part.length];
+      at = at + part.length;
+      length = length + part.length;
       if (length === BATCH_BYTES) flush();
     }
   });

@@ -21,7 +21,9 @@ import type { Guest } from './session.ts';
 import { storeDiskHash } from './store-disk.ts';
 
 /** Time limits in ms: for the target to clone its replicas and start, for memory that does not flow, and for the pause. */
-const [READY_MS, STUCK_MS, PAUSE_MS] = [600_000, 30_000, 10_000];
+const READY_MS = 600_000;
+const STUCK_MS = 30_000;
+const PAUSE_MS = 10_000;
 /** Time in ms that the last memory may take. It rises each time that the guest's size has been sent. Then the move fails. */
 const DOWNTIMES_MS = [50, 200, 500, 1_000, 1_000, 1_000] as const;
 /** QEMU's own limit is 128 MiB per second. */
@@ -58,7 +60,9 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
   // The target repeats a write for which this host has no room.
   await refuseStandstill(qemu, 'io-error');
   await qemu.execute('migrate', { uri });
-  let [sentBytes, sentAtMs, lookedAtMs] = [0, performance.now(), 0];
+  let sentBytes = 0;
+  let sentAtMs = performance.now();
+  let lookedAtMs = 0;
   await followMigration(qemu, async (migration) => {
     if (reaches('pre-switchover')(migration)) return true;
     await refuseStandstill(qemu, 'io-error', 'finish-migrate');
@@ -67,7 +71,10 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
     if (migration.ram === undefined || nowMs - lookedAtMs < 500) return false;
     lookedAtMs = nowMs;
     const { total, remaining, transferred } = migration.ram;
-    if (transferred > sentBytes) [sentBytes, sentAtMs] = [transferred, nowMs];
+    if (transferred > sentBytes) {
+      sentBytes = transferred;
+      sentAtMs = nowMs;
+    }
     sending.tell('memory', total - remaining, total);
     const downtimeMs = DOWNTIMES_MS[Math.floor(transferred / total)];
     if (downtimeMs === undefined) {

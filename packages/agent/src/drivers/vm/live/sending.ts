@@ -85,7 +85,8 @@ export class Sending {
   tell(part: LiveProgress['part'], doneBytes: number, totalBytes: number): void {
     if (part === this.session.transfer.progress?.part && performance.now() - this.#toldMs < TELL_MS) return;
     this.#toldMs = performance.now();
-    const [doneMib, totalMib] = [Math.max(0, Math.floor(doneBytes / MIB)), Math.floor(totalBytes / MIB)];
+    const doneMib = Math.max(0, Math.floor(doneBytes / MIB));
+    const totalMib = Math.floor(totalBytes / MIB);
     this.session.tell({ progress: { part, doneMib, totalMib } });
   }
 }

@@ -21,7 +21,8 @@ const EROFS = {
 export async function storeDiskHash(path: string | undefined, signal: AbortSignal): Promise<string> {
   if (path === undefined) return '';
   await using file = await open(path, 'r');
-  const [hash, buffer] = [createHash('sha256'), Buffer.alloc(CHUNK_BYTES)];
+  const hash = createHash('sha256');
+  const buffer = Buffer.alloc(CHUNK_BYTES);
   for (let isFirst = true; ; isFirst = false) {
     signal.throwIfAborted();
     const { bytesRead } = await file.read(buffer);

@@ -68,7 +68,8 @@ export async function startPair(t: Test, options: PairOptions = {}) {
       await exec(['sh', '-c', 'yes | head -c 8M | dd conv=notrunc of="$0"', found.image], { timeoutMs: 60_000 });
     return { path, store, found };
   };
-  const [one, two] = [await hostIn('one', true), await hostIn('two', options.isBased === true)];
+  const one = await hostIn('one', true);
+  const two = await hostIn('two', options.isBased === true);
   const base = two.found && { ...two.found, ref: { snapshot: 's1', uid: VOLUME.uid } };
   const copy = await createIncomingCopy(two.store, VOLUME, MOVE, { base, usedBytes: 0 });
   await one.store.link(join(one.path, 'data.img'), one.found?.image ?? '');
@@ -77,18 +78,18 @@ export async function startPair(t: Test, options: PairOptions = {}) {
   const target = await startQemu(t, two.path, [...startArguments({ processor: '' }, true), ...(options.target ?? [])]);
   await source.write(20_000, 64, 1);
 
-  const [sender, receiver] = [new Session(MOVE, 'sender', nothing), new Session(MOVE, 'receiver', nothing)];
+  const sender = new Session(MOVE, 'sender', nothing);
+  const receiver = new Session(MOVE, 'receiver', nothing);
   const { mibPerSecond = 0, hasQuorum = true } = options;
   const order = { guest: source, to: 'n2', volumes: [VOLUME], store: one.store, mibPerSecond, own };
   const sending = new Sending({ ...order, hasQuorum: () => hasQuorum }, sender);
   const volumes = new VolumeServer({
-    ...{
-      store: one.store,
-      snapshots: { part: async () => undefined },
-      pace: new Pace(0),
-      journal: { log: nothing, fatal: nothing },
-    },
-    ...{ mayServe: () => ({ ok: false, message: 'no' }) as const, maySendSnapshot: () => 'no' },
+    store: one.store,
+    snapshots: { part: async () => undefined },
+    pace: new Pace(0),
+    journal: { log: nothing, fatal: nothing },
+    mayServe: () => ({ ok: false, message: 'no' }) as const,
+    maySendSnapshot: () => 'no',
     liveLink: (_, { purpose }) => sending.linkTaker(purpose),
   });
   const links: Socket[] = [];
@@ -108,6 +109,7 @@ export async function startPair(t: Test, options: PairOptions = {}) {
       return session.problem;
     });
   const incoming = { guest: target, source: { name: 'n1', open }, copies: [copy], prepare: own, onCompared: nothing };
-  const [sent, received] = [outcome(send(sending), sender), outcome(receive(incoming, receiver), receiver)];
+  const sent = outcome(send(sending), sender);
+  const received = outcome(receive(incoming, receiver), receiver);
   return { source, target, sender, receiver, links, sent, received, sending };
 }

@@ -26,7 +26,8 @@ async function isAsBefore(t: Test, { source }: Pair): Promise<void> {
 }
 
 function gateBeforeMemory(sending: Pair['sending']) {
-  const [offer, { promise, resolve }] = [sending.offer.bind(sending), Promise.withResolvers<void>()];
+  const offer = sending.offer.bind(sending);
+  const { promise, resolve } = Promise.withResolvers<void>();
   const gate = { isReached: false, open: resolve };
   sending.offer = async (purpose) => {
     gate.isReached = purpose === 'memory';
@@ -134,7 +135,8 @@ t.test('links that break during the copy leave the guest as it was', async (t) =
 t.test('a guard kills its receiver after a silence, unless it has been ended', async (t) => {
   const session = new Session(7, 'receiver', () => undefined);
   t.teardown(() => session.end('the test is over'));
-  const [spared, killed] = [execPiped(['cat']), execPiped(['cat'])];
+  const spared = execPiped(['cat']);
+  const killed = execPiped(['cat']);
   guardReceiver({ name: 'a', pid: spared.pid ?? 0 }, session, 0.1)();
   guardReceiver({ name: 'b', pid: killed.pid ?? 0 }, session, 0.5);
   t.same(await once(killed, 'exit'), [null, 'SIGKILL']);

@@ -117,8 +117,10 @@ export class Transfers {
     };
     try {
       const { receive } = await import('./receiver.ts');
-      const [cluster, copies] = [this.#cluster(), await start()];
-      const [guest, source] = [await this.#running(vm), cluster.source(sourceId)];
+      const cluster = this.#cluster();
+      const copies = await start();
+      const guest = await this.#running(vm);
+      const source = cluster.source(sourceId);
       const prepare = () => Promise.all([cluster.connectTaps(), volumes.observe()]);
       session.done = receive(
         {
@@ -143,11 +145,14 @@ export class Transfers {
     } = this.#context;
     const { name, move, targetId, volumes } = action;
     if (isUnderWay((await readLive(layout, name)).transfer)) return;
-    const [{ send, takeBack }, { Sending }] = [await import('./sender.ts'), await import('./sending.ts')];
-    const [guest, { source, hasQuorum, pace }] = [await this.#running(action), this.#cluster()];
+    const { send, takeBack } = await import('./sender.ts');
+    const { Sending } = await import('./sending.ts');
+    const guest = await this.#running(action);
+    const { source, hasQuorum, pace } = this.#cluster();
     await noteLive(layout, name, { transfer: { move, side: 'sender', phase: 'broken' } });
     const session = this.#begin(name, move, 'sender');
-    const [to, mibPerSecond] = [source(targetId).name, action.mibPerSecond ?? pace.mibPerSecond];
+    const to = source(targetId).name;
+    const mibPerSecond = action.mibPerSecond ?? pace.mibPerSecond;
     const sending = new Sending(
       { guest, to, volumes, store, mibPerSecond, hasQuorum, own: (path) => layout.own(path) },
       session,

@@ -13,7 +13,9 @@ import { listensOn } from './host-sockets.ts';
 
 /** The VM `web` with one port that the cluster chose, and one for UDP that the user did. */
 async function forwarding(): Promise<{ vm: DriverVm; tcp: number; udp: number }> {
-  const [made, tcp, udp] = [await inlineVm('web'), await testPort(), await testPort()];
+  const made = await inlineVm('web');
+  const tcp = await testPort();
+  const udp = await testPort();
   const spec = vmSpecSchema.parse({
     source: {
       kind: 'inline',

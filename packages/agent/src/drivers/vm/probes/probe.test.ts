@@ -11,7 +11,8 @@ import { type Answer, ask, commandEnvironment, endpoint, matches, type ProbeCont
 import { ProbeLoop, UNASKED } from './probe-loop.ts';
 
 /** Long enough for what answers, on any machine; and short, for what does not. */
-const [PATIENT_MS, SHORT_MS] = [60_000, 1_000];
+const PATIENT_MS = 60_000;
+const SHORT_MS = 1_000;
 
 async function answer(
   readiness: VmSpecInput['readiness'],

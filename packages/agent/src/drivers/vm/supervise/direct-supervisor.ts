@@ -226,7 +226,11 @@ export class DirectSupervisor implements Supervisor {
     return {
       id: runId ?? randomUUID(),
       ...(runId === undefined ? { unmarked: true as const } : {}),
-      ...{ supervisor: 'direct', pid, startTicks, startedAtMs, runner },
+      supervisor: 'direct',
+      pid,
+      startTicks,
+      startedAtMs,
+      runner,
       bootId: await readBootId(),
       restarts: 0,
       consoleOffset: 0,
@@ -261,7 +265,8 @@ export class DirectSupervisor implements Supervisor {
   }
 
   async keepFenced(name: string, { run }: Marker, rules: UnitRules): Promise<void> {
-    const [{ fence }, { fenced }] = [this.#options, rules];
+    const { fence } = this.#options;
+    const { fenced } = rules;
     await fence.keepFreezing(name, freezable(run, rules));
     if (run?.pid == null || run.startTicks === null) return;
     const process = { pid: run.pid, startTicks: run.startTicks };

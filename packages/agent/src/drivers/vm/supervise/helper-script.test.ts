@@ -18,7 +18,8 @@ t.test('interfaces are given to the user of the VMs, also where there is no user
   await chmod(script, 0o755);
   const printed = async (owner: Parameters<typeof helperCommand>[1]) =>
     (await exec(await helperCommand(script, owner), { timeoutMs: 10_000 })).stdout.split('\n');
-  const [uid, gid] = [process.getuid?.(), process.getgid?.()];
+  const uid = process.getuid?.();
+  const gid = process.getgid?.();
   t.same(await printed(undefined), [
     `tuntap add name n3x1x0 mode tap user ${uid} vnet_hdr`,
     `${uid}:${gid} /dev/tap7`,

@@ -193,7 +193,8 @@ export class SystemdSupervisor implements Supervisor {
     const listed = (await this.#properties('*', 'Id,MainPID,InvocationID')).split('\n\n').map(parseUnit);
     const units = new Map(listed.filter(({ mainPid }) => mainPid > 0).map((unit) => [unit.id, unit]));
     return async (name, marker) => {
-      const [unit, { run }] = [units.get(unitOf(name)), marker];
+      const unit = units.get(unitOf(name));
+      const { run } = marker;
       if (this.#starting.has(name) || (unit === undefined && run === null)) return undefined;
       const isSame = unit !== undefined && run?.id === unit.invocation && run.pid === unit.mainPid;
       if (isSame && (await readProcess(unit.mainPid))?.startTicks === run.startTicks)

@@ -84,7 +84,8 @@ export function spaceVerdicts(
   path: string,
   disk: Pick<StatsFs, 'bavail' | 'blocks' | 'bsize' | 'files' | 'ffree'>,
 ): Verdict[] {
-  const [free, size] = [disk.bavail * disk.bsize, disk.blocks * disk.bsize];
+  const free = disk.bavail * disk.bsize;
+  const size = disk.blocks * disk.bsize;
   const remedy = (option: string) =>
     path.endsWith('/nix/store')
       ? 'nix-collect-garbage'
@@ -119,7 +120,8 @@ const diskSpace: Check = async (survey) => {
   for (const path of [config.dataDir, join(root, 'nix/store'), config.microvm.stateDir, ...pools]) {
     try {
       const place = await nearest(path);
-      const [{ dev }, disk] = [await stat(place), await statfs(place)];
+      const { dev } = await stat(place);
+      const disk = await statfs(place);
       if (!free.has(dev)) found.push(...spaceVerdicts(place, disk));
       free.set(dev, disk.bavail * disk.bsize);
     } catch (error) {

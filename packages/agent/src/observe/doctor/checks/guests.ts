@@ -107,7 +107,8 @@ const tapUnits: Check = async (survey) => {
   for (const unit of await survey.units(names, 'LoadState,ActiveState,User')) {
     const id = unit.get('Id')?.replace('@-.', '@.') ?? '';
     const vms = /@(.+)\.service$/.exec(id)?.slice(1) ?? [];
-    const [state, user = ''] = [unit.get('LoadState'), unit.get('User')];
+    const state = unit.get('LoadState');
+    const user = unit.get('User') ?? '';
     if (state !== 'loaded')
       found.push(problem(`${id} is ${state}`, state === 'masked' ? `systemctl unmask ${id}` : UPDATE_HOST, ...vms));
     else if (!['', 'root', '0'].includes(user))
@@ -126,8 +127,10 @@ const gcRoots: Check = async (survey) => {
     // The system of the host protects the VMs in its own configuration.
     if ((await layout.claim(name)).kind !== 'managed') continue;
     for (const link of ['current', 'booted'] as const) {
-      const [path, root] = [layout.path(name, link), layout.rootPath(name, link)];
-      const [runner, rooted] = [await real(path), await real(root)];
+      const path = layout.path(name, link);
+      const root = layout.rootPath(name, link);
+      const runner = await real(path);
+      const rooted = await real(root);
       if (!(await exists(path))) continue;
       if (runner === undefined)
         found.push(bad(`the runner of ${name} is no longer in the Nix store`, survey.rebuild(name), name));
@@ -154,7 +157,8 @@ const qemu: Check = ({ host, vms, edit }) => {
   for (const { name, spec, identity } of vms) {
     const boot = bootOf(spec.source);
     if (boot === undefined) continue;
-    const [problem, type] = [qemuProblem(has, boot, identity), pinnedMachine(boot, identity)];
+    const problem = qemuProblem(has, boot, identity);
+    const type = pinnedMachine(boot, identity);
     if (problem !== undefined) found.push(bad(`${name} needs ${problem.lacks}: ${problem.wayOut}`, edit, name));
     else if (type && has?.deprecated && versionRank(type) <= versionRank(has.deprecated)) {
       const remedy = `n3xctl vm update ${name} --machine pc-${chipsetOf(type)}-${has.newest}`;

@@ -71,7 +71,9 @@ const restartLoop: Check = async (survey) => {
   const properties = 'NRestarts,ActiveState,StateChangeTimestampMonotonic';
   const nowSeconds = Number(process.hrtime.bigint()) / 1e9;
   for (const unit of await survey.units(['n3x*.service', 'microvm*.service', 'nix-daemon.service'], properties)) {
-    const [id = '', restarts, state] = [unit.get('Id'), Number(unit.get('NRestarts') ?? 0), unit.get('ActiveState')];
+    const id = unit.get('Id') ?? '';
+    const restarts = Number(unit.get('NRestarts') ?? 0);
+    const state = unit.get('ActiveState');
     const seconds = nowSeconds - Number(unit.get('StateChangeTimestampMonotonic')) / 1e6;
     if (restarts < RESTARTS || state === 'inactive' || (state === 'active' && seconds > SETTLED_SECONDS)) continue;
     const vms = /^microvm.*@(.+)\.service$/.exec(id)?.slice(1) ?? [];
@@ -99,8 +101,10 @@ const certificate: Check = async ({ subject }) => {
   const reload = 'systemctl reload n3xd';
   try {
     const { issued } = await issuedCredentials(files);
-    const [fromMs, toMs] = [Date.parse(issued?.validFrom ?? ''), Date.parse(issued?.validTo ?? '')];
-    const [leftMs, day] = [toMs - Date.now(), new Date(toMs).toISOString().slice(0, 10)];
+    const fromMs = Date.parse(issued?.validFrom ?? '');
+    const toMs = Date.parse(issued?.validTo ?? '');
+    const leftMs = toMs - Date.now();
+    const day = new Date(toMs).toISOString().slice(0, 10);
     if (leftMs <= 0) return [bad(`${files.certificate} expired on ${day}: renew it`, reload)];
     // Clients of a CA renew short-lived certificates when a third of their time is left.
     const isLate = leftMs < Math.min(14 * DAY_MS, (toMs - fromMs) / 4);

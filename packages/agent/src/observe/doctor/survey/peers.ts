@@ -100,7 +100,8 @@ export async function probePeers(subject: Subject): Promise<Peers> {
     },
   );
   const searches = new Map<string, Promise<void>>();
-  const [twins, suspects]: [string[], string[]] = [[], []];
+  const twins: string[] = [];
+  const suspects: string[] = [];
   const search = async (address: string) => {
     const { hello, port, isCutShort } = await prober.probe(self.peerId, [address]);
     const marks = hello?.marks;

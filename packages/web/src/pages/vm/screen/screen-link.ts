@@ -26,7 +26,8 @@ export interface ScreenLink {
 export function linkScreen(target: HTMLElement, name: string, show: (state: LinkState) => void): ScreenLink {
   let socket: WebSocket | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let [expected, failures] = [false, 0];
+  let expected = false;
+  let failures = 0;
   const ended = ({ error }: Remark) => {
     socket = undefined;
     if (!expected) return show({ phase: 'waiting' });
@@ -58,7 +59,8 @@ export function linkScreen(target: HTMLElement, name: string, show: (state: Link
   };
   return {
     expect: (runs) => {
-      [expected, failures] = [runs, 0];
+      expected = runs;
+      failures = 0;
       clearTimeout(timer);
       if (socket !== undefined) return;
       show({ phase: runs ? 'connecting' : 'waiting' });

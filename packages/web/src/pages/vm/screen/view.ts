@@ -31,7 +31,8 @@ async function toggleFullScreen(element: HTMLElement | null): Promise<void> {
 
 /** The screen with its controls. `runs` tells whether the VM has a process. */
 export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
-  const [whole, picture] = [useRef<HTMLDivElement>(null), useRef<HTMLDivElement>(null)];
+  const whole = useRef<HTMLDivElement>(null);
+  const picture = useRef<HTMLDivElement>(null);
   const link = useRef<ScreenLink>(null);
   const [state, setState] = useState<LinkState>({ phase: 'connecting' });
   const { screen } = state;

@@ -14,7 +14,8 @@ import { exists, unlessMissing } from '../../../../base/files.ts';
 import { printable } from './refusals.ts';
 
 /** Where the program finds its files. */
-export const [INPUT, OUTPUT] = ['/input', '/output'];
+export const INPUT = '/input';
+export const OUTPUT = '/output';
 
 const MEMORY_BYTES = 2 ** 30;
 const TASKS_MAX = 256;
@@ -60,7 +61,8 @@ async function filesOf(program: string): Promise<string[]> {
 
 /** The command that starts a program in the sandbox, without the program's arguments. */
 async function sandbox(name: string, { reads, writes }: Confinement, isRoot: boolean): Promise<Command> {
-  const [program, setpriv] = [await locate(name), await locate('setpriv')];
+  const program = await locate(name);
+  const setpriv = await locate('setpriv');
   const files = new Set([...(await filesOf(program)), ...(isRoot ? await filesOf(setpriv) : [])]);
   // The folders that bubblewrap makes by itself may be closed to other users.
   const folders = new Set([...files].map((file) => resolve(file, '..')));

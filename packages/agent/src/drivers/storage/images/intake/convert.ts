@@ -37,7 +37,8 @@ export interface Converted {
 
 /** Leaves one file in the directory. Rejects with a `DriverFailure`, and then leaves none. */
 export async function convertImage(job: Conversion): Promise<Converted> {
-  const [work, path] = [join(job.directory, 'converting'), join(job.directory, 'image.raw')];
+  const work = join(job.directory, 'converting');
+  const path = join(job.directory, 'image.raw');
   const remove = (one: string) => rm(one, { recursive: true, force: true });
   try {
     await remove(work);

@@ -11,7 +11,8 @@ import { webUrl } from './http-get.ts';
 import { Reach } from './reach.ts';
 import { findSum } from './sums.ts';
 
-const [OLD, NEW] = [Buffer.alloc(300_000, 'the old'), Buffer.alloc(300_000, 'a newer one')];
+const OLD = Buffer.alloc(300_000, 'the old');
+const NEW = Buffer.alloc(300_000, 'a newer one');
 const PART = 100_000;
 const hex = (bytes: Buffer, algorithm = 'sha256') => createHash(algorithm).update(bytes).digest('hex');
 const whole = (bytes: Buffer) => ({ sha256: hex(bytes), bytes: bytes.length });
@@ -50,7 +51,8 @@ async function site(t: Test, answer: RequestListener) {
 }
 
 t.test('a download that broke off continues, but only with the same file', async (t) => {
-  const [rest, short] = [`bytes=${PART}-`, NEW.subarray(0, 10)];
+  const rest = `bytes=${PART}-`;
+  const short = NEW.subarray(0, 10);
   for (const [name, etag, next, bytes, hasSum, ranges] of [
     ['the same file', '"1"', serving(OLD, '"1"'), OLD, false, [rest]],
     ['no ranges', '"1"', serving(OLD, '"1"', 'range'), OLD, false, [rest]],
@@ -92,14 +94,13 @@ t.test('zeros take no room', async (t) => {
 });
 
 t.test('a redirect leads only to public addresses, and to those like the first', async (t) => {
-  const [open, lan, link] = [
-    ['192.0.2.1', '2001:db8::1'],
-    ['10.1.1.1', 'fd00::1'],
-    ['169.254.0.1', 'fe80::1'],
-  ];
+  const open = ['192.0.2.1', '2001:db8::1'];
+  const lan = ['10.1.1.1', 'fd00::1'];
+  const link = ['169.254.0.1', 'fe80::1'];
   const own = ['127.0.0.2', '0.0.0.0', '::', '::1', '::ffff:7f00:1'];
   const found = (addresses: string[]) => addresses.map((address) => ({ address }));
-  const [first, next] = [new URL('http://first.invalid'), new URL('http://next.invalid')];
+  const first = new URL('http://first.invalid');
+  const next = new URL('http://next.invalid');
   const after = (addresses: string[]) => {
     const reach = new Reach(first);
     reach.admit(first, found(addresses));

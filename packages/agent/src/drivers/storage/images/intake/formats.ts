@@ -15,7 +15,8 @@ export type FileFormat = Packing | DiskFormat | 'ova' | 'fixed-vhd' | 'iso' | 'r
 export const ISO_START = 32_768;
 const HEAD_BYTES = 4096;
 const VHD = 'conectix';
-const [VHD_FIXED, VHD_DIFFERENCING] = [2, 4];
+const VHD_FIXED = 2;
+const VHD_DIFFERENCING = 4;
 const MAGICS: readonly (readonly [FileFormat, string, number?])[] = [
   ['xz', '\xfd7zXZ\0'],
   ['gz', '\x1f\x8b\x08'],

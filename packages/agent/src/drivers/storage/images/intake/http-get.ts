@@ -79,7 +79,10 @@ export async function get(first: URL, headers: Record<string, string>, patience:
     if (location === undefined || !REDIRECTS.includes(response.statusCode ?? 0)) return { server: url.host, response };
     response.destroy();
     url = webUrl(location, url);
-    if (url.origin === first.origin) [url.username, url.password] = [first.username, first.password];
+    if (url.origin === first.origin) {
+      url.username = first.username;
+      url.password = first.password;
+    }
   }
   throw downloadFailed(`${first.host} redirects more than ${REDIRECTS_MAX} times: check the URL`, false);
 }

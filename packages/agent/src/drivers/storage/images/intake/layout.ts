@@ -36,7 +36,8 @@ function guidOf(entry: Buffer): string {
 
 /** UEFI specification, chapter 5. */
 async function partitionsOf({ read }: Content): Promise<Partition[]> {
-  const [mbr, gpt] = [await read(0, SECTOR), await read(SECTOR, SECTOR)];
+  const mbr = await read(0, SECTOR);
+  const gpt = await read(SECTOR, SECTOR);
   const slots = recordsOf(mbr.subarray(446, 510), 16);
   // The boot sector of a file system has the same signature, and code in place of the table.
   if (!hasMagic(mbr, '\x55\xaa', 510) || slots.some((slot) => slot[0] !== 0 && slot[0] !== 0x80)) return [];

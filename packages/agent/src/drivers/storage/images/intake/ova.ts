@@ -33,7 +33,8 @@ export async function diskOfOva({ read, size }: Content): Promise<ByteRange> {
     if (header.every((byte) => byte === 0)) break;
     if (entries === ENTRIES_MAX) throw unusable(`more than ${ENTRIES_MAX} entries`);
     const name = next.name ?? textOf(header.subarray(0, 100));
-    const [offset, length] = [at + SECTOR, Number(next.length ?? lengthOf(header))];
+    const offset = at + SECTOR;
+    const length = Number(next.length ?? lengthOf(header));
     if (!hasMagic(header, 'ustar', 257) || !(length >= 0)) throw damaged('the archive has an invalid entry');
     if (offset + length > size) throw damaged(`the archive ends in ${printable(name)}`);
     const type = textOf(header.subarray(156, 157)) || '0';

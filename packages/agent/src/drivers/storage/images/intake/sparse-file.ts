@@ -74,7 +74,8 @@ export class SparseFile {
       }
       this.#unsynced += run.length;
     }
-    [this.#offset, this.#filled] = [this.bytes, 0];
+    this.#offset = this.bytes;
+    this.#filled = 0;
     if (this.#unsynced < syncBytes) return;
     this.#unsynced = 0;
     await this.#file.truncate(this.bytes);

@@ -43,7 +43,8 @@ export const SEALED = {
 
 /** Gives qemu-img the images of {@link NAMING} unchecked, with and without the sandbox. Then looks around in there. */
 export async function trySandbox(directory: string) {
-  const [reads, path] = [join(directory, 'in'), join(directory, 'out')];
+  const reads = join(directory, 'in');
+  const path = join(directory, 'out');
   const confinement = { reads, writes: { path, bytes: MIB }, signal: new AbortController().signal, timeoutMs: 120_000 };
   const found: Record<'leaksWithout' | 'leaks' | 'notFound', string[]> = { leaksWithout: [], leaks: [], notFound: [] };
   const mark = `echo ${MARKER} >marker; truncate -s 1M marker; chmod a+rX . marker`;

@@ -18,7 +18,8 @@ const KEPT_FREE = 0.05;
 /** How long, in ms, one list of all devices answers questions about sizes. The host asks for each volume in turn. */
 const SIZES_MS = 5_000;
 /** How long udev may take to make the link of a device, and how often n3xd looks, in ms. */
-const [APPEAR_MS, LOOK_MS] = [120_000, 20];
+const APPEAR_MS = 120_000;
+const LOOK_MS = 20;
 
 /** A pool whose images are block devices. */
 export class DevicePool implements PoolDriver {
@@ -231,7 +232,8 @@ export class DevicePool implements PoolDriver {
   }
 
   async #link(directory: string, name: string): Promise<void> {
-    const [link, path] = [join(directory, IMAGE_FILE), this.#store.path(name)];
+    const link = join(directory, IMAGE_FILE);
+    const path = this.#store.path(name);
     if ((await unlessMissing(lstat(link)))?.isSymbolicLink() === true && (await readlink(link)) === path) return;
     const temporary = join(directory, `.${newDeviceName()}`);
     await symlink(path, temporary);

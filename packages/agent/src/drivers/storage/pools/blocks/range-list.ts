@@ -36,9 +36,11 @@ export function unite(...lists: (readonly ByteRange[])[]): ByteRange[] {
 /** The bytes that are in both lists. */
 export function intersect(one: readonly ByteRange[], other: readonly ByteRange[]): ByteRange[] {
   const common: ByteRange[] = [];
-  let [i, j] = [0, 0];
-  for (let [a, b] = [one[0], other[0]]; a !== undefined && b !== undefined; [a, b] = [one[i], other[j]]) {
-    const [offset, end] = [Math.max(a.offset, b.offset), Math.min(endOf(a), endOf(b))];
+  let i = 0;
+  let j = 0;
+  for (let a = one[0], b = other[0]; a !== undefined && b !== undefined; [a, b] = [one[i], other[j]]) {
+    const offset = Math.max(a.offset, b.offset);
+    const end = Math.min(endOf(a), endOf(b));
     if (offset < end) common.push({ offset, length: end - offset });
     if (endOf(a) === end) i += 1;
     else j += 1;

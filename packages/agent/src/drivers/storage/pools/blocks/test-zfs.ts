@@ -2,7 +2,8 @@
 import type { Exec } from '../../../../base/exec.ts';
 
 /** Bytes in a block, and blocks in a volume. */
-export const [BLOCK, BLOCKS] = [16_384, 8];
+export const BLOCK = 16_384;
+export const BLOCKS = 8;
 
 interface Entry {
   path: string;
@@ -124,7 +125,8 @@ export class TestZfs {
     for (const snapshot of this.#snapshots(parent.path)) {
       if (snapshot.created <= origin.created) snapshot.path = snapshot.path.replace(parent.path, clone.path);
     }
-    [clone.origin, parent.origin] = [parent.origin, origin];
+    clone.origin = parent.origin;
+    parent.origin = origin;
   }
 
   #destroy(entry: Entry, isDeferred: boolean): void {

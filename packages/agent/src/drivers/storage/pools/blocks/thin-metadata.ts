@@ -51,7 +51,8 @@ export class BlockList extends Writable {
   }
 
   #add(block: number, blocks: number): void {
-    const [offset, length] = [block * this.#blockBytes, blocks * this.#blockBytes];
+    const offset = block * this.#blockBytes;
+    const length = blocks * this.#blockBytes;
     if (Number.isSafeInteger(offset) && length > 0) this.#list.add(offset, length);
     else this.#isUnderstood = false;
   }

@@ -50,7 +50,8 @@ async function setUp(report: string, answer: (call: string) => Partial<RunResult
     output?.write(DUMP);
     return { code: 0, signal: null, stdout: report, stderr: '', timedOut: false, ...answer(argv.join(' ')) };
   };
-  const [image, empty] = [await mkdtemp(join(root, 'a')), await mkdtemp(join(root, 'b'))];
+  const image = await mkdtemp(join(root, 'a'));
+  const empty = await mkdtemp(join(root, 'b'));
   await writeRecord(image, { backend: 'lvm-thin', place: 'lab-vg/vms', name: NAME });
   return { pool: new DevicePool(new ThinStore('lab-vg/vms', exec)), calls, image, empty };
 }

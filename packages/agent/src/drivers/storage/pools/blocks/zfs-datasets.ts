@@ -40,8 +40,13 @@ export function parseDatasets(text: string, root: string): Dataset[] {
       const name = volume.slice(root.length + 1);
       if (!volume.startsWith(`${root}/`) || !DEVICE_NAME.test(name)) return [];
       return {
-        ...{ path, volume, name: snapshot ?? name, isSnapshot: snapshot !== undefined },
-        ...{ origin: origin === '-' ? undefined : origin, bytes: Number(bytes), usedBytes: Number(usedBytes) },
+        path,
+        volume,
+        name: snapshot ?? name,
+        isSnapshot: snapshot !== undefined,
+        origin: origin === '-' ? undefined : origin,
+        bytes: Number(bytes),
+        usedBytes: Number(usedBytes),
         // Snapshots inherit the property from their volume, so it says nothing about them.
         isRemoved: snapshot === undefined ? isMarked === 'yes' : isDeferred === 'on',
         isWritable: snapshot === undefined && isReadOnly === 'off',

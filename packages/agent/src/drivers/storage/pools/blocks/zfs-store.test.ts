@@ -33,7 +33,8 @@ class World {
 
   async step(verb: (typeof VERBS)[number], pick: number, number: number): Promise<void> {
     const { store, zfs, devices } = this;
-    const [device, to] = [devices[pick % devices.length], newDeviceName()];
+    const device = devices[pick % devices.length];
+    const to = newDeviceName();
     if (device === undefined || verb === 'create') {
       await store.create(to, BLOCK * BLOCKS);
       devices.push({ name: to, blocks: Array<number>(BLOCKS).fill(0), isSealed: false });
@@ -125,7 +126,8 @@ t.test('replicas follow each other in two datasets, and only the first is read w
 
 t.test('a volume that is removed during a read of its snapshot goes after the read', async (t) => {
   const zfs = new TestZfs();
-  const [from, to] = [newDeviceName(), newDeviceName()];
+  const from = newDeviceName();
+  const to = newDeviceName();
   const exec: Exec = async (call, options) => {
     if (call[1] === 'send') await store.remove(from);
     return await zfs.exec(call, options);

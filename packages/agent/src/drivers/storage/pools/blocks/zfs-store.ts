@@ -26,7 +26,8 @@ const RELINK = ['udevadm', 'trigger', '--action=change', '--subsystem-match=bloc
 /** Ends the name of a snapshot that exists only while n3x reads it. */
 const PASSING = '_now';
 /** udev opens a device for a moment after each change. So n3x tries this often to destroy it, and waits this many ms. */
-const [DESTROY_TRIES, DESTROY_WAIT_MS] = [10, 500];
+const DESTROY_TRIES = 10;
+const DESTROY_WAIT_MS = 500;
 
 /** Promotion renames snapshots. So the changes below one dataset happen one at a time. */
 const changers = new KeyedQueue();
@@ -154,7 +155,8 @@ export class ZfsStore implements DeviceStore {
       const path = device.isSnapshot ? device.path : await this.#passing(device);
       const all = device.isSnapshot ? before : await this.#datasets();
       const since = base === undefined ? undefined : findDevice(all, base);
-      const [line, old] = [lineage(all, path), since === undefined ? [] : lineage(all, since.path)];
+      const line = lineage(all, path);
+      const old = since === undefined ? [] : lineage(all, since.path);
       const needed = [...line, ...old];
       this.#reads.add(needed);
       return { line, old, needed };
@@ -217,7 +219,8 @@ export class ZfsStore implements DeviceStore {
 
   /** The path of a device's volume. A snapshot gets one if it has none. */
   async #volume(all: readonly Dataset[], name: string): Promise<string> {
-    const [device, path] = [this.#device(all, name), `${this.place}/${name}`];
+    const device = this.#device(all, name);
+    const path = `${this.place}/${name}`;
     if (!all.some((one) => one.path === path)) await this.#view(device);
     return path;
   }

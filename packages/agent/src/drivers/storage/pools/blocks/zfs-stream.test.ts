@@ -2,10 +2,12 @@ import t from 'tap';
 import { streamRecord } from './test-zfs.ts';
 import { SendStream } from './zfs-stream.ts';
 
-const [BEGIN, END] = [streamRecord(0, { 8: 0x2f5bacbacn }), streamRecord(5, {})];
+const BEGIN = streamRecord(0, { 8: 0x2f5bacbacn });
+const END = streamRecord(5, {});
 
 function effectOf(...records: Buffer[]) {
-  const [stream, bytes] = [new SendStream(), Buffer.concat(records)];
+  const stream = new SendStream();
+  const bytes = Buffer.concat(records);
   for (let at = 0; at < bytes.length; at += 101) stream.write(bytes.subarray(at, at + 101));
   return stream.effect();
 }

@@ -8,7 +8,12 @@ import { RangeList } from './range-list.ts';
 
 const RECORD_BYTES = 312;
 const MAGIC = 0x2f5bacbacn;
-const [BEGIN, OBJECT, FREE_OBJECTS, WRITE, FREE, END] = [0, 1, 2, 3, 4, 5];
+const BEGIN = 0;
+const OBJECT = 1;
+const FREE_OBJECTS = 2;
+const WRITE = 3;
+const FREE = 4;
+const END = 5;
 /** The object that holds the data of a volume. */
 const DATA_OBJECT = 1;
 
@@ -42,7 +47,8 @@ export class SendStream extends Writable {
 
   /** Undefined unless the whole stream was understood. */
   effect(): StreamEffect | undefined {
-    const [written, freed] = [this.#written.ranges(), this.#freed.ranges()];
+    const written = this.#written.ranges();
+    const freed = this.#freed.ranges();
     return this.#state === 'ended' && written !== undefined && freed !== undefined ? { written, freed } : undefined;
   }
 
