@@ -1,9 +1,9 @@
 /**
- * Writes `packages/cli/src/client/operation-paths.ts` from the routes of the API, so that n3xctl finds a path without loading
+ * Writes `packages/cli/src/sdk/operations/operation-paths.ts` from the routes of the API, so that n3xctl finds a path without loading
  * their schemas. To be run after a route was added, moved or removed.
  */
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { operationPaths } from '@n3x/core/api/operation-paths';
 
-writeFileSync(resolve(import.meta.dirname, '../packages/cli/src/client/operation-paths.ts'), operationPaths());
+writeFileSync(resolve(import.meta.dirname, '../packages/cli/src/sdk/operations/operation-paths.ts'), operationPaths());

@@ -1,7 +1,7 @@
 /** Turns one Markdown page into HTML, and into sections of plain text for the search and for terminals. */
 import { posix } from 'node:path';
 import { Marked, type MarkedToken, type Token } from 'marked';
-import { type Section, withAnchor } from '../../packages/cli/src/commands/manual/search.ts';
+import { type Section, withAnchor } from '../../packages/cli/src/sdk/manual/search.ts';
 
 /** Columns of plain text. */
 const WIDTH = 80;

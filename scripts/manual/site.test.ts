@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import t from 'tap';
-import { PAGES_FILE, type Page, searchOf } from '../../packages/cli/src/commands/manual/search.ts';
+import { PAGES_FILE, type Page, searchOf } from '../../packages/cli/src/sdk/manual/search.ts';
 import { allFiles, read, withoutComments } from '../../tests/architecture/sources.ts';
 import { render } from './markdown.ts';
 import { siteOf } from './site.ts';

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
-import { PAGES_FILE, type Page } from '../../packages/cli/src/commands/manual/search.ts';
+import { PAGES_FILE, type Page } from '../../packages/cli/src/sdk/manual/search.ts';
 import { CONTENTS, type Entry, entriesOf } from './contents.ts';
 import { documentOf } from './layout.ts';
 import { fileOf, render } from './markdown.ts';
@@ -16,7 +16,7 @@ const INPUTS = [
   'package.json',
   'scripts/manual',
   'packages/web/src',
-  'packages/cli/src/commands/manual',
+  'packages/cli/src/sdk/manual',
 ];
 const HOME: Entry = { path: CONTENTS, title: 'Contents', topics: '', part: '', group: '', parent: '' };
 

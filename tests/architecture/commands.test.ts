@@ -1,8 +1,8 @@
 /** Every command of n3xctl that a message, an alert, the web page or a document names is in the tree. */
 import t from 'tap';
-import { commandNamed } from '../../packages/cli/src/commands/spellings.ts';
-import { declarationOf } from '../../packages/cli/src/commands/verb.ts';
 import { commandTree } from '../../packages/cli/src/testing/tree.ts';
+import { commandNamed } from '../../packages/cli/src/verbs/spellings.ts';
+import { declarationOf } from '../../packages/cli/src/verbs/verb.ts';
 import { allFiles, read } from './sources.ts';
 
 const PROGRAM = commandTree();

@@ -56,7 +56,7 @@ const LINES = [
     add: "  colour: { ...BUILT, clone: leftOutAs('the colour') },\n",
   },
   {
-    file: 'packages/cli/src/arguments/vm-flags.ts',
+    file: 'packages/cli/src/sdk/requests/vm-flags.ts',
     to: "    flag('--hypervisor",
     add: "    flag('--colour <name>', 'its colour').sets('spec', 'colour', one(plain)),\n",
   },

@@ -37,7 +37,7 @@ function chain(from: ReadonlyMap<string, string>, input: string): string {
 
 const SHORT = [
   'main',
-  ...['version', 'vm/list', 'vm/show', 'vm/power', 'vm/create', 'host/list'].map((verb) => `commands/${verb}`),
+  ...['general/version', 'vm/list', 'vm/show', 'vm/power', 'vm/create', 'host/list'].map((verb) => `commands/${verb}`),
 ];
 
 for (const name of SHORT) {

@@ -1,15 +1,15 @@
 /** n3xctl as a function: arguments in, exit code out. */
 import { nearest } from '@n3x/core/base/near-miss';
 import { Command, CommanderError, Help, Option } from 'commander';
-import { UsageError } from './arguments/usage-error.ts';
-import { commandNamed } from './commands/spellings.ts';
+import { ownVersion } from './commands/general/version.ts';
 import { addCommands } from './commands/tree.ts';
-import { flagMeant, NEEDLESS_FLAGS, unknownCommand } from './commands/unknown-command.ts';
-import { ownVersion } from './commands/version.ts';
-import { OUTPUT_FORMATS } from './context.ts';
+import { OUTPUT_FORMATS } from './invocation/context.ts';
 import { Interrupted, reportJson, reportOf, reportText } from './output/error-report.ts';
 import { EXIT_CODE_MEANINGS, EXIT_CODES, ExitWith } from './output/exit-codes.ts';
-import type { Terminal } from './output/terminal.ts';
+import { UsageError } from './sdk/errors/usage-error.ts';
+import type { Terminal } from './terminal/terminal.ts';
+import { commandNamed } from './verbs/spellings.ts';
+import { flagMeant, NEEDLESS_FLAGS, unknownCommand } from './verbs/unknown-command.ts';
 
 const EXIT_CODE_HELP = EXIT_CODE_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n');
 

@@ -1,5 +1,5 @@
 /** The script of the manual's site: the search and the choice of the theme. Its pages can be read without it. */
-import { type Hit, PAGES_FILE, type Page, searchOf, titleOf, withAnchor } from '@n3x/cli/commands/manual/search';
+import { type Hit, PAGES_FILE, type Page, searchOf, titleOf, withAnchor } from '@n3x/cli/sdk/manual/search';
 
 declare const n3xManual: readonly Page[];
 

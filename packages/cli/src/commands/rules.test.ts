@@ -3,7 +3,7 @@ import t from 'tap';
 import { scratchDirectory } from '../testing/api-double.ts';
 import { runCli } from '../testing/run-cli.ts';
 import { allVerbs, type FoundVerb, runExample, writeExampleFiles } from '../testing/tree.ts';
-import { type Action, commandNamed, WORDS } from './spellings.ts';
+import { type Action, commandNamed, WORDS } from '../verbs/spellings.ts';
 
 const VERBS = allVerbs();
 

@@ -1,7 +1,7 @@
-/** The commands of n3xctl. Each noun is a folder with its verbs; what belongs to no noun is in `general.ts`. */
+/** The commands of n3xctl. Each noun is a folder with its verbs; what belongs to no noun is in `general`. */
 
 import type { Command } from 'commander';
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import { addApi } from './api/tree.ts';
 import { addAudit } from './audit/tree.ts';
 import { addBackups } from './backup/tree.ts';
@@ -10,7 +10,7 @@ import { addCollections } from './collection/tree.ts';
 import { addContexts, addLogin } from './context/tree.ts';
 import { addDevice } from './device/tree.ts';
 import { addDiagnosis } from './diagnosis/tree.ts';
-import { addGeneral } from './general.ts';
+import { addGeneral } from './general/tree.ts';
 import { addHosts } from './host/tree.ts';
 import { addImages } from './image/tree.ts';
 import { addK3s } from './k3s/tree.ts';
@@ -34,40 +34,38 @@ import { addVolumes } from './volume/tree.ts';
 import { addWhatif } from './whatif/tree.ts';
 
 const NOUNS = [
-  ...[
-    addVms,
-    addVolumes,
-    addImages,
-    addDevice,
-    addBackups,
-    addNetworks,
-    addSecrets,
-    addProjects,
-    addCollections,
-    addK3s,
-    addTofu,
-    addHosts,
-    addCluster,
-    addRollouts,
-    addWork,
-    addWhatif,
-    addTokens,
-    addLocks,
-    addAudit,
-    addDiagnosis,
-    addNotify,
-    addUsers,
-    addKeys,
-    addPolicies,
-    addRoles,
-    addContexts,
-    addLogin,
-    addUi,
-    addApi,
-    addTop,
-    addManual,
-    addGeneral,
-  ],
+  addVms,
+  addVolumes,
+  addImages,
+  addDevice,
+  addBackups,
+  addNetworks,
+  addSecrets,
+  addProjects,
+  addCollections,
+  addK3s,
+  addTofu,
+  addHosts,
+  addCluster,
+  addRollouts,
+  addWork,
+  addWhatif,
+  addTokens,
+  addLocks,
+  addAudit,
+  addDiagnosis,
+  addNotify,
+  addUsers,
+  addKeys,
+  addPolicies,
+  addRoles,
+  addContexts,
+  addLogin,
+  addUi,
+  addApi,
+  addTop,
+  addManual,
+  addGeneral,
 ];
 
 /** The nouns that scripts use most. A line that begins with one needs no other, and so starts sooner. */

@@ -2,12 +2,12 @@
 
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from 'commander';
-import { DEFAULT_PROJECT, nameInProject } from '../arguments/project-name.ts';
-import { UsageError } from '../arguments/usage-error.ts';
-import { ConnectionError } from '../client/connection-error.ts';
-import { Context } from '../context.ts';
 import { readContexts } from '../contexts/file.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { Context } from '../invocation/context.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { DEFAULT_PROJECT, nameInProject } from '../sdk/requests/project-name.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import { type Expected, expectedAt, type Named } from './expected.ts';
 
 /** How long the names of objects may take, once a key was pressed. */

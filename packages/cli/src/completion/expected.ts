@@ -1,11 +1,11 @@
 /** Finds out what may stand at the cursor of a command line: pure, from the command tree. */
 
 import type { Argument, Command, Option } from 'commander';
-import { KEYS as CLUSTER_KEYS } from '../arguments/cluster-settings.ts';
-import { KEYS as PROJECT_KEYS } from '../arguments/project-settings.ts';
-import { SETTINGS } from '../arguments/protection.ts';
-import { commandNamed } from '../commands/spellings.ts';
-import { PAGES } from '../commands/ui/pages.ts';
+import { KEYS as CLUSTER_KEYS } from '../sdk/requests/cluster-settings.ts';
+import { KEYS as PROJECT_KEYS } from '../sdk/requests/project-settings.ts';
+import { SETTINGS } from '../sdk/requests/protection.ts';
+import { PAGES } from '../ui/pages.ts';
+import { commandNamed } from '../verbs/spellings.ts';
 
 /** Objects whose names can be looked up. */
 export type Named =

@@ -3,7 +3,7 @@
  * a new flag needs no new script. Each answer is one line: a word and, after a tab, its description; or `:file` or `:directory`.
  */
 
-import type { SHELLS } from '../arguments/choices.ts';
+import type { SHELLS } from '../sdk/requests/choices.ts';
 
 const BASH = `# Completion of n3xctl for bash. Load it with: source <(n3xctl completion bash)
 _n3xctl() {

@@ -1,10 +1,11 @@
 /** Turns a context into a dialer. */
-import { isSshUrl, readCaFile } from '../arguments/remote.ts';
-import { UsageError } from '../arguments/usage-error.ts';
-import type { Dialer } from '../client/dialer.ts';
-import { SshDialer } from '../client/ssh-dialer.ts';
-import type { SshOptions } from '../client/ssh-session.ts';
-import { type Address, TlsDialer } from '../client/tls-dialer.ts';
+
+import type { Dialer } from '../sdk/client/dialer.ts';
+import { SshDialer } from '../sdk/client/ssh-dialer.ts';
+import type { SshOptions } from '../sdk/client/ssh-session.ts';
+import { type Address, TlsDialer } from '../sdk/client/tls-dialer.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { isSshUrl, readCaFile } from '../sdk/requests/remote.ts';
 import type { Remote } from './schema.ts';
 
 /** Every URL once: the user's own, the last good one, the best one of each host, and then the rest. */

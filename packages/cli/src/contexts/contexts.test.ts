@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
-import { parseUrl } from '../arguments/remote.ts';
+import { parseUrl } from '../sdk/requests/remote.ts';
 import { scratchDirectory } from '../testing/api-double.ts';
 import { runCli } from '../testing/run-cli.ts';
 import { readContexts } from './file.ts';

@@ -5,10 +5,10 @@ import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import { nearest } from '@n3x/core/base/near-miss';
 import { decodeText } from '@n3x/core/base/text-file';
-import { UsageError } from '../arguments/usage-error.ts';
-import { isRecord } from '../client/answers.ts';
-import { codeOf } from '../client/dialer.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { isRecord } from '../sdk/client/answers.ts';
+import { codeOf } from '../sdk/client/dialer.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import { type ContextFile, checkFile, type SavedContext } from './schema.ts';
 
 const EMPTY: ContextFile = { version: 1, contexts: [], pending: [] };

@@ -6,8 +6,8 @@
 import { KEY_SECRET_BYTES } from '@n3x/core/api/key-text';
 import { crc32 } from '@n3x/core/base/crc32';
 import { fromBase64url } from '@n3x/core/join/base64url';
-import { isHttpsUrl, isPin } from '../arguments/remote.ts';
-import { UsageError } from '../arguments/usage-error.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { isHttpsUrl, isPin } from '../sdk/requests/remote.ts';
 import type { KnownHost } from './schema.ts';
 
 const PREFIX = 'n3xl1.';

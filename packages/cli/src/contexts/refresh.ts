@@ -1,12 +1,12 @@
 /** Keeps the hosts and pins of a context up to date. */
 import type { Whoami } from '@n3x/core/api/user-schemas';
 import { N3xError } from '@n3x/core/base/errors';
-import { isHttpsUrl, isSshUrl } from '../arguments/remote.ts';
-import { UsageError } from '../arguments/usage-error.ts';
-import type { ApiClient } from '../client/api-client.ts';
-import { ConnectionError } from '../client/connection-error.ts';
-import { Deadline } from '../client/deadline.ts';
-import type { Terminal } from '../output/terminal.ts';
+import type { ApiClient } from '../sdk/client/api-client.ts';
+import { Deadline } from '../sdk/client/deadline.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { isHttpsUrl, isSshUrl } from '../sdk/requests/remote.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import type { KnownHost, SavedContext } from './schema.ts';
 import { changeContexts, withContext } from './store.ts';
 

@@ -1,8 +1,8 @@
 /** The content of `contexts.json`. Every command on a laptop reads it, and loading zod would double the time of a short one. */
 import { parseKey } from '@n3x/core/api/key-text';
-import { isProjectName } from '../arguments/project-name.ts';
-import { isHttpsUrl, isPin, isSshUrl } from '../arguments/remote.ts';
-import { isRecord } from '../client/answers.ts';
+import { isRecord } from '../sdk/client/answers.ts';
+import { isProjectName } from '../sdk/requests/project-name.ts';
+import { isHttpsUrl, isPin, isSshUrl } from '../sdk/requests/remote.ts';
 
 /** A host of the remote API, as the cluster announces it. */
 export interface KnownHost {

@@ -3,10 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { UsageError } from '../arguments/usage-error.ts';
-import { Deadline, pause } from '../client/deadline.ts';
-import { codeOf } from '../client/dialer.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { Deadline, pause } from '../sdk/client/deadline.ts';
+import { codeOf } from '../sdk/client/dialer.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import { contextsPath, readContexts } from './file.ts';
 import { type ContextFile, checkFile, isContextName, type SavedContext } from './schema.ts';
 

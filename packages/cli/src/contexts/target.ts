@@ -1,10 +1,10 @@
 /** Chooses the cluster of a command: options, then variables, then a local socket, then the current context. */
 import { resolve } from 'node:path';
-import { isSshUrl, parseKeyText, parsePins, parseUrl } from '../arguments/remote.ts';
-import { UsageError } from '../arguments/usage-error.ts';
-import { ConnectionError } from '../client/connection-error.ts';
-import { discoverSockets, SYSTEM_SOCKET } from '../client/discovery.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { discoverSockets, SYSTEM_SOCKET } from '../sdk/client/discovery.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { isSshUrl, parseKeyText, parsePins, parseUrl } from '../sdk/requests/remote.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import { findContext, readContexts } from './file.ts';
 import type { Remote, SavedContext } from './schema.ts';
 

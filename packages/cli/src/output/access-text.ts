@@ -3,9 +3,9 @@ import type { KeyView } from '@n3x/core/api/user-schemas';
 import { type Grant, grantText } from '@n3x/core/model/role';
 import type { User } from '@n3x/core/model/user';
 import type { KnownHost } from '../contexts/schema.ts';
-import { formatAge, formatSpan, formatTime } from './age.ts';
+import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
 
 /** Roles with their scopes, in one line. */
 export function grantsText(grants: readonly Grant[]): string {

@@ -1,5 +1,5 @@
 import type { Annotations } from '@n3x/core/model/names';
-import { printable } from './table.ts';
+import { printable } from '../sdk/texts/printable.ts';
 
 /** Characters of an annotation that are shown to people; `-o json` has them all. */
 const SHOWN = 120;

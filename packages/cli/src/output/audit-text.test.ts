@@ -1,6 +1,7 @@
 import t from 'tap';
-import { auditText, parseHarmless } from './audit-text.ts';
-import { painter } from './terminal.ts';
+import { parseHarmless } from '../sdk/texts/audit-lines.ts';
+import { painter } from '../terminal/terminal.ts';
+import { auditText } from './audit-text.ts';
 
 t.test("users' text cannot forge a line or a column, or drive the terminal", async (t) => {
   const line = { type: 'access', time: '2026-05-01', outcome: 'refused', object: 'a\n\x1b\x9b\u202e"  role=admin' };

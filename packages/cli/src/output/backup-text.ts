@@ -2,24 +2,12 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { isAhead } from '@n3x/core/model/copies';
-import { formatAge, formatSpan, formatTime } from './age.ts';
-import { formatBytes, formatMemory } from './memory.ts';
-import { type Column, printable, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
-
-const UNITS = [
-  ['last', ''],
-  ['hours', 'h'],
-  ['days', 'd'],
-  ['weeks', 'w'],
-  ['months', 'm'],
-  ['years', 'y'],
-] as const;
-
-/** What a schedule keeps, such as `7d,4w`. */
-export function keepText(keep: ScheduleView['settings']['keep']): string {
-  return UNITS.flatMap(([unit, letter]) => (keep[unit] ? `${keep[unit]}${letter}` : [])).join(',');
-}
+import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { keepText, progressText } from '../sdk/texts/backup-summary.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
+import { type Column, renderTable } from './table.ts';
 
 /** The table of targets. */
 export function targetTable(targets: readonly TargetView[], _: Paint, nowMs: number, wide: boolean): string {
@@ -79,12 +67,6 @@ export function jobSubject({ type, vm, creates, target, backup }: JobView): stri
   if (type === 'restore' || backup === undefined || type === 'backup')
     return `the ${noun} of ${creates?.name ?? vm ?? target}`;
   return `the ${noun} of backup ${backup.slice(0, 8)} of ${vm}`;
-}
-
-/** How far an active job is. */
-export function progressText({ state, host, bytes }: JobView): string {
-  if (state === 'waiting') return `waits for its turn on ${host}`;
-  return `runs on ${host}${bytes === 0 ? '' : `, ${formatBytes(bytes)} so far`}`;
 }
 
 /** The line for a job that was accepted, or that went well. */

@@ -6,11 +6,12 @@ import { leaseTimingOf } from '@n3x/core/model/lease-timing';
 import { DIRECT_HOSTS, outageWaitSeconds } from '@n3x/core/model/outage';
 import { restartLeaseSeconds } from '@n3x/core/model/restart-lease';
 import { otherSourcesText, pinText } from '@n3x/core/model/source-text';
-import { formatAge, formatSpan } from './age.ts';
-import { absenceText } from './host-absence.ts';
+import { formatAge, formatSpan } from '../sdk/texts/age.ts';
+import { absenceText } from '../sdk/texts/host-absence.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { hostTable } from './host-text.ts';
-import { printable, renderFields } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { renderFields } from './table.ts';
 import { warningText } from './warning-text.ts';
 
 /** Health of the quorum in words, from the counts of voters, of those needed and of those heard from. */

@@ -1,8 +1,9 @@
 /** Devices, and the hardware of hosts, as text for people. */
 import type { DeviceView, HardwareView, HostDevices } from '@n3x/core/api/device-routes';
 import { mappingText } from '@n3x/core/model/device-uses';
-import { deviceUseText } from './device-use.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
+import { deviceUseText } from '../sdk/texts/device-use.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 function usersText(users: DeviceView['users']): string {
   return users.map((one) => `${one.usedBy}${deviceUseText(one)}`).join(', ') || '-';

@@ -3,9 +3,10 @@
 import type { DrainView, RebalancePlanView } from '@n3x/core/api/move-routes';
 import type { HostView } from '@n3x/core/api/schemas';
 import { firstFew } from '@n3x/core/base/first-few';
-import { formatAge } from './age.ts';
-import { type Column, printable, renderTable } from './table.ts';
-import type { Paint, Tone } from './terminal.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint, Tone } from '../terminal/terminal.ts';
+import { type Column, renderTable } from './table.ts';
 
 type DrainedVm = DrainView['vms'][number];
 

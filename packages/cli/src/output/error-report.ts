@@ -1,7 +1,7 @@
 /** How an error reads: one line, a hint where there is one, or a JSON document. */
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { UsageError } from '../arguments/usage-error.ts';
-import { ConnectionError } from '../client/connection-error.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
 import { EXIT_CODES, exitCodeOf } from './exit-codes.ts';
 
 /** An error in the form that it is shown in. */

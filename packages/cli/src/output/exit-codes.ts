@@ -1,7 +1,7 @@
 /** What the exit code of n3xctl says. The numbers are part of the interface and never change their meaning. */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import { UsageError } from '../arguments/usage-error.ts';
-import { ConnectionError } from '../client/connection-error.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
 
 /** Exit codes by name. */
 export const EXIT_CODES = {

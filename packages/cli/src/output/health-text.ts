@@ -4,7 +4,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { healthOf, healthProbe, restartOf } from '@n3x/core/model/care';
 import type { Probe } from '@n3x/core/model/health';
 import { killedText } from '@n3x/core/model/killed-text';
-import { printable } from './table.ts';
+import { printable } from '../sdk/texts/printable.ts';
 
 function probeText(probe: Probe): string {
   switch (probe.type) {

@@ -1,10 +1,11 @@
 /** The builds of a VM and the revisions of a set as text for people. */
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { SetView } from '@n3x/core/api/set-routes';
-import { formatAge } from './age.ts';
-import { sourceText } from './guest-text.ts';
-import { formatMemory } from './memory.ts';
-import { type Column, printable, renderTable } from './table.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import { sourceText } from '../sdk/texts/guest-text.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { type Column, renderTable } from './table.ts';
 
 /** The builds of a VM as a table, oldest first. */
 export function historyTable(items: readonly RevisionView[], nowMs: number, wide: boolean): string {

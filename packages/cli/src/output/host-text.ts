@@ -5,17 +5,18 @@ import { processorFields } from '@n3x/core/model/cpu-text';
 import { hardwareFields } from '@n3x/core/model/hardware-text';
 import { hostShapeText } from '@n3x/core/model/shaping-text';
 import { vcpuFactor } from '@n3x/core/model/vcpu-factor';
-import { formatAge, formatTime } from './age.ts';
+import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { absenceText, absenceWord } from '../sdk/texts/host-absence.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { hostWork } from '../sdk/texts/work.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { drainCell, drainFields } from './drain-text.ts';
-import { absenceText, absenceWord } from './host-absence.ts';
-import { formatMemory } from './memory.ts';
 import { abilitiesText } from './pool-text.ts';
 import { powerMethodText } from './power-text.ts';
 import { hostDataFields } from './replica-text.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
-import { hostWork } from './work.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 /** Its state, in a word or two. */
 function stateText(host: HostView, paint: Paint): string {

@@ -1,9 +1,10 @@
 /** Images as text for people. */
 import type { ImageView } from '@n3x/core/api/image-routes';
-import { formatAge } from './age.ts';
-import { formatBytes } from './memory.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import { formatBytes } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 const MIB = 1_048_576;
 

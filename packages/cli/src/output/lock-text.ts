@@ -2,9 +2,10 @@
 
 import type { LockView } from '@n3x/core/api/lock-schemas';
 import { firstFew } from '@n3x/core/base/first-few';
-import { formatAge, formatSpan, formatTime } from './age.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 /** Holders named in a cell. */
 const NAMED = 3;

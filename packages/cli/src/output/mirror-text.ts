@@ -1,7 +1,7 @@
 /** The mirror of a volume as text for people. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import { printable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
 
 type Mirror = VolumeView['mirror'];
 

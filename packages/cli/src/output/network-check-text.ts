@@ -1,7 +1,8 @@
 /** What hosts found about a network, as text for people. */
 import type { NetworkCheck } from '@n3x/core/api/host-network-routes';
-import { printable, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
+import { renderTable } from './table.ts';
 
 /** One line per host, and one per problem. */
 export function checkTable(rows: readonly NetworkCheck[], paint: Paint): string {

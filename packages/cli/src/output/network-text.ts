@@ -4,10 +4,10 @@ import type { NetworkDetail, NetworkView } from '@n3x/core/api/network-schemas';
 import { FAMILIES, type Family } from '@n3x/core/model/ip';
 import { carrierOf, carrierText, enforcedRules, mtuOf, type NetworkSpec } from '@n3x/core/model/network';
 import { opensAll, ruleText } from '@n3x/core/model/network-rule';
-import { formatAge, formatSpan, formatTime } from './age.ts';
+import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { shapeText } from './shape-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
 
 /** More than anybody counts. */
 const MANY = 1_000_000_000;

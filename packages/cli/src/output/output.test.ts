@@ -1,15 +1,16 @@
 import { PassThrough } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import t from 'tap';
-import { UsageError } from '../arguments/usage-error.ts';
-import { ConnectionError } from '../client/connection-error.ts';
-import { startProgress } from '../wait/progress.ts';
-import { formatSpan, formatTime } from './age.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { quorumText } from './cluster-text.ts';
 import { CommandFailure, reportOf, reportText } from './error-report.ts';
 import { EXIT_CODE_MEANINGS, EXIT_CODES, exitCodeOf } from './exit-codes.ts';
-import { formatMemory } from './memory.ts';
-import { printable, renderFields, renderTable } from './table.ts';
+import { renderFields, renderTable } from './table.ts';
 
 t.test('spans, sizes and times', async (t) => {
   const cases = [

@@ -1,9 +1,9 @@
 /** Where VMs are or would be, as text for people. */
 import type { PlacementView } from '@n3x/core/api/placement-routes';
-import { formatAge } from './age.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { dataFields } from './replica-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
 
 type Opinion = PlacementView['hosts'][number];
 

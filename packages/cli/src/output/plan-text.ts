@@ -1,7 +1,7 @@
 /** The plan of an apply, for people. */
 import type { Planned, PlanView } from '@n3x/core/api/collection-routes';
-import { printable } from './table.ts';
-import type { Paint, Tone } from './terminal.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint, Tone } from '../terminal/terminal.ts';
 
 const ACTIONS: Readonly<Record<Planned['action'], readonly [sign: string, tone: Tone, ahead: string, done: string]>> = {
   create: ['+', 'good', 'to create', 'created'],

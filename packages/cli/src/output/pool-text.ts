@@ -2,10 +2,11 @@
 import type { PoolView } from '@n3x/core/api/schemas';
 import type { PoolOffer } from '@n3x/core/api/volume-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
-import { formatMemory } from './memory.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { exactSpan } from './replica-text.ts';
-import { type Column, printable, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { type Column, renderTable } from './table.ts';
 
 const SNAPSHOTS = {
   instant: { cell: 'instant', tone: 'good', text: 'instant snapshots' },

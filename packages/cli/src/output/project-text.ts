@@ -1,11 +1,11 @@
 /** Projects as text for people. */
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import type { QuotaResource } from '@n3x/core/model/project';
-import { formatAge, formatTime } from './age.ts';
+import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { annotationFields } from './annotation-fields.ts';
-import { formatMemory } from './memory.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
 
 const WORDS: Readonly<Record<QuotaResource, string>> = {
   vcpu: 'vcpu',

@@ -3,9 +3,9 @@ import type { ReplacedView, ReplicasView } from '@n3x/core/api/replica-schemas';
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { roughDuration } from '@n3x/core/model/duration';
-import { formatAge, formatTime } from './age.ts';
-import { printable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
 
 type Field = readonly [name: string, value: string | undefined];
 

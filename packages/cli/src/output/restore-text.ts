@@ -1,8 +1,8 @@
 /** The summary of a restore of many VMs. */
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
-import { formatAge } from './age.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
 
 /** The results, with their words in the summary. */
 const WORDS = {

@@ -1,9 +1,10 @@
 /** Rollouts as text for people. */
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
 import type { RolloutCheck } from '@n3x/core/model/rollout';
-import { formatAge, formatSpan, formatTime } from './age.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint, Tone } from './terminal.ts';
+import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint, Tone } from '../terminal/terminal.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 const STATE_TONES: Readonly<Record<RolloutView['state'], Tone>> = {
   planned: 'faint',

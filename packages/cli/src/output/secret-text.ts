@@ -1,8 +1,8 @@
 /** Secrets as text for people. */
 import type { SecretView } from '@n3x/core/api/secret-routes';
-import { formatAge } from './age.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
 
 /** The hosts that get a secret as a file; empty if there are none. */
 export function hostsText(hosts: SecretView['hosts']): string {

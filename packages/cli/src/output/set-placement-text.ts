@@ -1,7 +1,8 @@
 /** Where the VMs of sets are or would be, as text for people. */
 import type { SetPlacementView } from '@n3x/core/api/set-routes';
-import { type Column, printable, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
+import { type Column, renderTable } from './table.ts';
 
 type Member = SetPlacementView['members'][number];
 

@@ -1,10 +1,11 @@
 /** Sets of VMs as text for people. */
 import type { SetView } from '@n3x/core/api/set-routes';
-import { formatAge, formatTime } from './age.ts';
-import { sourceText } from './guest-text.ts';
-import { formatMemory } from './memory.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint, Tone } from './terminal.ts';
+import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { sourceText } from '../sdk/texts/guest-text.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint, Tone } from '../terminal/terminal.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 import { PHASE_TONES } from './vm-text.ts';
 
 const TONES: Readonly<Record<SetView['state'], Tone>> = {

@@ -1,9 +1,10 @@
 /** Snapshots as text for people. */
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
-import { formatAge, formatTime } from './age.ts';
-import { formatMemory } from './memory.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint, Tone } from './terminal.ts';
+import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint, Tone } from '../terminal/terminal.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 const TONES: Readonly<Record<SnapshotView['state'], Tone>> = {
   pending: 'busy',

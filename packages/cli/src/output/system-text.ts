@@ -1,8 +1,9 @@
 /** The NixOS systems of hosts as text for people. */
 import type { GenerationsView, HostDrift, SystemDifferences } from '@n3x/core/api/host-system-routes';
-import { formatTime } from './age.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { formatTime } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 type Generation = GenerationsView['items'][number];
 

@@ -12,11 +12,6 @@ export interface Column<T> {
   readonly wide?: boolean;
 }
 
-/** Text from elsewhere without control characters, which could move the cursor or change colours. */
-export function printable(text: string): string {
-  return text.replaceAll(/\p{Cc}+/gu, ' ');
-}
-
 /** Columns that a text takes on a terminal. Only unusual text needs the tables of emoji, which are slow to load. */
 function widthOf(text: string): number {
   return /^[ -~]*$/.test(text) ? text.length : stringWidth(text);

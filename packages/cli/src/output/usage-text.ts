@@ -1,8 +1,9 @@
 /** Usage of hosts and VMs as tables. */
 import type { HostUsage, Usage, VmCounters, VmUsage } from '@n3x/core/api/usage-routes';
-import type { USAGE_ORDERS } from '../arguments/choices.ts';
-import { formatBytes, formatMemory } from './memory.ts';
-import { type Column, printable, renderTable } from './table.ts';
+import type { USAGE_ORDERS } from '../sdk/requests/choices.ts';
+import { formatBytes, formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { type Column, renderTable } from './table.ts';
 
 /** An order of the rows. */
 export type UsageOrder = (typeof USAGE_ORDERS)[number];

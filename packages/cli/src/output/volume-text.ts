@@ -1,12 +1,13 @@
 /** Volumes as text for people. */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import { isImported } from './machine-text.ts';
-import { formatMemory } from './memory.ts';
+import { isImported } from '../sdk/texts/machine-text.ts';
+import { formatMemory } from '../sdk/texts/memory.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint, Tone } from '../terminal/terminal.ts';
 import { mirrorCell, mirrorFields } from './mirror-text.ts';
 import { replacedText, replacedWays, replicaCell, replicaFields, scheduleText } from './replica-text.ts';
-import { type Column, printable, renderFields, renderTable } from './table.ts';
-import type { Paint, Tone } from './terminal.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 
 const TONES: Readonly<Record<VolumeView['state'], Tone>> = {
   planned: 'busy',

@@ -3,10 +3,11 @@ import type { ChannelView } from '@n3x/core/api/notify-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { COPY_KINDS, type CopyKind, isAhead } from '@n3x/core/model/copies';
 import type { Warning } from '@n3x/core/model/warning';
-import { formatAge } from './age.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { exactSpan } from './replica-text.ts';
-import { type Column, printable, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { type Column, renderTable } from './table.ts';
 
 /** The age of a VM's newest copy of one kind, and what is wrong with it: `3h`, `2d,late`. */
 export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Paint, nowMs: number): string {

@@ -1,11 +1,12 @@
 /** The answer of `whatif` as text for people. */
 import type { VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
-import { formatAge } from './age.ts';
-import { buildsWarning, runnerText } from './standby-text.ts';
+import { formatAge } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { buildsWarning, runnerText } from '../sdk/texts/standby-text.ts';
+import type { Paint } from '../terminal/terminal.ts';
 import { section } from './system-text.ts';
-import { type Column, printable, renderTable } from './table.ts';
-import type { Paint } from './terminal.ts';
+import { type Column, renderTable } from './table.ts';
 
 /** Most VMs in one list without `-o wide`. */
 const SHOWN = 20;

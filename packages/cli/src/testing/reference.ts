@@ -1,7 +1,7 @@
 /** The reference in `docs/cli.md`, from the command tree. */
 import { type Argument, Command, type Option } from 'commander';
-import { VM_FLAG_GROUPS, VM_FLAGS } from '../arguments/vm-flags.ts';
 import { withRules } from '../commands/rollout/tree.ts';
+import { VM_FLAG_GROUPS, VM_FLAGS } from '../sdk/requests/vm-flags.ts';
 import { allVerbs, type FoundVerb } from './tree.ts';
 
 const ROLLOUT_FLAGS = withRules(new Command()).options;

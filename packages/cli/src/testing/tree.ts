@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import type { Command } from 'commander';
-import { declarationOf } from '../commands/verb.ts';
 import { buildProgram } from '../program.ts';
+import { declarationOf } from '../verbs/verb.ts';
 import { type CliResult, runCli } from './run-cli.ts';
 import { TOKEN } from './token.ts';
 

@@ -5,7 +5,7 @@ import { assert } from '@n3x/core/base/assert';
 import { SYSTEM_TIMEOUTS } from '@n3x/core/model/boot-limits';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
-import { Context } from '../context.ts';
+import { Context } from '../invocation/context.ts';
 import { ApiDouble, apiError } from '../testing/api-double.ts';
 import { makeVm, makeVolume } from '../testing/objects.ts';
 import { apply, destroy } from './apply.ts';

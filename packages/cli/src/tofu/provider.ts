@@ -3,8 +3,8 @@ import { setMaxListeners } from 'node:events';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { z } from 'zod';
-import { isRecord } from '../client/answers.ts';
-import { Context, WAIT_TIMEOUT_MS } from '../context.ts';
+import { Context, WAIT_TIMEOUT_MS } from '../invocation/context.ts';
+import { isRecord } from '../sdk/client/answers.ts';
 import { apply, destroy } from './apply.ts';
 import { plan } from './plan.ts';
 import {

@@ -1,7 +1,7 @@
 /** The types of resources. */
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
 import { z } from 'zod';
-import { declaredWithTimeouts } from '../arguments/system-timeouts.ts';
+import { declaredWithTimeouts } from '../sdk/requests/system-timeouts.ts';
 import { IMAGE } from './resources/image.ts';
 import { NETWORK } from './resources/network.ts';
 import { PROJECT } from './resources/project.ts';

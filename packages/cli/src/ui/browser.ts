@@ -1,7 +1,7 @@
 /** Gets a link into a browser: on this computer, or through `ssh -L` on another one. */
 import { spawn } from 'node:child_process';
 import { hostname } from 'node:os';
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 type Env = Terminal['env'];
 

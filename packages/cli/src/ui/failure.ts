@@ -1,6 +1,6 @@
 /** Errors in the form that the page gets, which is the API's. */
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
-import { ConnectionError } from '../client/connection-error.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
 
 /** Any error with a stable code. */
 export function failureOf(error: unknown): ErrorBody {

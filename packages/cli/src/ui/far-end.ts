@@ -1,8 +1,8 @@
 /** Opens a console, a screen or an upload at n3xd, for a WebSocket of the page. */
 import { ROUTES } from '@n3x/core/api/routes';
 import type { Bridged, FarEnd, Filter } from '@n3x/serve/bridge';
-import type { ApiClient } from '../client/api-client.ts';
-import { throwIfRevoked } from '../client/revocation.ts';
+import type { ApiClient } from '../sdk/client/api-client.ts';
+import { throwIfRevoked } from '../sdk/client/revocation.ts';
 import { readOnlyError } from './rules.ts';
 import { viewOnly } from './view-only.ts';
 

@@ -3,8 +3,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { DEFAULT_TIMEOUT_MS, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
-import type { ApiClient } from '../client/api-client.ts';
-import { Deadline } from '../client/deadline.ts';
+import type { ApiClient } from '../sdk/client/api-client.ts';
+import { Deadline } from '../sdk/client/deadline.ts';
 
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 const TIMEOUT_MS_MAX = 600_000;

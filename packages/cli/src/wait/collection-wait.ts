@@ -3,12 +3,12 @@ import type { Planned, PlanView } from '@n3x/core/api/collection-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
-import { printable } from '../output/table.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
 import { judge, type Verdict } from './vm-verdict.ts';
 
 /** Time in ms between two looks. Each one lists all VMs. */

@@ -2,13 +2,13 @@
 
 import type { DrainView } from '@n3x/core/api/move-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { drainLine, stayingText } from '../output/drain-text.ts';
 import { CommandFailure } from '../output/error-report.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { tellKills } from './kills.ts';
 import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
 
 /** For how long, in ms, nothing may move before a drain counts as stuck: a target may only just be away. */
 const STUCK_MS = 3_000;

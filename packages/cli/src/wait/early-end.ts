@@ -1,8 +1,8 @@
 /** A wait that ends before its goal, by Ctrl-C or its deadline. The cluster continues, and the user is told so. */
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure, Interrupted } from '../output/error-report.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
 
 /** Where the wait stands. */
 export interface Standing {

@@ -1,6 +1,6 @@
 /** Waits until a host or a volume no longer exists. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type Context, WAIT_TIMEOUT_MS } from '../context.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../invocation/context.ts';
 import { follow } from './poll.ts';
 
 /** A host that has left answers that it has no cluster. */

@@ -2,11 +2,11 @@
 
 import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
-import { Deadline } from '../client/deadline.ts';
-import { eachHost } from '../client/each-host.ts';
-import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../context.ts';
+import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
-import { printable } from '../output/table.ts';
+import { Deadline } from '../sdk/client/deadline.ts';
+import { eachHost } from '../sdk/client/each-host.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { follow, isPassing } from './poll.ts';
 
 /** The flag of the verbs that wait for hosts. */

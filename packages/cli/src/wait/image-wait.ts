@@ -1,10 +1,10 @@
 /** Follows an image until a host has made it. */
 import type { ImageView } from '@n3x/core/api/image-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
-import { printable } from '../output/table.ts';
+import { Deadline } from '../sdk/client/deadline.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { follow } from './poll.ts';
 
 /** Default time limits in ms: for an image, and for deleting one that has failed. */

@@ -1,10 +1,10 @@
 /** After a wait: says which guests had to be killed on the way. */
 import { N3xError } from '@n3x/core/base/errors';
 import { STOPPED_HARD } from '@n3x/core/model/killed-text';
-import { ConnectionError } from '../client/connection-error.ts';
-import { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
-import { printable } from '../output/table.ts';
+import type { Context } from '../invocation/context.ts';
+import { Deadline } from '../sdk/client/deadline.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { printable } from '../sdk/texts/printable.ts';
 
 /** Time limit in ms for reading the events, and how many of the latest are read. */
 const EVENTS_MS = 3_000;

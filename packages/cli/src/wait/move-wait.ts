@@ -2,13 +2,13 @@
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
-import { arrivalOf, arrivalText, moveText } from '../output/move-text.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
+import { arrivalOf, arrivalText, moveText } from '../sdk/texts/move-text.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { tellKills } from './kills.ts';
 import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
 import { stateText } from './vm-verdict.ts';
 
 /** What one state of a VM says of its move, as of which it was `before`. */

@@ -1,12 +1,12 @@
 /** Looks again and again until a condition holds. */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { ConnectionError } from '../client/connection-error.ts';
-import { type Deadline, pause } from '../client/deadline.ts';
-import { whileWaiting } from '../client/revocation.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
+import { type Deadline, pause } from '../sdk/client/deadline.ts';
+import { whileWaiting } from '../sdk/client/revocation.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { orInterrupted, type Standing, timedOut } from './early-end.ts';
-import { startProgress } from './progress.ts';
 
 /** Time between two looks, in ms. */
 const PAUSE_MS = 300;

@@ -1,11 +1,11 @@
 /** Follows a rollout until it needs a user or is over. */
 import type { RolloutDetail, RolloutHostView } from '@n3x/core/api/rollout-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { stepsText } from '../output/rollout-text.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
 
 /** Time between two looks, in ms. A host takes at least seconds for each step. */
 const PAUSE_MS = 1_000;

@@ -2,12 +2,12 @@
 
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { tellKills } from './kills.ts';
 import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 

@@ -2,11 +2,11 @@
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { snapshotTitle } from '../output/snapshot-text.ts';
-import { printable } from '../output/table.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { follow } from './poll.ts';
 
 /** Gives the snapshot once it is taken. Rejects with `CommandFailure` when its host cannot take it. */

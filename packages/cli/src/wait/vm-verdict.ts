@@ -3,7 +3,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/boot-limits';
 import { CHANGING_KEYS } from '@n3x/core/model/guest-keys';
 import { reasonText } from '../output/vm-text.ts';
-import { vmWork } from '../output/work.ts';
+import { vmWork } from '../sdk/texts/work.ts';
 
 /** The state that a wait is for. */
 export type VmGoal = 'running' | 'stopped' | 'gone' | 'updated';

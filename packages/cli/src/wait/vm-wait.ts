@@ -2,16 +2,16 @@
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { ConnectionError } from '../client/connection-error.ts';
-import { Deadline } from '../client/deadline.ts';
-import { readText } from '../client/http.ts';
-import { whileWaiting } from '../client/revocation.ts';
-import { watch } from '../client/watch.ts';
-import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../context.ts';
+import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
+import { Deadline } from '../sdk/client/deadline.ts';
+import { readText } from '../sdk/client/http.ts';
+import { whileWaiting } from '../sdk/client/revocation.ts';
+import { watch } from '../sdk/client/watch.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
+import { type Progress, startProgress } from '../terminal/progress.ts';
 import { orInterrupted, type Standing, timedOut } from './early-end.ts';
 import { tellKills } from './kills.ts';
-import { type Progress, startProgress } from './progress.ts';
 import { judge, stateText, type Verdict, type VmBaseline, type VmGoal } from './vm-verdict.ts';
 
 export type { VmGoal } from './vm-verdict.ts';

@@ -1,12 +1,12 @@
 /** Follows the move of a volume until it is on its new host, or stays where it was. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Deadline } from '../client/deadline.ts';
-import type { Context } from '../context.ts';
+import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { copiedText } from '../output/volume-text.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
+import { startProgress } from '../terminal/progress.ts';
 import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
 
 /** Waits until `volume`, which moves, is there, and gives it as it is then. Rejects with `CommandFailure` when it is not to be. */
 export async function waitForVolume(context: Context, volume: VolumeView, deadline: Deadline): Promise<VolumeView> {

@@ -1,6 +1,6 @@
 /** Calls the API. The types come from the route table, whose schemas stay out of the bundle. */
-import { OPERATIONS } from '@n3x/cli/client/operation-paths';
-import { operationPath, type QueryValues, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/cli/client/operations';
+import { OPERATIONS } from '@n3x/cli/sdk/operations/operation-paths';
+import { operationPath, type QueryValues, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/cli/sdk/operations/operations';
 import type { OperationId, RouteBodyInput, RouteParams, RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { request } from './request.ts';
 import { session } from './session.ts';

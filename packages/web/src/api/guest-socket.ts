@@ -1,5 +1,5 @@
 /** The WebSocket to the console or screen of a VM. */
-import { CONSOLE_UPGRADE, operationPath, SCREEN_UPGRADE } from '@n3x/cli/client/operations';
+import { CONSOLE_UPGRADE, operationPath, SCREEN_UPGRADE } from '@n3x/cli/sdk/operations/operations';
 import type { ErrorBody } from '@n3x/core/base/errors';
 import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
 import { session } from './session.ts';

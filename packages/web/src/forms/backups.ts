@@ -1,6 +1,6 @@
 /** The forms that make, schedule and restore backups. */
-import { nameInProject } from '@n3x/cli/arguments/project-name';
-import { formatSpan } from '@n3x/cli/output/age';
+import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
+import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { PATIENT } from '../api/client.ts';
 import { vms } from '../live/vms.ts';
@@ -74,7 +74,7 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
 export async function addSchedule(targets: readonly string[]): Promise<Form> {
   const [project, { scheduleRequest }] = await Promise.all([
     projectChoice('backupschedule.add'),
-    import('@n3x/cli/arguments/schedule-request'),
+    import('@n3x/cli/sdk/requests/schedule-request'),
   ]);
   return {
     title: 'Add a backup schedule',

@@ -1,6 +1,7 @@
 /** Fields that several forms have. */
-import { DEFAULT_PROJECT, vmNameIn } from '@n3x/cli/arguments/project-name';
-import { UsageError } from '@n3x/cli/arguments/usage-error';
+
+import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
+import { DEFAULT_PROJECT, vmNameIn } from '@n3x/cli/sdk/requests/project-name';
 import { call, LOCAL } from '../api/client.ts';
 import { session } from '../api/session.ts';
 import { may } from '../live/caller.ts';

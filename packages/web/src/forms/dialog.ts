@@ -1,5 +1,5 @@
 /** The dialog of every form: its fields, its commands, a dry run that follows the input, and the run itself. */
-import { UsageError } from '@n3x/cli/arguments/usage-error';
+import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { h } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { problemOf } from '../api/request.ts';

@@ -1,6 +1,6 @@
 /** The forms that change hosts. */
-import { drainRequest } from '@n3x/cli/arguments/drain-request';
-import { rolloutRequest } from '@n3x/cli/arguments/rollout-request';
+import { drainRequest } from '@n3x/cli/sdk/requests/drain-request';
+import { rolloutRequest } from '@n3x/cli/sdk/requests/rollout-request';
 import { call, LOCAL } from '../api/client.ts';
 import { some } from '../parts/words.ts';
 import { MORE } from './common-fields.ts';

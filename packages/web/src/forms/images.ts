@@ -1,6 +1,6 @@
 /** The form that adds an image, and the upload that other forms share. */
-import { nameOfFile, parseDigest, urlOf } from '@n3x/cli/arguments/image-source';
-import { nameInProject } from '@n3x/cli/arguments/project-name';
+import { nameOfFile, parseDigest, urlOf } from '@n3x/cli/sdk/requests/image-source';
+import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
 import type { ImageView } from '@n3x/core/api/image-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ImageSource } from '@n3x/core/model/image';

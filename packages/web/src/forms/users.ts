@@ -1,5 +1,5 @@
 /** The forms of users and their roles. */
-import { parseChoice, USER_ROLES } from '@n3x/cli/arguments/choices';
+import { parseChoice, USER_ROLES } from '@n3x/cli/sdk/requests/choices';
 import type { User } from '@n3x/core/model/user';
 import { call } from '../api/client.ts';
 import { may } from '../live/caller.ts';

@@ -1,5 +1,5 @@
 /** The forms that clone and rename a VM. */
-import { vmNameIn } from '@n3x/cli/arguments/project-name';
+import { vmNameIn } from '@n3x/cli/sdk/requests/project-name';
 import type { VmView } from '@n3x/core/api/schemas';
 import { call, LOCAL } from '../api/client.ts';
 import { hostField, NAME, QUIESCE } from './common-fields.ts';

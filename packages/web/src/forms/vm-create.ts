@@ -1,9 +1,10 @@
 /** The form that creates a VM. */
-import { enlargeDisk } from '@n3x/cli/arguments/boot';
-import { nameOfFile } from '@n3x/cli/arguments/image-source';
-import { UsageError } from '@n3x/cli/arguments/usage-error';
-import { namingFlags, vmRequest } from '@n3x/cli/arguments/vm-request';
-import { filesText } from '@n3x/cli/output/guest-text';
+
+import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
+import { enlargeDisk } from '@n3x/cli/sdk/requests/boot';
+import { nameOfFile } from '@n3x/cli/sdk/requests/image-source';
+import { namingFlags, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
+import { filesText } from '@n3x/cli/sdk/texts/guest-text';
 import { localImageName } from '@n3x/core/model/image-names';
 import { call, LOCAL } from '../api/client.ts';
 import { checkPassword, NAME, passwordFields, projectChoice } from './common-fields.ts';

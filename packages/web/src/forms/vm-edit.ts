@@ -1,7 +1,7 @@
 /** The form that changes a VM. */
-import { changedSpec, keptFailover } from '@n3x/cli/arguments/vm-change';
-import { checkedSpec } from '@n3x/cli/arguments/vm-request';
-import { uncheckedChanges } from '@n3x/cli/output/guest-text';
+import { changedSpec, keptFailover } from '@n3x/cli/sdk/requests/vm-change';
+import { checkedSpec } from '@n3x/cli/sdk/requests/vm-request';
+import { uncheckedChanges } from '@n3x/cli/sdk/texts/guest-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { differences, shown } from '@n3x/core/machine/state/difference';
 import { formatSizeMib } from '@n3x/core/model/quantity';

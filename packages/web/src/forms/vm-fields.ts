@@ -1,5 +1,5 @@
 /** The flags of a VM as fields. A new row in n3xctl's table appears in the forms automatically. */
-import { VM_FLAG_GROUPS, VM_FLAGS } from '@n3x/cli/arguments/vm-flags';
+import { VM_FLAG_GROUPS, VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
 import { call, LOCAL } from '../api/client.ts';
 import { seesCluster } from '../live/caller.ts';
 import { MORE, optionsOf } from './common-fields.ts';

@@ -1,5 +1,5 @@
 /** The short forms of one VM. */
-import { parseSize } from '@n3x/cli/arguments/volume';
+import { parseSize } from '@n3x/cli/sdk/requests/volume';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { hostField, QUIESCE } from './common-fields.ts';

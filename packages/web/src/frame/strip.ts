@@ -1,5 +1,5 @@
 /** The strip at the bottom of every page: the work that runs in the cluster. */
-import { type Work, workOf } from '@n3x/cli/output/work';
+import { type Work, workOf } from '@n3x/cli/sdk/texts/work';
 import { h } from 'preact';
 import { LOCAL } from '../api/client.ts';
 import { session } from '../api/session.ts';

@@ -1,5 +1,5 @@
 /** The pages that are one table each: sets, locks, projects and tokens. */
-import { formatSpan } from '@n3x/cli/output/age';
+import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { call, LOCAL } from '../api/client.ts';

@@ -1,6 +1,6 @@
 /** The list of rollouts, and the page of one. */
 
-import { hostsThrough } from '@n3x/cli/output/work';
+import { hostsThrough } from '@n3x/cli/sdk/texts/work';
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
 import { h } from 'preact';
 import { call, LOCAL, send } from '../api/client.ts';

@@ -1,5 +1,5 @@
 /** What would happen if a host died or were drained now. */
-import { buildsWarning, runnerText } from '@n3x/cli/output/standby-text';
+import { buildsWarning, runnerText } from '@n3x/cli/sdk/texts/standby-text';
 import type { HostForecast } from '@n3x/core/api/forecast-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';

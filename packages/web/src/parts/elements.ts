@@ -1,5 +1,5 @@
 /** The small building blocks of all pages. Preact writes every string as text, never as HTML. */
-import { formatAge, formatTime } from '@n3x/cli/output/age';
+import { formatAge, formatTime } from '@n3x/cli/sdk/texts/age';
 import { type ComponentChild, h } from 'preact';
 import { useCell } from '../live/cell.ts';
 import { clock } from '../live/connection.ts';

@@ -1,5 +1,5 @@
 /** Shows a log as it grows. */
-import { ControlFilter } from '@n3x/cli/output/control-filter';
+import { ControlFilter } from '@n3x/cli/sdk/texts/control-filter';
 import { h } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { chunksOf, problemOf } from '../api/request.ts';

@@ -1,6 +1,6 @@
 /** The states of objects, and links to their pages. */
-import { absenceWord } from '@n3x/cli/output/host-absence';
-import { hostWork } from '@n3x/cli/output/work';
+import { absenceWord } from '@n3x/cli/sdk/texts/host-absence';
+import { hostWork } from '@n3x/cli/sdk/texts/work';
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { HostView } from '@n3x/core/api/schemas';

@@ -1,14 +1,14 @@
-/** `api dial`: the host's end of an ssh:// context. `client/ssh-session.ts` describes the protocol. */
+/** `api dial`: the host's end of an ssh:// context. `sdk/client/ssh-session.ts` describes the protocol. */
 import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { Duplex } from 'node:stream';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { discoverSockets } from '../../client/discovery.ts';
-import { SocketDialer } from '../../client/socket-dialer.ts';
-import { GREETING, joinPipes, PROBLEM_HEADER, WINDOW_BYTES } from '../../client/ssh-session.ts';
-import type { Context } from '../../context.ts';
 import { LOCAL_PLACES } from '../../contexts/target.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import type { Context } from '../../invocation/context.ts';
+import { discoverSockets } from '../../sdk/client/discovery.ts';
+import { SocketDialer } from '../../sdk/client/socket-dialer.ts';
+import { GREETING, joinPipes, PROBLEM_HEADER, WINDOW_BYTES } from '../../sdk/client/ssh-session.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
 
 const CONNECT_MS = 10_000;
 const STREAMS_MAX = 256;

@@ -2,14 +2,14 @@
 import { once } from 'node:events';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import { parseChoice } from '../../arguments/choices.ts';
-import { readInput } from '../../arguments/text-input.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import type { HttpAnswer } from '../../client/http.ts';
-import { readLines, SILENCE_MS, type WatchLine, watchError } from '../../client/watch.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import type { HttpAnswer } from '../../sdk/client/http.ts';
+import { readLines, SILENCE_MS, type WatchLine, watchError } from '../../sdk/client/watch.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseChoice } from '../../sdk/requests/choices.ts';
+import { readInput } from '../../terminal/text-input.ts';
 
 const METHODS = ['GET', 'POST', 'PUT', 'DELETE'] as const;
 

@@ -1,7 +1,7 @@
 /** Direct access to the HTTP API. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 /** Adds `api`, which is a verb and has another one below it. */
 export function addApi(program: Command, terminal: Terminal): void {

@@ -2,15 +2,16 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { AuditLine } from '@n3x/core/model/audit';
-import { parseSince } from '../../arguments/duration.ts';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import type { QueryValues } from '../../client/operations.ts';
-import { readLines } from '../../client/watch.ts';
-import type { Context } from '../../context.ts';
-import { auditText, parseHarmless } from '../../output/audit-text.ts';
+import type { Context } from '../../invocation/context.ts';
+import { auditText } from '../../output/audit-text.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { readLines } from '../../sdk/client/watch.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import type { QueryValues } from '../../sdk/operations/operations.ts';
+import { parseSince } from '../../sdk/requests/duration.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { parseHarmless } from '../../sdk/texts/audit-lines.ts';
 
 /** How many lines are shown without `--lines`, and at most. */
 const LINES = 100;

@@ -1,10 +1,10 @@
 /** The verbs of the audit log. */
 
 import type { Command } from 'commander';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { unknownCommand } from '../unknown-command.ts';
-import { verbsOf } from '../verb.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { unknownCommand } from '../../verbs/unknown-command.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 /** Adds the noun, which is also a verb. */
 export function addAudit(program: Command, terminal: Terminal): void {

@@ -1,11 +1,11 @@
 /** `audit verify` */
 import type { AuditVerdict } from '@n3x/core/api/audit-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
-import { gapText, parseHarmless } from '../../output/audit-text.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { type Column, renderTable } from '../../output/table.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { gapText, parseHarmless } from '../../sdk/texts/audit-lines.ts';
 
 const isReached = ({ unreached }: AuditVerdict): boolean => unreached === undefined;
 

@@ -2,16 +2,17 @@
 
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
-import { jobSubject, jobTable, progressText } from '../../output/backup-text.ts';
+import type { Context } from '../../invocation/context.ts';
+import { jobSubject, jobTable } from '../../output/backup-text.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { warningText } from '../../output/warning-text.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { progressText } from '../../sdk/texts/backup-summary.ts';
+import { startProgress } from '../../terminal/progress.ts';
+import { showList } from '../../verbs/listing.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { poll } from '../../wait/poll.ts';
-import { startProgress } from '../../wait/progress.ts';
-import { showList } from '../listing.ts';
 
 /** Default time limits in ms: of a request that reads a repository, and of a job. */
 const REPOSITORY_MS = 180_000;

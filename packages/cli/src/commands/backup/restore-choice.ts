@@ -4,9 +4,9 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { wantedAddresses } from '@n3x/core/model/vm-address';
 import { projectOf } from '@n3x/core/model/vm-name';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { formatTime } from '../../output/age.ts';
-import { printable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { formatTime } from '../../sdk/texts/age.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** A backup from further in the future than this many ms was made by a wrong clock. */
 const AHEAD_MS = 86_400_000;

@@ -1,19 +1,19 @@
 /** The verbs of targets and schedules. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { vmNameIn } from '../../arguments/project-name.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
+import { scheduleTable, targetTable } from '../../output/backup-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import {
   readKeep,
   readSelect,
   readTimes,
   type ScheduleFlags,
   scheduleRequest,
-} from '../../arguments/schedule-request.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
-import { formatTime } from '../../output/age.ts';
-import { scheduleTable, targetTable } from '../../output/backup-text.ts';
-import { agree } from '../../output/consent.ts';
-import { showList } from '../listing.ts';
+} from '../../sdk/requests/schedule-request.ts';
+import { formatTime } from '../../sdk/texts/age.ts';
+import { showList } from '../../verbs/listing.ts';
 import { patiently, projectQuery } from './jobs.ts';
 
 type TargetFlags = { readonly keyFile: string } & Partial<

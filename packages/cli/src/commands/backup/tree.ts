@@ -1,9 +1,9 @@
 /** The verbs of backups, and the two verbs of VMs that make and read files. */
 
 import { type Command, Option } from 'commander';
-import { MANAGERS } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
+import { MANAGERS } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 
 const TARGET = ['--target <target>', 'the backup target, if there are several'] as const;
 const ALL = ['-A, --all-projects', 'list all projects'] as const;

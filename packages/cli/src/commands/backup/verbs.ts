@@ -2,12 +2,12 @@
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { backupTable, jobLine } from '../../output/backup-text.ts';
-import { agree } from '../../output/consent.ts';
-import { showList } from '../listing.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { showList } from '../../verbs/listing.ts';
 import { type Flags, newVmOf } from './flags.ts';
 import { patiently, projectQuery, waitForJob } from './jobs.ts';
 import { restoreAll } from './restore-all.ts';

@@ -6,13 +6,13 @@ import { type FileHandle, open, readlink, rename, rm, stat } from 'node:fs/promi
 import { basename, dirname, join, resolve } from 'node:path';
 import { type BackupHeader, BackupReader } from '@n3x/core/api/backup-file';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { reasonOf } from '../../arguments/file-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { throwIfRevoked } from '../../client/revocation.ts';
-import type { Context } from '../../context.ts';
-import { formatAge, formatTime } from '../../output/age.ts';
+import type { Context } from '../../invocation/context.ts';
 import { renderFields } from '../../output/table.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { throwIfRevoked } from '../../sdk/client/revocation.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { reasonOf } from '../../sdk/errors/file-error.ts';
+import { formatAge, formatTime } from '../../sdk/texts/age.ts';
 
 /** How long, in ms, a backup may take when `--timeout` does not say. */
 const BACKUP_MS = 600_000;

@@ -1,8 +1,9 @@
 /** The verb that evens out the hosts. */
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
+
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { planText } from '../../output/drain-text.ts';
-import { printable } from '../../output/table.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { waitForMove } from '../../wait/move-wait.ts';
 
 /** Most VMs that one plan moves. */

@@ -2,13 +2,13 @@
 import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
-import { printable } from '../../output/table.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { follow, isPassing } from '../../wait/poll.ts';
 
 /** Hosts or VMs named in one line. */

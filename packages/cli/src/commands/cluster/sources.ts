@@ -2,9 +2,9 @@
 
 import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
 import { pinText, revisionText, SOURCE_NAMES } from '@n3x/core/model/source-text';
-import { parseWholeFlake } from '../../arguments/flake-reference.ts';
-import type { Context } from '../../context.ts';
-import { printable } from '../../output/table.ts';
+import type { Context } from '../../invocation/context.ts';
+import { parseWholeFlake } from '../../sdk/requests/flake-reference.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** Time limit in ms when `--timeout` does not say. The host may have to download nixpkgs. */
 const UPDATE_TIMEOUT_MS = 900_000;

@@ -1,8 +1,8 @@
 /** The verbs of the cluster. */
 import { type Command, Option } from 'commander';
-import { STRATEGIES } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, verbsOf, YES } from '../verb.ts';
+import { STRATEGIES } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';
 
 const SETTINGS = `Settings:
   voters=N                  number of voting hosts: 1, 3, 5 or 7

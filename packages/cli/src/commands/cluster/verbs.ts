@@ -2,12 +2,12 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { describeError, ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
-import { parseClusterSettings } from '../../arguments/cluster-settings.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { clusterText, withoutQuorumText } from '../../output/cluster-text.ts';
 import { CommandFailure, NO_QUORUM_WAYS } from '../../output/error-report.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseClusterSettings } from '../../sdk/requests/cluster-settings.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
 
 /** Longest token, in characters, that is read from standard input. */

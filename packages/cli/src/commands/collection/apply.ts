@@ -1,13 +1,13 @@
 /** `diff` and `apply`. The server makes the plan, and `apply` carries out only the plan that it has shown. */
 import { type PlanView, planIdSchema } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { planSummary, planText } from '../../output/plan-text.ts';
-import { printable } from '../../output/table.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { waitForCollection } from '../../wait/collection-wait.ts';
 import { type Files, readFiles } from './files.ts';
 

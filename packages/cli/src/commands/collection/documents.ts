@@ -12,8 +12,8 @@ import {
   parseAllDocuments,
   type YAMLError,
 } from 'yaml';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { printable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** Limit for the expansion of aliases in one document. It lets each of the most objects use a few. */
 const ALIASES_MAX = 10_000;

@@ -4,11 +4,11 @@ import { type Declaration, declarationSchema, isNamedInProject } from '@n3x/core
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { DECLARED_MAX } from '@n3x/core/model/collection';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { declaredWithTimeouts } from '../../arguments/system-timeouts.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { withoutDefaults } from '../../output/without-defaults.ts';
 import { stringify } from '../../output/yaml.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { declaredWithTimeouts } from '../../sdk/requests/system-timeouts.ts';
 import { collectionFlag } from './files.ts';
 
 /** The fields in the order of the schema. A newer n3xd may send fields that this build does not know. */

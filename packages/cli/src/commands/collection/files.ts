@@ -6,13 +6,13 @@ import { pasteHint } from '@n3x/core/base/text-file';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
 import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
 import { z } from 'zod';
-import { reasonOf } from '../../arguments/file-error.ts';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { declaredWithTimeouts } from '../../arguments/system-timeouts.ts';
-import { inputName, readText } from '../../arguments/text-input.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
-import { printable } from '../../output/table.ts';
+import type { Context } from '../../invocation/context.ts';
+import { reasonOf } from '../../sdk/errors/file-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { declaredWithTimeouts } from '../../sdk/requests/system-timeouts.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { inputName, readText } from '../../terminal/text-input.ts';
 import { documentsIn, type Found } from './documents.ts';
 
 /** Most directory entries that one command looks at. */

@@ -1,7 +1,7 @@
 /** The verbs that keep a cluster in files. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { repeated, verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const FORMAT = `Files are YAML or JSON. One document names the collection, and each other one declares an object:
   collection: shop

@@ -2,17 +2,17 @@
 import { hostname } from 'node:os';
 import { parseKey } from '@n3x/core/api/key-text';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { readInput } from '../../arguments/text-input.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { isDenial } from '../../client/answers.ts';
-import type { Context } from '../../context.ts';
 import { findContext } from '../../contexts/file.ts';
 import { type Invitation, parseInvitation } from '../../contexts/invitation.ts';
 import { type KeySecret, keySecret } from '../../contexts/key-secret.ts';
 import type { ContextFile, SavedContext } from '../../contexts/schema.ts';
 import { changeContexts, requireFreeName, withContext, withoutContext } from '../../contexts/store.ts';
 import { caFileOf } from '../../contexts/target.ts';
+import type { Context } from '../../invocation/context.ts';
 import { grantsText } from '../../output/access-text.ts';
+import { isDenial } from '../../sdk/client/answers.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { readInput } from '../../terminal/text-input.ts';
 import { introduced, type ReachFlags, withFlags } from './settings.ts';
 import { showChange, tellShadow } from './verbs.ts';
 

@@ -4,16 +4,16 @@ import { resolve } from 'node:path';
 import type { Whoami } from '@n3x/core/api/user-schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
-import { DEFAULT_PROJECT } from '../../arguments/project-name.ts';
-import { isSshUrl, parseKeyText, parsePins, parseUrl, readCaFile } from '../../arguments/remote.ts';
-import { readInput } from '../../arguments/text-input.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import type { Context } from '../../context.ts';
 import { readContexts } from '../../contexts/file.ts';
 import { onlyProject, pinsOf, refreshed } from '../../contexts/refresh.ts';
 import type { SavedContext } from '../../contexts/schema.ts';
 import { changeContexts, requireFreeName, withContext } from '../../contexts/store.ts';
+import type { Context } from '../../invocation/context.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { DEFAULT_PROJECT } from '../../sdk/requests/project-name.ts';
+import { isSshUrl, parseKeyText, parsePins, parseUrl, readCaFile } from '../../sdk/requests/remote.ts';
+import { readInput } from '../../terminal/text-input.ts';
 import { meantContext, showChange, tellShadow } from './verbs.ts';
 
 /** Time limit in ms for the first connection with ssh, which may ask about the host's key. */

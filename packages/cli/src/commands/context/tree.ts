@@ -1,7 +1,7 @@
 /** The verbs of contexts, and of logins. */
 import { type Command, Option } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 const CONTEXT = ['<context>', 'name of the context'] as const;
 const ANY_CONTEXT = ['[context]', 'name of the context (default: the current one)'] as const;

@@ -1,14 +1,14 @@
 /** The verbs of contexts that need no cluster. */
 import { parseKey } from '@n3x/core/api/key-text';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
 import { addressesOf } from '../../contexts/addresses.ts';
 import { findContext, readContexts } from '../../contexts/file.ts';
 import type { ContextFile, SavedContext } from '../../contexts/schema.ts';
 import { changeContexts, requireFreeName, withContext, withoutContext } from '../../contexts/store.ts';
 import { chooseTarget, TARGET_VARIABLES } from '../../contexts/target.ts';
+import type { Context } from '../../invocation/context.ts';
 import { endpointFields } from '../../output/access-text.ts';
 import { type Column, renderFields, renderTable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /** A context as it is shown. A field is only shown if it is listed here. */
 function viewOf(file: ContextFile, saved: SavedContext) {

@@ -1,9 +1,9 @@
 /** What the cluster says about the caller and about its own hosts. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { endpointFields, grantsText } from '../../output/access-text.ts';
-import { formatTime } from '../../output/age.ts';
 import { renderFields } from '../../output/table.ts';
+import { formatTime } from '../../sdk/texts/age.ts';
 
 /** `whoami`. */
 export async function whoami(context: Context): Promise<void> {

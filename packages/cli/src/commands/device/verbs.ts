@@ -1,10 +1,10 @@
 /** `device create`, `list`, `show`, `set` and `delete`. */
 import { type MapRequest, mapRequestSchema } from '@n3x/core/api/device-routes';
 import { mappingText } from '@n3x/core/model/device-uses';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { deviceDetails, deviceTable } from '../../output/device-text.ts';
-import { readingVerbs } from '../listing.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { readingVerbs } from '../../verbs/listing.ts';
 
 type Grants = { readonly grant?: string[]; readonly revoke?: string[] };
 type Flags = Omit<MapRequest, 'projects'> & Grants & { readonly host: string; readonly dryRun?: true };

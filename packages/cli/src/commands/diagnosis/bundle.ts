@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { addEnvironment, allowedFields, mapTexts } from '@n3x/core/api/support-fields';
 import { Redactor } from '@n3x/core/base/redaction';
 import { contextsPath } from '../../contexts/file.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { ownVersion } from '../version.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { ownVersion } from '../general/version.ts';
 import type { Gathered } from './gather.ts';
 import { StandIns } from './stand-ins.ts';
 

@@ -2,12 +2,12 @@
 import { type Examination, examinationSchema, type Finding } from '@n3x/core/api/doctor-routes';
 import { examinationText, isBad } from '@n3x/core/api/doctor-text';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { eachHost } from '../../client/each-host.ts';
-import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
+import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { eachHost } from '../../sdk/client/each-host.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { readJoinToken } from '../cluster/verbs.ts';
 import { reachDaemon, runDoctor, withSilence } from './without-daemon.ts';
 

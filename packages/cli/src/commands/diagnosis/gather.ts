@@ -5,9 +5,9 @@ import { LEFT_OUT } from '@n3x/core/api/support-fields';
 import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { ClusterEvent } from '@n3x/core/model/event';
-import { Deadline, pause } from '../../client/deadline.ts';
-import { eachHost } from '../../client/each-host.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { Deadline, pause } from '../../sdk/client/deadline.ts';
+import { eachHost } from '../../sdk/client/each-host.ts';
 import { runDoctor, type Silent } from './without-daemon.ts';
 
 /** Time limit of one host in ms. */

@@ -1,6 +1,6 @@
 /** Replaces names and addresses. The same one gets the same stand-in in all files of a bundle. */
 import { isIP } from 'node:net';
-import { isRecord } from '../../client/answers.ts';
+import { isRecord } from '../../sdk/client/answers.ts';
 
 /** Names that say nothing about their owner. */
 const COMMON: ReadonlySet<string> = new Set(['default', 'n3x', 'root', 'localhost', 'socket', 'zone', 'true', 'false']);

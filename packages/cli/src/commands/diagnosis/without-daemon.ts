@@ -7,10 +7,10 @@ import type { LocalStatus } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import type { z } from 'zod';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { SYSTEM_SOCKET } from '../../client/discovery.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { SYSTEM_SOCKET } from '../../sdk/client/discovery.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 const SYSTEM_CONFIG = '/etc/n3x/n3xd.toml';
 /** Time limits in ms: for a sign of life from n3xd, and for `n3xd doctor`. */

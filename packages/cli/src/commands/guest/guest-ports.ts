@@ -3,11 +3,11 @@ import type { Duplex } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { isDenial } from '../../client/answers.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { TUNNEL_UPGRADE } from '../../client/operations.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { isDenial } from '../../sdk/client/answers.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { TUNNEL_UPGRADE } from '../../sdk/operations/operations.ts';
 import { OPEN_MS, UP } from './login.ts';
 import { openSshPorts, type SshPorts, type SshPortsOptions } from './ssh-ports.ts';
 

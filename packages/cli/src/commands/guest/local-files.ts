@@ -1,7 +1,7 @@
 /** The user's side of `vm copy`. A guest is not trusted: its files never change anything outside of the target. */
 import { accessSync, chmodSync, constants, lstatSync, readdirSync, renameSync, rmSync, type Stats } from 'node:fs';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { printable } from '../../output/table.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** The size of a copy. */
 export interface Amount {

@@ -3,9 +3,9 @@ import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { CommandFailure } from '../../output/error-report.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
-import { printable } from '../../output/table.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { signalExitCode } from '../lock/child.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { signalExitCode } from '../../verbs/until-stopped.ts';
 
 /** Exit code of ssh for its own errors, such as a refused key (ssh(1)). */
 export const SSH_FAILED = 255;

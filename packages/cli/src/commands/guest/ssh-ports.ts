@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { Deadline } from '../../client/deadline.ts';
-import { codeOf } from '../../client/dialer.ts';
-import type { Context } from '../../context.ts';
-import { printable } from '../../output/table.ts';
+import type { Context } from '../../invocation/context.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { codeOf } from '../../sdk/client/dialer.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { type LoginOptions, loginMs, openLogin, UNATTENDED } from './login.ts';
 import { start } from './programs.ts';
 

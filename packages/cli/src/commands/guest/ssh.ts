@@ -1,10 +1,10 @@
 /** `vm ssh` and `vm exec`. Both end with ssh's exit code, which is the command's. */
 
 import { shellWord } from '@n3x/core/base/shell-word';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
-import { signalExitCode } from '../lock/child.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { signalExitCode } from '../../verbs/until-stopped.ts';
 import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
 import { finished, start } from './programs.ts';
 import { scriptLine } from './shell-text.ts';

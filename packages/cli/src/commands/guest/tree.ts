@@ -1,7 +1,7 @@
 /** The verbs of `vm` that log into a guest. */
 import { type Command, Option } from 'commander';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { type AddVerb, repeated } from '../verb.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { type AddVerb, repeated } from '../../verbs/verb.ts';
 
 const VM = ['<vm>', 'name of the VM'] as const;
 

@@ -5,12 +5,12 @@ import { N3xError } from '@n3x/core/base/errors';
 import { diskText } from '@n3x/core/model/hardware-text';
 import type { HostRole } from '@n3x/core/model/host';
 import { nameSchema } from '@n3x/core/model/names';
-import { parseHostsFlake } from '../../arguments/rollout-request.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { installText } from '../../output/install-text.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
+import { installText } from '../../sdk/texts/install-text.ts';
 import { follow } from '../../wait/poll.ts';
 import { SYSTEM_BUILD_MS } from './discover.ts';
 

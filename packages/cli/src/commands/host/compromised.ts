@@ -1,14 +1,14 @@
 /** Removes a host that somebody else controls. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { describeError } from '@n3x/core/base/errors';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { ApiClient } from '../../client/api-client.ts';
-import type { Context } from '../../context.ts';
 import { withoutHost } from '../../contexts/refresh.ts';
 import type { SavedContext } from '../../contexts/schema.ts';
 import { changeContexts } from '../../contexts/store.ts';
-import { agree } from '../../output/consent.ts';
-import { printable } from '../../output/table.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
+import type { ApiClient } from '../../sdk/client/api-client.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -1,5 +1,5 @@
 /** `host devices`. */
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { hardwareText } from '../../output/device-text.ts';
 
 /** `host devices HOST`. */

@@ -2,13 +2,13 @@
 
 import type { Discovery } from '@n3x/core/api/netboot-routes';
 import { DISCOVERY_MS_MAX, type ImageHolder } from '@n3x/core/model/boot-image';
-import { parseDuration } from '../../arguments/duration.ts';
-import { parseHostsFlake } from '../../arguments/rollout-request.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseDuration } from '../../sdk/requests/duration.ts';
+import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
 import { follow } from '../../wait/poll.ts';
 import { bootIntoInstaller, sshTarget } from './kexec.ts';
 

@@ -3,9 +3,10 @@
 import type { Discovered, Discovery } from '@n3x/core/api/netboot-routes';
 import { disksText, suggestedProfile } from '@n3x/core/model/hardware-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
-import type { Context } from '../../context.ts';
-import { installText, type NewMachine, newMachines } from '../../output/install-text.ts';
-import { type Column, printable, renderTable } from '../../output/table.ts';
+import type { Context } from '../../invocation/context.ts';
+import { type Column, renderTable } from '../../output/table.ts';
+import { installText, type NewMachine, newMachines } from '../../sdk/texts/install-text.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 function column(head: string, cell: (machine: Discovered) => string, wide = false): Column<NewMachine> {
   return { head, wide, cell: ({ machine }) => (machine === undefined ? '-' : printable(cell(machine))) };

@@ -1,8 +1,8 @@
 /** The verbs that empty a host, and let it take VMs again. */
 import type { DrainMode } from '@n3x/core/model/drain';
-import { type DrainOptions, drainRequest } from '../../arguments/drain-request.ts';
-import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { drainLine, drainTable, volumesLeftText } from '../../output/drain-text.ts';
+import { type DrainOptions, drainRequest } from '../../sdk/requests/drain-request.ts';
 import { waitForDrain } from '../../wait/drain-wait.ts';
 
 /** How much longer than a deadline is waited for its outcome, in ms. */

@@ -5,10 +5,10 @@ import { once } from 'node:events';
 import type { Discovery } from '@n3x/core/api/netboot-routes';
 import { describeError } from '@n3x/core/base/errors';
 import { type ImageHolder, storeHashOf } from '@n3x/core/model/boot-image';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { printable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** Runs as root there. The checksums come over ssh, so nobody on the network can replace the files. */
 const SCRIPT = `

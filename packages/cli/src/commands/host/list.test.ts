@@ -1,6 +1,6 @@
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
-import { workOf } from '../../output/work.ts';
+import { workOf } from '../../sdk/texts/work.ts';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { makeHost, makeStatus } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';

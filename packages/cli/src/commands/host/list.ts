@@ -1,10 +1,10 @@
 /** The verbs of hosts. */
 import type { HostView } from '@n3x/core/api/schemas';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { drainTable } from '../../output/drain-text.ts';
 import { hostDetails, hostTable } from '../../output/host-text.ts';
-import { readingVerbs } from '../listing.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { readingVerbs } from '../../verbs/listing.ts';
 
 /** The VMs that are left on a host which is drained, each with where it goes or why it stays. */
 async function drained(context: Context, { name, drain, vms }: HostView): Promise<string> {

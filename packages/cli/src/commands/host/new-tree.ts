@@ -1,7 +1,7 @@
 /** The verbs for machines that are no hosts yet. */
 import { Option } from 'commander';
-import { HOST_ROLES } from '../../arguments/choices.ts';
-import { type AddVerb, repeated, YES } from '../verb.ts';
+import { HOST_ROLES } from '../../sdk/requests/choices.ts';
+import { type AddVerb, repeated, YES } from '../../verbs/verb.ts';
 
 const FLAKE = [
   '--flake <flake>',

@@ -1,8 +1,9 @@
 /** What is on hosts and belongs to no VM: shown, and cleaned on request. */
 import type { FoundVmView, LeftVolumeView, OrphanView } from '@n3x/core/api/adoption-routes';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
-import { printable, renderTable } from '../../output/table.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
+import { renderTable } from '../../output/table.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** Flags of `host orphans delete`. */
 export interface CleanOptions {

@@ -1,10 +1,10 @@
 /** Sets and deletes the power method of a host. */
 import { plainMac } from '@n3x/core/model/mac';
 import { type PowerMethod, powerMethodSchema } from '@n3x/core/model/power-method';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { powerMethodText } from '../../output/power-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
 
 /** Flags of a power method. */
 export type MethodOptions = {

@@ -1,9 +1,9 @@
 /** Switches the power of a host by Wake-on-LAN or IPMI. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { follow, isPassing } from '../../wait/poll.ts';
 
 /** Default time limit in ms of a request. An order takes up to three runs of ipmitool. */

@@ -1,7 +1,7 @@
 /** The verbs that switch the power of a host from outside. */
 import { Argument, type Command, Option } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf, YES } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf, YES } from '../../verbs/verb.ts';
 
 const HOST = ['<host>', 'name of the host'] as const;
 

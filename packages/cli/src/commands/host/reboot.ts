@@ -4,11 +4,11 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { isDisposable } from '@n3x/core/model/vm';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure, Interrupted, reportOf } from '../../output/error-report.ts';
 import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
-import { printable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { waitForDrain } from '../../wait/drain-wait.ts';
 import { follow, isPassing } from '../../wait/poll.ts';
 

@@ -1,6 +1,6 @@
 /** Replaces the keys of a host. */
-import type { Context } from '../../context.ts';
-import { printable } from '../../output/table.ts';
+import type { Context } from '../../invocation/context.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { poll } from '../../wait/poll.ts';
 
 /** Time in ms to wait for the host, unless `--timeout` is given. */

@@ -1,10 +1,10 @@
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import type { Context } from '../../context.ts';
-import { formatAge } from '../../output/age.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { exposedLine } from '../../output/secret-text.ts';
+import { formatAge } from '../../sdk/texts/age.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
 import { removeCompromised } from './compromised.ts';
 

@@ -1,7 +1,7 @@
 /** Lets the VMs of a host run without a quorum. */
 import { requireLoneHost } from '@n3x/core/api/alone-refusal';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 
 const ENDS = 'This ends when the host has a quorum again, or when n3xd restarts.';
 

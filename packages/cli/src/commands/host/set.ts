@@ -1,8 +1,8 @@
 /** The verbs that change settings of a host. */
 import type { HostRole } from '@n3x/core/model/host';
-import { parseAnnotations } from '../../arguments/annotations.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseAnnotations } from '../../sdk/requests/annotations.ts';
 
 /** `host set NAME [--role ROLE] [--zone ZONE] [--label KEY=VALUE|KEY-]...`. */
 export async function set(

@@ -1,14 +1,14 @@
 /** Shapes the traffic between a host and the other hosts. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { hostShapeText } from '@n3x/core/model/shaping-text';
-import { parseSeconds } from '../../arguments/duration.ts';
-import { shapeOf } from '../../arguments/shape.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
-import { formatSpan } from '../../output/age.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { printable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseSeconds } from '../../sdk/requests/duration.ts';
+import { formatSpan } from '../../sdk/texts/age.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { shapeOf } from '../../verbs/shape-argument.ts';
 import { follow } from '../../wait/poll.ts';
 
 /** Default time limit in ms of the wait. A host that its shaping cuts off cannot confirm it. */

@@ -1,12 +1,12 @@
 /** The verbs about the NixOS systems of hosts: `host generations`, `host diff` and `host drift`. */
 import type { HostDrift } from '@n3x/core/api/host-system-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { parseHostsFlake } from '../../arguments/rollout-request.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { differencesText, driftTable, generationTable } from '../../output/system-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
 
 /** Evaluating a configuration takes its time, and building it takes more. */
 const EVALUATION_MS = 300_000;

@@ -1,13 +1,13 @@
 /** The verbs of hosts. */
 
 import { type Command, Option } from 'commander';
-import { HOST_ROLES } from '../../arguments/choices.ts';
-import { shapeArgument } from '../../arguments/shape.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { addAnnotate } from '../annotate-verb.ts';
-import { atOption } from '../moment.ts';
-import { acceptFlag } from '../spellings.ts';
-import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
+import { HOST_ROLES } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { addAnnotate } from '../../verbs/annotate-verb.ts';
+import { atOption } from '../../verbs/moment.ts';
+import { shapeArgument } from '../../verbs/shape-argument.ts';
+import { acceptFlag } from '../../verbs/spellings.ts';
+import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { addNewMachines } from './new-tree.ts';
 import { addPowerSwitch } from './power-tree.ts';
 
@@ -53,7 +53,7 @@ export function addHosts(program: Command, terminal: Terminal): void {
     )
     .option('--zone <zone>', 'failure domain; voters are spread over zones')
     .addOption(repeated('--label <change>', 'KEY=VALUE sets a label, KEY- removes it'));
-  addAnnotate(add, 'host', async () => (await import('../annotate.ts')).annotateHost);
+  addAnnotate(add, 'host', async () => (await import('../../verbs/annotate.ts')).annotateHost);
   host.commandsGroup('New machines:');
   addNewMachines(add);
   host.commandsGroup('NixOS:');

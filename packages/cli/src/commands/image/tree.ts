@@ -1,7 +1,7 @@
 /** The verbs of images. */
 import { type Command, Option } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 const IMAGE = ['<image>', 'name of the image'] as const;
 

@@ -6,13 +6,13 @@ import type { ImageView } from '@n3x/core/api/image-routes';
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
-import { reasonOf } from '../../arguments/file-error.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { Interrupted } from '../../output/error-report.ts';
-import { formatBytes } from '../../output/memory.ts';
+import { reasonOf } from '../../sdk/errors/file-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { formatBytes } from '../../sdk/texts/memory.ts';
+import { startProgress } from '../../terminal/progress.ts';
 import { discardImage, waitUntilReady } from '../../wait/image-wait.ts';
-import { startProgress } from '../../wait/progress.ts';
 
 /** Time in ms between two lines of progress. */
 const PROGRESS_MS = 200;

@@ -6,14 +6,14 @@ import type { ImageView } from '@n3x/core/api/image-routes';
 import type { ImageSource } from '@n3x/core/model/image';
 import { type CatalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image-catalogue';
 import { localImageName } from '@n3x/core/model/image-names';
-import { parseDigest, urlOf } from '../../arguments/image-source.ts';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { contentText, imageDetails, imageTable } from '../../output/image-text.ts';
 import { type Column, renderTable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseDigest, urlOf } from '../../sdk/requests/image-source.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { readingVerbs, showList } from '../../verbs/listing.ts';
 import { waitUntilReady } from '../../wait/image-wait.ts';
-import { readingVerbs, showList } from '../listing.ts';
 import { uploadImage } from './upload.ts';
 
 /** A version has no letters, so a mistyped path is reported as a path. */

@@ -1,6 +1,6 @@
 /** A VM of another manager, as the readers describe it. The defaults of that manager are filled in. */
 import type { Boot } from '@n3x/core/model/boot';
-import { UsageError } from '../../arguments/usage-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /** A disk, the UEFI variables or the state of a TPM. */
 export interface Part {

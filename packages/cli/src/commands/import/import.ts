@@ -2,14 +2,15 @@
 import { parse } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { vmNameSchema } from '@n3x/core/model/vm-name';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { inputName } from '../../arguments/text-input.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { formatMemory } from '../../output/memory.ts';
-import { printable, renderFields } from '../../output/table.ts';
-import type { Flags } from '../backup/flags.ts';
+import { renderFields } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import type { MANAGERS } from '../../sdk/requests/choices.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { formatMemory } from '../../sdk/texts/memory.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { inputName } from '../../terminal/text-input.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { findContents } from './contents.ts';
 import type { Findings, ForeignVm } from './foreign-vm.ts';
@@ -17,7 +18,22 @@ import { nameLike, type Plan, planImport } from './plan.ts';
 import { readOriginal } from './read.ts';
 import { chooseHost, claimName, transfer } from './transfer.ts';
 
-function nameOf(context: Context, { name: own }: ForeignVm, file: string, { as }: Flags): string {
+/** The flags of `vm import` that apply to another manager's VM. */
+export interface ImportFlags {
+  readonly as?: string;
+  readonly to?: string;
+  readonly pool?: string;
+  readonly strict?: true;
+  readonly dryRun?: true;
+  readonly from?: (typeof MANAGERS)[number];
+  readonly disk?: readonly string[];
+  readonly net?: readonly string[];
+  readonly newMacs?: true;
+  /** Set by `--start`. `start` is also true by default. */
+  readonly asksForStart?: true;
+}
+
+function nameOf(context: Context, { name: own }: ForeignVm, file: string, { as }: ImportFlags): string {
   if (!(as ?? own) && file === '-') throw new UsageError('the configuration has no name for the VM: add --as NAME');
   const name = vmNameIn(context.project, as ?? nameLike(own || parse(file).name, 'vm'));
   const [issue] = vmNameSchema.safeParse(name).error?.issues ?? [];
@@ -70,7 +86,7 @@ function start(context: Context, name: string) {
 }
 
 /** Chooses the host. A VM gives up its CPU if only that keeps it out of the cluster. */
-async function place(context: Context, name: string, plan: Plan, { to, strict }: Flags) {
+async function place(context: Context, name: string, plan: Plan, { to, strict }: ImportFlags) {
   const { cpu, ...spec } = plan.spec;
   try {
     return { ...(await chooseHost(context, name, plan, to)), spec: plan.spec };
@@ -88,7 +104,12 @@ async function place(context: Context, name: string, plan: Plan, { to, strict }:
 }
 
 /** `reader` has the content of `file`. Nothing is uploaded before the plan is shown, and the cluster has agreed to it. */
-export async function importForeign(context: Context, reader: ByteReader, file: string, flags: Flags): Promise<void> {
+export async function importForeign(
+  context: Context,
+  reader: ByteReader,
+  file: string,
+  flags: ImportFlags,
+): Promise<void> {
   const original = await readOriginal(reader, file, flags.from);
   const name = nameOf(context, original.vm, file, flags);
   const findings: Findings = { dropped: [], changed: [], notes: [], problems: [] };

@@ -1,7 +1,7 @@
 /** Reads the file of `incus export` in one pass, and unpacks nothing to disk. The root disk follows the VM's other files. */
 import { join } from 'node:path';
 import { readTarHeader, TAR_BLOCK, tarPadding } from '@n3x/core/base/tar';
-import { UsageError } from '../../arguments/usage-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { container, type ForeignVm, MIB } from './foreign-vm.ts';
 import { readIncus } from './incus.ts';

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { parseDocument, visit } from 'yaml';
 import { z } from 'zod';
-import { UsageError } from '../../arguments/usage-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import {
   checkArchitecture,
   container,

@@ -1,6 +1,6 @@
 /** Reads a domain of libvirt: the output of `virsh dumpxml` (libvirt's "Domain XML format"). */
 import { parseXml, XmlElement, XmlError } from '@rgrove/parse-xml';
-import { UsageError } from '../../arguments/usage-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import {
   checkArchitecture,
   container,

@@ -10,7 +10,7 @@ import {
 } from '@n3x/core/model/boot-limits';
 import { macProblem, plainMac } from '@n3x/core/model/mac';
 import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm';
-import { type InterfaceInput, namesMac, parseInterface } from '../../arguments/network.ts';
+import { type InterfaceInput, namesMac, parseInterface } from '../../sdk/requests/network.ts';
 import type { Content } from './contents.ts';
 import { type Findings, type ForeignVm, MIB } from './foreign-vm.ts';
 

@@ -1,6 +1,6 @@
 /** Reads a VM of Proxmox VE: a file in /etc/pve/qemu-server, or the output of `qm config` (qm.conf(5)). */
 import { join } from 'node:path';
-import { UsageError } from '../../arguments/usage-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import {
   checkArchitecture,
   container,

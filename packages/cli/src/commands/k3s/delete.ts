@@ -1,8 +1,8 @@
 /** `k3s delete`. It deletes whatever is left, so it can follow a broken `create` or `delete`. */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { FRESH, K3s, type K3sFlags, unknownK3s } from './cluster.ts';
 import { namesOf, ROLES, setOf } from './parts.ts';
 

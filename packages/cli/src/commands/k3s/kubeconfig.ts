@@ -1,9 +1,9 @@
 /** `k3s kubeconfig`. */
 
 import { z } from 'zod';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { stringify } from '../../output/yaml.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { K3s, type K3sFlags, type K3sNode } from './cluster.ts';
 import { API_PORT } from './parts.ts';
 

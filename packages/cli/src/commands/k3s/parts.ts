@@ -6,9 +6,9 @@ import type { SetView } from '@n3x/core/api/set-routes';
 import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { REPLICAS_MAX, rollbackTarget } from '@n3x/core/model/vm-set';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { nameInProject, vmNameIn } from '../../arguments/project-name.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { nameInProject, vmNameIn } from '../../sdk/requests/project-name.ts';
 
 /** The roles of nodes, in the order of an upgrade. */
 export const ROLES = ['server', 'agent'] as const;

@@ -1,7 +1,7 @@
 /** `k3s repair`. k3s refuses a node that comes back empty under a known name, so the old record must go first. */
 
-import { nameInProject } from '../../arguments/project-name.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { nameInProject } from '../../sdk/requests/project-name.ts';
 import { K3s, type K3sFlags, type K3sNode, onItsWay } from './cluster.ts';
 import { foundIfNew } from './found.ts';
 import { namesOf, ROLES } from './parts.ts';

@@ -2,9 +2,9 @@
 
 import type { SetView } from '@n3x/core/api/set-routes';
 import { firstFew } from '@n3x/core/base/first-few';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { K3s, type K3sFlags, type K3sNode } from './cluster.ts';
 import { parseCount, ROLES, type Role } from './parts.ts';
 

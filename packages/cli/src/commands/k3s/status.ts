@@ -1,9 +1,9 @@
 /** `k3s list` and `k3s status`. */
 
 import type { SetView } from '@n3x/core/api/set-routes';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
-import { showList } from '../listing.ts';
+import { showList } from '../../verbs/listing.ts';
 import { K3s, type K3sFlags, type NodeState } from './cluster.ts';
 import { minorOf, roleLabel, setOf } from './parts.ts';
 

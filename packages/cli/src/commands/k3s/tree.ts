@@ -1,8 +1,8 @@
 /** The verbs of clusters of k3s in VMs. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { acceptFlag } from '../spellings.ts';
-import { repeated, verbsOf, YES } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { acceptFlag } from '../../verbs/spellings.ts';
+import { repeated, verbsOf, YES } from '../../verbs/verb.ts';
 
 const READY = { until: 'all nodes are ready', waits: true } as const;
 const STEPS =

@@ -1,7 +1,7 @@
 /** `k3s upgrade`. Kubernetes allows one minor version at a time, servers before agents, and no way back. */
 
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { K3s, type K3sFlags } from './cluster.ts';
 import { minorOf, parseMinor, ROLES, withK3s } from './parts.ts';
 

@@ -1,9 +1,9 @@
 /** The verbs of keys. */
 import { type Command, Option } from 'commander';
-import { USER_ROLES } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import { USER_ROLES } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 import { SCOPE, WHOLE_CLUSTER } from '../user/tree.ts';
-import { verbsOf } from '../verb.ts';
 
 /** Adds the noun. */
 export function addKeys(program: Command, terminal: Terminal): void {

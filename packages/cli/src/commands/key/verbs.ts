@@ -1,13 +1,13 @@
 /** The verbs of keys. */
 import { N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/role';
-import { parseLifetime } from '../../arguments/duration.ts';
-import type { Context } from '../../context.ts';
 import { parseInvitation } from '../../contexts/invitation.ts';
 import { keySecret } from '../../contexts/key-secret.ts';
+import type { Context } from '../../invocation/context.ts';
 import { keyTable } from '../../output/access-text.ts';
-import { formatTime } from '../../output/age.ts';
-import { showList } from '../listing.ts';
+import { parseLifetime } from '../../sdk/requests/duration.ts';
+import { formatTime } from '../../sdk/texts/age.ts';
+import { showList } from '../../verbs/listing.ts';
 import { grantOf, namedProject, type ScopeFlags } from '../user/scope.ts';
 
 const KEY_DAYS_MAX = 3650;

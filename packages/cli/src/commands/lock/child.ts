@@ -1,8 +1,8 @@
 /** A command that runs while a lock is held: started, signalled, and ended in time. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { constants } from 'node:os';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { CommandFailure } from '../../output/error-report.ts';
+import { signalExitCode } from '../../verbs/until-stopped.ts';
 
 /** Exit codes of a shell for a command that cannot be run, and for an unknown one. */
 const CANNOT_RUN = 126;
@@ -17,11 +17,6 @@ export class StartFailure extends CommandFailure {
     super(ERROR_CODES.invalid, `${command}: ${missing ? 'command not found' : 'cannot be run'}`, { cause });
     this.exitCode = missing ? NO_SUCH_COMMAND : CANNOT_RUN;
   }
-}
-
-/** Exit code of a process that a signal ended, as shells count it. */
-export function signalExitCode(signal: NodeJS.Signals): number {
-  return 128 + constants.signals[signal];
 }
 
 /**

@@ -3,12 +3,12 @@ import { hostname, userInfo } from 'node:os';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock-timing';
-import { parseDuration } from '../../arguments/duration.ts';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline, pause } from '../../client/deadline.ts';
-import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
+import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
+import { Deadline, pause } from '../../sdk/client/deadline.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseDuration } from '../../sdk/requests/duration.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
 
 /** Most slots a lock may have; the API says so too. */
 const SLOTS_MAX = 128;

@@ -3,13 +3,14 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { isDenial } from '../../client/answers.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
+import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
-import { LockChild, StartFailure, signalExitCode } from './child.ts';
+import { isDenial } from '../../sdk/client/answers.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { signalExitCode } from '../../verbs/until-stopped.ts';
+import { LockChild, StartFailure } from './child.ts';
 import { type ClaimFlags, type ClaimRequest, claim, defaultHolder, type HeldClaim, readClaim } from './claim.ts';
 
 /** How long, in ms, to try to give a lock back that could not be renewed. */

@@ -1,7 +1,7 @@
 /** The verbs of locks. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { type AddVerb, verbsOf } from '../../verbs/verb.ts';
 
 const LOCK = ['<lock>', 'name of the lock'] as const;
 

@@ -1,11 +1,11 @@
 /** The verbs of locks but `run`. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
-import { formatSpan } from '../../output/age.ts';
+import type { Context } from '../../invocation/context.ts';
 import { lockDetails, lockTable } from '../../output/lock-text.ts';
-import { readingVerbs } from '../listing.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { formatSpan } from '../../sdk/texts/age.ts';
+import { readingVerbs } from '../../verbs/listing.ts';
 import { type ClaimFlags, claim, defaultHolder, release as giveBack, readClaim } from './claim.ts';
 
 /** `lock list` and `lock show NAME`. */

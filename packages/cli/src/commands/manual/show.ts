@@ -5,9 +5,9 @@ import { pathToFileURL } from 'node:url';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import { MANUAL, manualFile } from '@n3x/serve/built-files';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { PAGES_FILE, type Page, type Section, searchOf, titleOf, withAnchor } from '../../sdk/manual/search.ts';
 import { browserCommand, launch } from '../../ui/browser.ts';
-import { PAGES_FILE, type Page, type Section, searchOf, titleOf, withAnchor } from './search.ts';
 
 /** Flags of `manual`. */
 export interface ManualFlags {

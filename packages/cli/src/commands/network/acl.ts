@@ -2,11 +2,11 @@
 
 import { enforcedRules, type NetworkChanges } from '@n3x/core/model/network';
 import { ruleText } from '@n3x/core/model/network-rule';
-import { checkedChanges } from '../../arguments/network-request.ts';
-import { parseRule } from '../../arguments/network-rules.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { defaultText, rulesTable } from '../../output/network-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { checkedChanges } from '../../sdk/requests/network-request.ts';
+import { parseRule } from '../../sdk/requests/network-rules.ts';
 import type { WaitFlag } from '../../wait/hosts-wait.ts';
 import { setNetwork } from './change.ts';
 

@@ -1,7 +1,7 @@
 /** What the verbs that change a network share. */
 import type { NetworkView } from '@n3x/core/api/network-schemas';
 import type { NetworkChanges } from '@n3x/core/model/network';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 
 /** Waits until all hosts have followed. They have no work with a network that n3x does not connect. */

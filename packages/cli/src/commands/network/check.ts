@@ -1,7 +1,7 @@
 /** `network check NAME`: asks every host which others it reaches over the network. */
 import type { NetworkCheck } from '@n3x/core/api/host-network-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { checkTable } from '../../output/network-check-text.ts';
 

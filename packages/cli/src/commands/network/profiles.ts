@@ -1,10 +1,10 @@
 /** The verbs of link profiles. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type OwnProfile, profileText, unknownProfileText } from '@n3x/core/model/link-profile';
-import { type FigureFlags, linkFigures } from '../../arguments/link-figures.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
-import { showList } from '../listing.ts';
+import { type FigureFlags, linkFigures } from '../../sdk/requests/link-figures.ts';
+import { showList } from '../../verbs/listing.ts';
 
 type Profile = Pick<OwnProfile, 'name' | 'links'>;
 

@@ -1,9 +1,9 @@
 /** The verbs of networks. */
 
 import { Argument, type Command, Option } from 'commander';
-import { shapeArgument } from '../../arguments/shape.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, repeated, verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { shapeArgument } from '../../verbs/shape-argument.ts';
+import { type AddVerb, repeated, verbsOf } from '../../verbs/verb.ts';
 
 const ALLOW = 'all rules, each as from=VMS,to=VMS,port=PORT, or any or none; see `network acl allow`';
 const APPLIED = { until: 'all hosts have applied it' };

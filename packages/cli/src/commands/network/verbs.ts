@@ -1,10 +1,10 @@
 /** The verbs of networks. */
 
-import { type NetworkFlags, networkChanges, networkRequest } from '../../arguments/network-request.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { defaultText, networkDetails, networkTable } from '../../output/network-text.ts';
+import { type NetworkFlags, networkChanges, networkRequest } from '../../sdk/requests/network-request.ts';
+import { readingVerbs } from '../../verbs/listing.ts';
 import type { WaitFlag } from '../../wait/hosts-wait.ts';
-import { readingVerbs } from '../listing.ts';
 import { setNetwork, waitForNetwork } from './change.ts';
 
 type Flags = NetworkFlags & WaitFlag;

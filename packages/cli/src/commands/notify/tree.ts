@@ -1,7 +1,7 @@
 /** The verbs of channels for notifications. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { repeated, verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const CHANNEL = ['<channel>', 'name of the channel'] as const;
 

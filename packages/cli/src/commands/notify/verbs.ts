@@ -2,15 +2,15 @@
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { type ChannelSettings, channelSettingsSchema } from '@n3x/core/model/channel';
 import { nameSchema } from '@n3x/core/model/names';
-import { parseSeconds } from '../../arguments/duration.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { printable } from '../../output/table.ts';
 import { channelTable } from '../../output/warning-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseSeconds } from '../../sdk/requests/duration.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { showList } from '../../verbs/listing.ts';
 import type { WaitFlag } from '../../wait/hosts-wait.ts';
 import { follow } from '../../wait/poll.ts';
-import { showList } from '../listing.ts';
 
 /** Default time limit of a test in ms. An attempt of a lost host may come first. */
 const TEST_MS = 90_000;

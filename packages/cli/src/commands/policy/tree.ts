@@ -1,7 +1,7 @@
 /** The verbs of policies. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 const POLICY = ['<policy>', 'name of the policy'] as const;
 const FILE = ['<file>', 'statements in the Cedar language, or - for standard input'] as const;

@@ -2,11 +2,12 @@
 import { parse } from 'node:path';
 import { nameSchema } from '@n3x/core/model/names';
 import type { Policy } from '@n3x/core/model/user';
-import { readInput } from '../../arguments/text-input.ts';
-import type { Context } from '../../context.ts';
-import { formatAge } from '../../output/age.ts';
-import { type Column, printable, renderTable } from '../../output/table.ts';
-import { readingVerbs, refuseExisting } from '../listing.ts';
+import type { Context } from '../../invocation/context.ts';
+import { type Column, renderTable } from '../../output/table.ts';
+import { formatAge } from '../../sdk/texts/age.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { readInput } from '../../terminal/text-input.ts';
+import { readingVerbs, refuseExisting } from '../../verbs/listing.ts';
 
 const START_LENGTH = 70;
 

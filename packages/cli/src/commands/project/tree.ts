@@ -1,9 +1,9 @@
 /** The verbs of projects. */
 import type { Command } from 'commander';
-import { STRATEGIES } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { addAnnotate } from '../annotate-verb.ts';
-import { repeated, verbsOf } from '../verb.ts';
+import { STRATEGIES } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { addAnnotate } from '../../verbs/annotate-verb.ts';
+import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const PROJECT = ['<project>', 'name of the project'] as const;
 
@@ -63,5 +63,5 @@ export function addProjects(program: Command, terminal: Terminal): void {
     examples: ['n3xctl project delete shop'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...PROJECT);
-  addAnnotate(add, 'project', async () => (await import('../annotate.ts')).annotateProject);
+  addAnnotate(add, 'project', async () => (await import('../../verbs/annotate.ts')).annotateProject);
 }

@@ -1,8 +1,8 @@
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import { qualifiedName, vmNameSchema } from '@n3x/core/model/vm-name';
 import t from 'tap';
-import { nameInProject, readProject, vmNameIn } from '../../arguments/project-name.ts';
-import { parseNewProject, parseProjectSettings } from '../../arguments/project-settings.ts';
+import { nameInProject, readProject, vmNameIn } from '../../sdk/requests/project-name.ts';
+import { parseNewProject, parseProjectSettings } from '../../sdk/requests/project-settings.ts';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { EPOCH_MS, makeVm } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';

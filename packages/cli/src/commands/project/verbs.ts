@@ -1,12 +1,12 @@
 /** The verbs of projects. */
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import type { QuotaChanges } from '@n3x/core/model/project';
-import { type ApprovalFlags, parseApprovals } from '../../arguments/approvals.ts';
-import { parseNewProject, parseProjectSettings } from '../../arguments/project-settings.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { approvalsText, projectDetails, projectLine, projectTable } from '../../output/project-text.ts';
-import { readingVerbs } from '../listing.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { type ApprovalFlags, parseApprovals } from '../../sdk/requests/approvals.ts';
+import { parseNewProject, parseProjectSettings } from '../../sdk/requests/project-settings.ts';
+import { readingVerbs } from '../../verbs/listing.ts';
 
 /** `project list` and `project show NAME`. */
 export const { list, show } = readingVerbs({

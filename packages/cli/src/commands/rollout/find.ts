@@ -1,8 +1,8 @@
 /** Finds the rollout that a command means when it names none. */
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { isOver } from '../../output/rollout-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /**
  * The given name, or else the name of the rollout that `fits`. With `orLast`, the last rollout if none fits. Throws

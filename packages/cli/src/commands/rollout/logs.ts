@@ -1,12 +1,12 @@
 /** `rollout logs`: what a rollout did on a host. Following goes on while the host, or its n3xd, restarts. */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline, pause } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
-import { ControlFilter } from '../../output/control-filter.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { Deadline, pause } from '../../sdk/client/deadline.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { ControlFilter } from '../../sdk/texts/control-filter.ts';
 
 const LINES_MAX = 100_000;
 /** Time limit in ms for a read of the rollout. */

@@ -1,9 +1,9 @@
 /** The verbs that show rollouts. */
 import type { RolloutDetail } from '@n3x/core/api/rollout-routes';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { hostLine, isOver, rolloutDetails, rolloutLine, rolloutTable } from '../../output/rollout-text.ts';
+import { showList } from '../../verbs/listing.ts';
 import { changedHosts, followRollout, rolloutFailure } from '../../wait/rollout-wait.ts';
-import { showList } from '../listing.ts';
 import { rolloutName } from './find.ts';
 
 /** `rollout list`. */

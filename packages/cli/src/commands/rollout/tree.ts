@@ -1,8 +1,8 @@
 /** The verbs of rollouts. */
 import { type Command, Option } from 'commander';
-import { OFFLINE_MODES } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { repeated, verbsOf } from '../verb.ts';
+import { OFFLINE_MODES } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const ROLLOUT = ['[rollout]', 'name of the rollout (default: the unfinished one)'] as const;
 

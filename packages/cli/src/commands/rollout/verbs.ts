@@ -2,11 +2,11 @@
 import type { RolloutDetail } from '@n3x/core/api/rollout-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type RolloutFlags, rolloutRequest } from '../../arguments/rollout-request.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { isOver, planText, rolloutHostTable, rolloutLine } from '../../output/rollout-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { type RolloutFlags, rolloutRequest } from '../../sdk/requests/rollout-request.ts';
 import { followRollout, rolloutFailure } from '../../wait/rollout-wait.ts';
 import { rolloutName } from './find.ts';
 

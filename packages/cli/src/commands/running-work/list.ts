@@ -1,11 +1,12 @@
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
-import type { Context, StaleMark } from '../../context.ts';
-import { formatAge } from '../../output/age.ts';
-import { moveText } from '../../output/move-text.ts';
-import { type Column, printable, renderTable } from '../../output/table.ts';
-import { type Work, type Workers, workOf } from '../../output/work.ts';
-import { followList } from '../follow-list.ts';
-import { type Rows, showList } from '../listing.ts';
+import type { Context, StaleMark } from '../../invocation/context.ts';
+import { type Column, renderTable } from '../../output/table.ts';
+import { formatAge } from '../../sdk/texts/age.ts';
+import { moveText } from '../../sdk/texts/move-text.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { type Work, type Workers, workOf } from '../../sdk/texts/work.ts';
+import { followList } from '../../verbs/follow-list.ts';
+import { type Rows, showList } from '../../verbs/listing.ts';
 
 const ROWS: Rows<Work> = {
   name: ({ kind, name }) => `${kind}/${name}`,

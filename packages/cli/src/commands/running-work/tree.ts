@@ -1,7 +1,7 @@
 /** The verb that lists all work. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 /** Adds the noun. */
 export function addWork(program: Command, terminal: Terminal): void {

@@ -5,8 +5,8 @@ import { createInterface } from 'node:readline';
 import { addAbortSignal, type Readable } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
 import { SECRET_BYTES_MAX } from '@n3x/core/model/secret-limits';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
 
 /** Without an output, readline shows nothing of the line. */
 async function askHidden({ stdin, stderr, interrupted }: Terminal, prompt: string): Promise<Buffer> {

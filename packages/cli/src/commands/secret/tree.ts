@@ -1,8 +1,8 @@
 /** The verbs of secrets. */
 import { type Command, Option } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { acceptFlag } from '../spellings.ts';
-import { verbsOf } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { acceptFlag } from '../../verbs/spellings.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 const SECRET = ['<secret>', 'name of the secret'] as const;
 const VALUE = `The value comes from standard input, byte for byte, and has at most 64 KiB. A terminal asks for one line and hides it.

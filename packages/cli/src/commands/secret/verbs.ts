@@ -5,14 +5,14 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { SecretView } from '@n3x/core/api/secret-routes';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { sizeProblem } from '@n3x/core/model/secret-limits';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { readingVerbs, refuseExisting, showList } from '../../verbs/listing.ts';
+import type { Handler } from '../../verbs/verb.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
-import { readingVerbs, refuseExisting, showList } from '../listing.ts';
-import type { Handler } from '../verb.ts';
 import { readPrivate } from './input.ts';
 
 const ROWS = { name: ({ name }: SecretView) => name, table: secretTable };

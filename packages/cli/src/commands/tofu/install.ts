@@ -1,9 +1,9 @@
 /** `tofu install`: writes the provider into a mirror in the file system. */
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { reasonOf } from '../../arguments/file-error.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { reasonOf } from '../../sdk/errors/file-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /** Nobody can register a name under `.internal`, so no public registry can offer another provider in its place. */
 const SOURCE = 'n3x.internal/n3x/n3x';

@@ -1,6 +1,7 @@
 /** `tofu serve`: the life of the provider's process. */
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { listen } from '../../tofu/plugin/server.ts';
 import { Provider } from '../../tofu/provider.ts';
 

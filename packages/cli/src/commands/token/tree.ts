@@ -1,8 +1,8 @@
 /** The verbs of join tokens. */
 import { type Command, Option } from 'commander';
-import { HOST_ROLES } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import { HOST_ROLES } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 /** Adds the noun. */
 export function addTokens(program: Command, terminal: Terminal): void {

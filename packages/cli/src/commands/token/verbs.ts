@@ -1,13 +1,13 @@
 /** The verbs of join tokens. */
 import type { TokenView } from '@n3x/core/api/schemas';
 import type { HostRole } from '@n3x/core/model/host';
-import { parseSeconds } from '../../arguments/duration.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
-import { formatAge, formatSpan, formatTime } from '../../output/age.ts';
+import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
-import type { Paint } from '../../output/terminal.ts';
-import { showList } from '../listing.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseSeconds } from '../../sdk/requests/duration.ts';
+import { formatAge, formatSpan, formatTime } from '../../sdk/texts/age.ts';
+import type { Paint } from '../../terminal/terminal.ts';
+import { showList } from '../../verbs/listing.ts';
 
 /** Shortest and longest life of a token, in seconds. */
 const TTL_SECONDS = [10, 604_800] as const;

@@ -3,13 +3,13 @@ import { emitKeypressEvents, type Key } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Usage } from '@n3x/core/api/usage-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { isDenial } from '../../client/answers.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
-import { printable } from '../../output/table.ts';
 import type { UsageOrder } from '../../output/usage-text.ts';
-import { untilStopped } from '../until-stopped.ts';
+import { isDenial } from '../../sdk/client/answers.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { untilStopped } from '../../verbs/until-stopped.ts';
 import { Screen } from './screen.ts';
 
 /** The alternate screen, without cursor and without wrapping of lines (xterm's private modes). */

@@ -1,7 +1,7 @@
 /** The content of the live screen, and the effect of keys on it. */
 import type { Usage } from '@n3x/core/api/usage-routes';
-import type { Paint } from '../../output/terminal.ts';
 import { sortedUsage, type UsageOrder, unansweredLines, usageTables } from '../../output/usage-text.ts';
+import type { Paint } from '../../terminal/terminal.ts';
 
 const ORDER_KEYS: Readonly<Record<string, UsageOrder>> = { c: 'cpu', m: 'memory', d: 'disk', n: 'network', a: 'name' };
 const HELP = 'c cpu  m memory  d disk  n network  a name  r reverse  arrows scroll  q quit';

@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
 import t from 'tap';
-import { painter } from '../../output/terminal.ts';
+import { painter } from '../../terminal/terminal.ts';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { makeVm } from '../../testing/objects.ts';
 import { runCli, startCli, until } from '../../testing/run-cli.ts';

@@ -1,12 +1,12 @@
 /** `top`: the usage of hosts and VMs, once or live. */
 import type { Usage } from '@n3x/core/api/usage-routes';
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
-import { parseDuration } from '../../arguments/duration.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { Deadline } from '../../client/deadline.ts';
-import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
+import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
 import { sortedUsage, type UsageOrder, unansweredLines, usageTables } from '../../output/usage-text.ts';
-import { findEither } from '../vm/vm-or-set.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseDuration } from '../../sdk/requests/duration.ts';
+import { findEither } from '../../verbs/vm-or-set.ts';
 import { showLive } from './live.ts';
 
 /** Flags of `top`. */

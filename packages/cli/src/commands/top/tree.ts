@@ -1,8 +1,8 @@
 /** The verb `top`. */
 import { type Command, Option } from 'commander';
-import { USAGE_ORDERS } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import { USAGE_ORDERS } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 /** Adds the verb. */
 export function addTop(program: Command, terminal: Terminal): void {

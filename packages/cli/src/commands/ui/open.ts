@@ -3,15 +3,15 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { Site } from '@n3x/serve/site';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { codeOf } from '../../client/dialer.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { codeOf } from '../../sdk/client/dialer.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { browserCommand, forwardingAdvice, launch } from '../../ui/browser.ts';
 import { loadPage } from '../../ui/page-files.ts';
+import { pagePath } from '../../ui/pages.ts';
 import { serve, type UiServer } from '../../ui/server.ts';
 import { CODE_MS, Sessions } from '../../ui/sessions.ts';
-import { pagePath } from './pages.ts';
 
 /** Flags of `ui`. */
 export interface UiFlags {

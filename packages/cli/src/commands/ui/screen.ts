@@ -1,7 +1,7 @@
 /** `vm screen NAME`: the screen in the web page, or on a socket for a VNC viewer. */
 import { requireScreen } from '@n3x/core/model/screen';
-import type { Context } from '../../context.ts';
-import { throwIfForbidden } from '../permission.ts';
+import type { Context } from '../../invocation/context.ts';
+import { throwIfForbidden } from '../../verbs/permission.ts';
 import { openAt, type UiFlags } from './open.ts';
 import { serveViewers } from './viewer-socket.ts';
 

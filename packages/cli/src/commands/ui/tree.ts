@@ -1,8 +1,8 @@
 /** The verbs that open the web page: `ui` and `vm screen`. */
 import { type Command, Option } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, verbsOf } from '../verb.ts';
-import { PAGES } from './pages.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { PAGES } from '../../ui/pages.ts';
+import { type AddVerb, verbsOf } from '../../verbs/verb.ts';
 
 /** Adds `ui`. */
 export function addUi(program: Command, terminal: Terminal): void {

@@ -3,15 +3,15 @@ import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { codeOf } from '../../client/dialer.ts';
-import { CONSOLE_OTHERS_HEADER, SCREEN_UPGRADE } from '../../client/operations.ts';
-import { throwIfRevoked } from '../../client/revocation.ts';
-import { splice } from '../../client/splice.ts';
-import type { Context } from '../../context.ts';
-import { printable } from '../../output/table.ts';
+import type { Context } from '../../invocation/context.ts';
+import { codeOf } from '../../sdk/client/dialer.ts';
+import { throwIfRevoked } from '../../sdk/client/revocation.ts';
+import { splice } from '../../sdk/client/splice.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { CONSOLE_OTHERS_HEADER, SCREEN_UPGRADE } from '../../sdk/operations/operations.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { untilStopped } from '../../verbs/until-stopped.ts';
 import { isFinal } from '../guest/guest-ports.ts';
-import { untilStopped } from '../until-stopped.ts';
 
 const VIEWERS_MAX = 16;
 /** The limit of macOS. Linux allows 107, and some versions of Node silently cut a longer path. */

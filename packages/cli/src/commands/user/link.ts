@@ -2,12 +2,12 @@
 import type { Reach } from '@n3x/core/api/user-schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Grant, grantText } from '@n3x/core/model/role';
-import { isHttpsUrl } from '../../arguments/remote.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
 import { keySecret } from '../../contexts/key-secret.ts';
-import { formatTime } from '../../output/age.ts';
+import type { Context } from '../../invocation/context.ts';
 import { qrCode } from '../../output/qr-code.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { isHttpsUrl } from '../../sdk/requests/remote.ts';
+import { formatTime } from '../../sdk/texts/age.ts';
 import { type InviteFlags, invitationTerms } from './verbs.ts';
 
 function parseOrigin(text: string): string {

@@ -1,11 +1,11 @@
 /** The verbs of roles and grants. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/role';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { type Column, renderFields, renderTable } from '../../output/table.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { grantOf, namedProject, type ScopeFlags } from './scope.ts';
 import { showUserChange } from './verbs.ts';
 

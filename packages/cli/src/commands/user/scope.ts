@@ -1,7 +1,7 @@
 /** The scope of a role. Only the command line decides it, because a default project is easy to forget. */
 import { type Grant, grantSchema } from '@n3x/core/model/role';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /** The flag for the whole cluster. `--project` is a global flag. */
 export interface ScopeFlags {

@@ -1,8 +1,8 @@
 /** The verbs of users and their roles. */
 import { Argument, type Command, Option } from 'commander';
-import { USER_ROLES } from '../../arguments/choices.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import { USER_ROLES } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf } from '../../verbs/verb.ts';
 
 const USER = ['<user>', 'name of the user'] as const;
 /** The flag for a role without a project. */

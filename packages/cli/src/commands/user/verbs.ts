@@ -1,13 +1,13 @@
 /** The verbs of users. */
 import { type Grant, grantText } from '@n3x/core/model/role';
-import { parseLifetime } from '../../arguments/duration.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
 import { encodeInvitation } from '../../contexts/invitation.ts';
 import { keySecret } from '../../contexts/key-secret.ts';
+import type { Context } from '../../invocation/context.ts';
 import { keyTable, userDetails, userTable } from '../../output/access-text.ts';
-import { formatTime } from '../../output/age.ts';
-import { readingVerbs } from '../listing.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseLifetime } from '../../sdk/requests/duration.ts';
+import { formatTime } from '../../sdk/texts/age.ts';
+import { readingVerbs } from '../../verbs/listing.ts';
 import { grantOf, type ScopeFlags } from './scope.ts';
 
 const INVITATION_DAYS_MAX = 7;

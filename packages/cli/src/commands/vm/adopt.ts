@@ -1,9 +1,9 @@
 /** The verbs that take a VM over and hand one back. */
 import type { FoundVmView } from '@n3x/core/api/adoption-routes';
 import type { VmChangeResponse } from '@n3x/core/api/schemas';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /** Flags of `vm adopt`. */
 export interface AdoptOptions {

@@ -2,12 +2,12 @@
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { DEFAULT_PROJECT, vmNameIn } from '../../arguments/project-name.ts';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { printable } from '../../output/table.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { DEFAULT_PROJECT, vmNameIn } from '../../sdk/requests/project-name.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { follow } from '../../wait/poll.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 

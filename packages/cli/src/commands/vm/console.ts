@@ -1,11 +1,11 @@
 import type { Duplex } from 'node:stream';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { Deadline } from '../../client/deadline.ts';
-import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER, CONSOLE_UPGRADE } from '../../client/operations.ts';
-import { throwIfRevoked } from '../../client/revocation.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { printable } from '../../output/table.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { throwIfRevoked } from '../../sdk/client/revocation.ts';
+import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER, CONSOLE_UPGRADE } from '../../sdk/operations/operations.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** Ctrl-], which detaches. */
 const ESCAPE = 0x1d;

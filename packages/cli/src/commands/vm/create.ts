@@ -1,24 +1,24 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
-import { namesImages } from '../../arguments/boot.ts';
-import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
-import { callerKeys } from '../../arguments/ssh-keys.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { userDataNotes } from '../../arguments/user-data.ts';
-import { asBefore } from '../../arguments/vm-defaults.ts';
-import { checkedSpec, namingFlags, type VmCreateFlags, vmRequest } from '../../arguments/vm-request.ts';
-import { smallDiskNotes } from '../../arguments/volume.ts';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
-import { filesText, guestText, keepsAllFiles, newMachineNotes } from '../../output/guest-text.ts';
+import type { Context } from '../../invocation/context.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { namesImages } from '../../sdk/requests/boot.ts';
+import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
+import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
+import { userDataNotes } from '../../sdk/requests/user-data.ts';
+import { asBefore } from '../../sdk/requests/vm-defaults.ts';
+import { checkedSpec, namingFlags, type VmCreateFlags, vmRequest } from '../../sdk/requests/vm-request.ts';
+import { smallDiskNotes } from '../../sdk/requests/volume.ts';
+import { filesText, guestText, keepsAllFiles, newMachineNotes } from '../../sdk/texts/guest-text.ts';
+import { findEither, showSet } from '../../verbs/vm-or-set.ts';
+import { volumeRef } from '../../verbs/volume-reference.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
-import { volumeRef } from '../volume/reference.ts';
 import { parseReplicas } from './sets.ts';
 import { nameTaken } from './taken-name.ts';
-import { findEither, showSet } from './vm-or-set.ts';
 
 /** Flags of `vm create`. */
 export interface VmCreateOptions extends VmCreateFlags, SetFlags {

@@ -1,13 +1,13 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
-import { formatMemory } from '../../output/memory.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
+import { formatMemory } from '../../sdk/texts/memory.ts';
+import { forEachVm } from '../../verbs/several.ts';
+import { findEither } from '../../verbs/vm-or-set.ts';
 import { waitForSetGone } from '../../wait/set-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
-import { forEachVm } from './several.ts';
-import { findEither } from './vm-or-set.ts';
 
 /** Flags of `vm delete`. */
 export interface DeleteOptions {

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { checkedSpec } from '../../arguments/vm-request.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { checkedSpec } from '../../sdk/requests/vm-request.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
 
 function runEditor(command: string, file: string, env: Terminal['env']): Promise<number> {
   return new Promise((resolve, reject) => {

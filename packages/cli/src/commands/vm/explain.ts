@@ -1,11 +1,11 @@
 import type { PlacementView } from '@n3x/core/api/placement-routes';
 import type { SetPlacementView } from '@n3x/core/api/set-routes';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { setPlacementText } from '../../output/set-placement-text.ts';
-import { either } from './vm-or-set.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { either } from '../../verbs/vm-or-set.ts';
 
 /** The placement of a VM, or of the VMs of a set with this name. */
 async function explainEither(

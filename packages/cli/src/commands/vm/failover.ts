@@ -1,11 +1,11 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { clockText, lossText, replacedNotes } from '../../output/replica-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import { findEither, isSet } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
-import { findEither, isSet } from './vm-or-set.ts';
 
 /** Flags of `vm failover`. */
 export interface FailoverFlags {

@@ -1,6 +1,6 @@
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { historyTable } from '../../output/history-text.ts';
-import { findEither } from './vm-or-set.ts';
+import { findEither } from '../../verbs/vm-or-set.ts';
 
 /** `vm history NAME`. */
 export async function history(context: Context, [name = '']: readonly string[]): Promise<void> {

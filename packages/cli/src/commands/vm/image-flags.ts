@@ -6,14 +6,14 @@ import { basename, resolve } from 'node:path';
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { localImageName } from '@n3x/core/model/image-names';
-import { enlargeDisk } from '../../arguments/boot.ts';
-import { reasonOf } from '../../arguments/file-error.ts';
-import { nameOfFile } from '../../arguments/image-source.ts';
-import { DEFAULT_PROJECT, nameInProject, vmNameIn } from '../../arguments/project-name.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { VmFlags } from '../../arguments/vm-request.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { reasonOf } from '../../sdk/errors/file-error.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { enlargeDisk } from '../../sdk/requests/boot.ts';
+import { nameOfFile } from '../../sdk/requests/image-source.ts';
+import { DEFAULT_PROJECT, nameInProject, vmNameIn } from '../../sdk/requests/project-name.ts';
+import type { VmFlags } from '../../sdk/requests/vm-request.ts';
 import { uploadImage } from '../image/upload.ts';
 
 /** The name of an image, or an entry of the catalogue. Everything else is a path. */

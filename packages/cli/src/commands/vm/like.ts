@@ -7,14 +7,14 @@ import { clonedSpec } from '@n3x/core/model/clone-spec';
 import { placementSchema } from '@n3x/core/model/placement';
 import { localName, projectOf } from '@n3x/core/model/vm-name';
 import { SET_LABEL } from '@n3x/core/model/vm-set';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import type { SetFlags } from '../../arguments/set-limits.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { changedSpec } from '../../arguments/vm-change.ts';
-import { checkedSpec, type VmCreateFlags } from '../../arguments/vm-request.ts';
-import { DISK_MOUNT, parseDisk, parseVolume } from '../../arguments/volume.ts';
-import type { Context } from '../../context.ts';
-import { findEither } from './vm-or-set.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import type { SetFlags } from '../../sdk/requests/set-limits.ts';
+import { changedSpec } from '../../sdk/requests/vm-change.ts';
+import { checkedSpec, type VmCreateFlags } from '../../sdk/requests/vm-request.ts';
+import { DISK_MOUNT, parseDisk, parseVolume } from '../../sdk/requests/volume.ts';
+import { findEither } from '../../verbs/vm-or-set.ts';
 
 type Spec = VmView['spec'];
 

@@ -1,7 +1,7 @@
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { vmTable } from '../../output/vm-text.ts';
-import { showList } from '../listing.ts';
-import { momentOf } from '../moment.ts';
+import { showList } from '../../verbs/listing.ts';
+import { momentOf } from '../../verbs/moment.ts';
 
 /** `vm list`. */
 export async function list(

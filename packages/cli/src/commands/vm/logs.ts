@@ -1,12 +1,12 @@
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { ConnectionError } from '../../client/connection-error.ts';
-import { Deadline, pause } from '../../client/deadline.ts';
-import { throwIfRevoked } from '../../client/revocation.ts';
-import type { Context } from '../../context.ts';
-import { ControlFilter } from '../../output/control-filter.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { FOLLOW_PATIENCE_MS } from '../events.ts';
+import { Deadline, pause } from '../../sdk/client/deadline.ts';
+import { throwIfRevoked } from '../../sdk/client/revocation.ts';
+import { FOLLOW_PATIENCE_MS } from '../../sdk/client/watch.ts';
+import { ConnectionError } from '../../sdk/errors/connection-error.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { ControlFilter } from '../../sdk/texts/control-filter.ts';
 
 const LINES_MAX = 100_000;
 const PAUSE_MS = 500;

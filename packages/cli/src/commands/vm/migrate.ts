@@ -1,11 +1,11 @@
 /** The verb that moves one VM. */
 
 import { parseSizeMib } from '@n3x/core/model/quantity';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
-import { arrivalText } from '../../output/move-text.ts';
-import { printable } from '../../output/table.ts';
+import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { arrivalText } from '../../sdk/texts/move-text.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { waitForMove } from '../../wait/move-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 

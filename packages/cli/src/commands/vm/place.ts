@@ -1,4 +1,4 @@
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { bootedIf } from '../../wait/vm-wait.ts';
 

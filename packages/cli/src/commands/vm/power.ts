@@ -1,13 +1,13 @@
 /** The verbs that change whether VMs run. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { setLine } from '../../output/set-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { forEachVm } from '../../verbs/several.ts';
+import { either, refuseSet } from '../../verbs/vm-or-set.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import { type VmGoal, waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
-import { forEachVm } from './several.ts';
-import { either, refuseSet } from './vm-or-set.ts';
 
 /** Flags of these verbs. */
 export interface PowerOptions {

@@ -1,7 +1,7 @@
 /** Protects VMs against deletion, and lifts that. */
-import type { Context } from '../../context.ts';
-import { forEachVm } from './several.ts';
-import { refuseSet } from './vm-or-set.ts';
+import type { Context } from '../../invocation/context.ts';
+import { forEachVm } from '../../verbs/several.ts';
+import { refuseSet } from '../../verbs/vm-or-set.ts';
 
 async function change(context: Context, verb: 'protect' | 'unprotect', names: readonly string[]): Promise<void> {
   context.refuseStale();

@@ -1,5 +1,5 @@
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { bootedIf } from '../../wait/vm-wait.ts';
 import type { ConsentFlags } from '../volume/verbs.ts';

@@ -1,9 +1,9 @@
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import type { RestoreVmFlags } from '../volume/restore.ts';
-import { findEither, showSet, showVm } from './vm-or-set.ts';
 
 /** `vm rollback NAME`. */
 export async function rollback(

@@ -1,14 +1,14 @@
 /** The verbs of sets of VMs alone. */
 import type { SetView } from '@n3x/core/api/set-routes';
 import { firstFew } from '@n3x/core/base/first-few';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { setTable } from '../../output/set-text.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { showList } from '../../verbs/listing.ts';
+import { showSet } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { showList } from '../listing.ts';
 import { disksOf } from './delete.ts';
-import { showSet } from './vm-or-set.ts';
 
 /** Most VMs of one set. */
 const REPLICAS_MAX = 256;

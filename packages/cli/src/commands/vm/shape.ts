@@ -1,6 +1,6 @@
-import { shapeOf } from '../../arguments/shape.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { shapedText } from '../../output/shape-text.ts';
+import { shapeOf } from '../../verbs/shape-argument.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 
 /** `vm shape NAME PROFILE`. */

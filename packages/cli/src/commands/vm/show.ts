@@ -3,11 +3,11 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { mayAnswer } from '@n3x/core/model/guest-agent';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context, StaleMark } from '../../context.ts';
+import type { Context, StaleMark } from '../../invocation/context.ts';
 import { vmDetails } from '../../output/vm-text.ts';
-import { findStale } from '../stale-lookup.ts';
-import { findEither } from './vm-or-set.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { findStale } from '../../verbs/stale-lookup.ts';
+import { findEither } from '../../verbs/vm-or-set.ts';
 
 async function showSet(context: Context, set: SetView, mark?: StaleMark): Promise<void> {
   const { setDetails } = await import('../../output/set-text.ts');

@@ -1,8 +1,8 @@
 /** Gives a verb the flags of a VM. */
 import { type Command, Option } from 'commander';
-import { VM_FLAG_GROUPS, VM_FLAGS } from '../../arguments/vm-flags.ts';
-import { acceptFlag } from '../spellings.ts';
-import { repeated } from '../verb.ts';
+import { VM_FLAG_GROUPS, VM_FLAGS } from '../../sdk/requests/vm-flags.ts';
+import { acceptFlag } from '../../verbs/spellings.ts';
+import { repeated } from '../../verbs/verb.ts';
 
 const INLINE = VM_FLAGS.filter(({ inline }) => inline).map(({ name }) => name);
 

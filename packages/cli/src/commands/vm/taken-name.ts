@@ -1,7 +1,7 @@
 /** Explains with flags, and not with fields of the API, why `vm create` cannot have a name. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { flagOf } from '../../arguments/vm-request.ts';
+import { flagOf } from '../../sdk/requests/vm-request.ts';
 
 /** A field in which the existing VM differs from the request. */
 interface Difference {

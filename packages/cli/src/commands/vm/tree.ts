@@ -1,16 +1,16 @@
 /** The verbs of VMs and of sets of VMs. */
 
 import { type Command, Option } from 'commander';
-import { EXPLAINED_AS_OF } from '../../arguments/choices.ts';
-import { shapeArgument } from '../../arguments/shape.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { addAnnotate } from '../annotate-verb.ts';
+import { EXPLAINED_AS_OF } from '../../sdk/requests/choices.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { addAnnotate } from '../../verbs/annotate-verb.ts';
+import { atOption } from '../../verbs/moment.ts';
+import { shapeArgument } from '../../verbs/shape-argument.ts';
+import { acceptFlag } from '../../verbs/spellings.ts';
+import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { addVmFiles } from '../backup/tree.ts';
 import { addLogins } from '../guest/tree.ts';
-import { atOption } from '../moment.ts';
-import { acceptFlag } from '../spellings.ts';
 import { addScreen } from '../ui/tree.ts';
-import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
 import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 import { withVmFlags } from './spec-flags.ts';
 
@@ -29,7 +29,7 @@ export function addVms(program: Command, terminal: Terminal): void {
   vm.commandsGroup('Change:');
   addChanges(add);
   addNames(add);
-  addAnnotate(add, 'vm', async () => (await import('../annotate.ts')).annotateVm);
+  addAnnotate(add, 'vm', async () => (await import('../../verbs/annotate.ts')).annotateVm);
   vm.commandsGroup('Data:');
   addData(add);
   vm.commandsGroup('Files:');

@@ -1,7 +1,7 @@
-import { parsePort } from '../../arguments/network.ts';
-import { TUNNEL_UPGRADE } from '../../client/operations.ts';
-import { throwIfRevoked } from '../../client/revocation.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { throwIfRevoked } from '../../sdk/client/revocation.ts';
+import { TUNNEL_UPGRADE } from '../../sdk/operations/operations.ts';
+import { parsePort } from '../../sdk/requests/network.ts';
 
 const SSH_PORT = '22';
 

@@ -5,16 +5,16 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
-import { namesImages } from '../../arguments/boot.ts';
-import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { userDataNotes } from '../../arguments/user-data.ts';
-import { changedSpec, keptFailover } from '../../arguments/vm-change.ts';
-import { checkedSpec, type VmFlags } from '../../arguments/vm-request.ts';
-import type { Context } from '../../context.ts';
-import { replacedDevices, uncheckedChanges } from '../../output/guest-text.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { namesImages } from '../../sdk/requests/boot.ts';
+import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
+import { userDataNotes } from '../../sdk/requests/user-data.ts';
+import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
+import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
+import { replacedDevices, uncheckedChanges } from '../../sdk/texts/guest-text.ts';
+import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { findEither, showSet, showVm } from './vm-or-set.ts';
 
 /** Flags of `vm update`. */
 export interface VmUpdateOptions extends VmFlags, SetFlags {

@@ -1,7 +1,7 @@
 /** The verbs that attach volumes to existing VMs, and detach them. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { parseMountPoint } from '../../arguments/volume.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { parseMountPoint } from '../../sdk/requests/volume.ts';
 
 type Changed = RouteResult<'attachVolume'>;
 

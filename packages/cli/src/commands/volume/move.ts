@@ -1,7 +1,7 @@
 /** The verb that moves a detached volume. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { waitForVolume } from '../../wait/volume-wait.ts';
 

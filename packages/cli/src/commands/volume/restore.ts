@@ -1,12 +1,12 @@
 /** The verbs that restore volumes from a snapshot. */
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { clockText, replacedNotes } from '../../output/replica-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { findEither, isSet } from '../../verbs/vm-or-set.ts';
 import { waitForImage } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { findEither, isSet } from '../vm/vm-or-set.ts';
 import { findSnapshot } from './snapshots.ts';
 
 /** Flags of `volume snapshot restore`. */

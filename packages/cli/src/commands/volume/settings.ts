@@ -1,16 +1,16 @@
 /** The verbs that change the size and the protection of a volume, and show what its pool can do. */
 import type { HostUsage } from '@n3x/core/api/usage-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { parseProtection } from '../../arguments/protection.ts';
-import { parseSize } from '../../arguments/volume.ts';
-import type { Context } from '../../context.ts';
-import { formatMemory } from '../../output/memory.ts';
+import type { Context } from '../../invocation/context.ts';
 import { type PoolRow, poolTable } from '../../output/pool-text.ts';
 import { planText, scheduleText } from '../../output/replica-text.ts';
-import { printable } from '../../output/table.ts';
+import { parseProtection } from '../../sdk/requests/protection.ts';
+import { parseSize } from '../../sdk/requests/volume.ts';
+import { formatMemory } from '../../sdk/texts/memory.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { showList } from '../../verbs/listing.ts';
 import { waitForImage } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { showList } from '../listing.ts';
 
 /** Time in ms for each host to answer. It is a little longer than the host's limit for one pool. */
 const POOL_WAIT_MS = 4_000;

@@ -1,7 +1,7 @@
 /** The verbs of snapshots. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf, YES } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { verbsOf, YES } from '../../verbs/verb.ts';
 
 /** The argument that names a volume. */
 export const VOLUME = ['<volume>', 'VM/NAME, VM-NAME, the uid of the volume, or its name if it is unique'] as const;

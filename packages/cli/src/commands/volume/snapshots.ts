@@ -3,19 +3,19 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { vmNameIn } from '../../arguments/project-name.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { snapshotDetails, snapshotLine, snapshotTable, snapshotTitle } from '../../output/snapshot-text.ts';
-import { printable } from '../../output/table.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { followList } from '../../verbs/follow-list.ts';
+import { showList } from '../../verbs/listing.ts';
+import { volumeRef } from '../../verbs/volume-reference.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { followList } from '../follow-list.ts';
-import { showList } from '../listing.ts';
-import { volumeRef } from './reference.ts';
 import type { ConsentFlags } from './verbs.ts';
 
 /** Flags of the verbs that take a snapshot. */

@@ -1,7 +1,7 @@
 /** The verbs of volumes. */
 import { type Command, Option } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, verbsOf, YES } from '../verb.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';
 import { addSnapshots, VOLUME } from './snapshot-tree.ts';
 
 /** Adds the noun. */

@@ -1,12 +1,12 @@
 /** The small verbs of volumes. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import type { Context } from '../../context.ts';
-import { agree } from '../../output/consent.ts';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
 import { sourceText, volumeDetails, volumeTable } from '../../output/volume-text.ts';
+import { showList } from '../../verbs/listing.ts';
+import { findStale } from '../../verbs/stale-lookup.ts';
+import { projectOfVolume, volumeAmong } from '../../verbs/volume-reference.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
-import { showList } from '../listing.ts';
-import { findStale } from '../stale-lookup.ts';
-import { projectOfVolume, volumeAmong } from './reference.ts';
 
 /** `volume list`. */
 export async function list(

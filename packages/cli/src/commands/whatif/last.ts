@@ -1,9 +1,10 @@
 /** `whatif last [HOST]`: the events that compare a real failure with its forecast. */
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Context } from '../../context.ts';
-import { formatAge, formatTime } from '../../output/age.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { printable, renderTable } from '../../output/table.ts';
+import { renderTable } from '../../output/table.ts';
+import { formatAge, formatTime } from '../../sdk/texts/age.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 /** All events that a cluster keeps. */
 const EVENTS = 4096;

@@ -2,9 +2,9 @@
 import { rolloutCreateRequestSchema } from '@n3x/core/api/rollout-routes';
 import type { RouteBody } from '@n3x/core/api/routes';
 import { describeIssues, issueLine } from '@n3x/core/model/issues';
-import { readInput } from '../../arguments/text-input.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { readInput } from '../../terminal/text-input.ts';
 import { documentsIn, type Found } from '../collection/documents.ts';
 
 /** The request with its defaults. Throws `UsageError` with the place of the first problem. */

@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FIRST_RUN_PATIENCE, type WhatifReply, type WhatifRequest, whatifReplySchema } from '@n3x/core/api/whatif';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { startProgress } from '../../wait/progress.ts';
+import { startProgress } from '../../terminal/progress.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
 import { receive } from '../cluster/backup.ts';
 
 /** Time in ms that the simulator may need beyond its own limit. */

@@ -1,8 +1,8 @@
 /** The questions of `whatif`. */
 import { Argument, type Command, Option } from 'commander';
-import type { Terminal } from '../../output/terminal.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { repeated, verbsOf } from '../../verbs/verb.ts';
 import { withRules } from '../rollout/tree.ts';
-import { repeated, verbsOf } from '../verb.ts';
 import { withVmFlags } from '../vm/spec-flags.ts';
 
 function withSimulation(command: Command): Command {

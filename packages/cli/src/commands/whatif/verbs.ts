@@ -4,18 +4,18 @@ import { type Question, RUNS_MAX, type Shaped, type WhatifAnswer, type WhatifReq
 import { N3xError } from '@n3x/core/base/errors';
 import { unknownProfileText } from '@n3x/core/model/link-profile';
 import { nameSchema } from '@n3x/core/model/names';
-import { parseDuration } from '../../arguments/duration.ts';
-import { parseWholeNumber } from '../../arguments/number.ts';
-import { type RolloutFlags, rolloutRequest } from '../../arguments/rollout-request.ts';
-import { setLimits } from '../../arguments/set-limits.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
-import { changedSpec, keptFailover } from '../../arguments/vm-change.ts';
-import { checkedSpec } from '../../arguments/vm-request.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { leftBehind, whatifText } from '../../output/whatif-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseDuration } from '../../sdk/requests/duration.ts';
+import { parseWholeNumber } from '../../sdk/requests/number.ts';
+import { type RolloutFlags, rolloutRequest } from '../../sdk/requests/rollout-request.ts';
+import { setLimits } from '../../sdk/requests/set-limits.ts';
+import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
+import { checkedSpec } from '../../sdk/requests/vm-request.ts';
+import { findEither } from '../../verbs/vm-or-set.ts';
 import { notASet, type VmUpdateOptions } from '../vm/update.ts';
-import { findEither } from '../vm/vm-or-set.ts';
 import { checkedRollout, readRollout } from './rollout-file.ts';
 import { simulate } from './simulator.ts';
 

@@ -1,6 +1,7 @@
 /** The messages that several calls share. The numbers of their fields come from OpenTofu's `tfplugin6.9.proto`. */
-import { isRecord } from '../../client/answers.ts';
+
 import { reportOf } from '../../output/error-report.ts';
+import { isRecord } from '../../sdk/client/answers.ts';
 import { fromTofu, toTofu } from '../values/convert.ts';
 import type { Path, Values } from '../values/paths.ts';
 import { blockOf, type Field, type ObjectShape, type Shape, stepsAlong } from '../values/shape.ts';

@@ -1,7 +1,7 @@
 /** The cluster as the resources of one run share it. tofu asks about each object alone, so lists are read only once. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { Deadline } from '../../client/deadline.ts';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../invocation/context.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
 import type { Standing } from '../../wait/early-end.ts';
 import { poll } from '../../wait/poll.ts';
 import type { Values } from '../values/paths.ts';

@@ -7,7 +7,7 @@ import { assert } from '@n3x/core/base/assert';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
-import { pause } from '../../client/deadline.ts';
+import { pause } from '../../sdk/client/deadline.ts';
 import { isPassing } from '../../wait/poll.ts';
 import type { Cluster } from './cluster.ts';
 import { existsAlready, type Preview, type Task } from './resource.ts';

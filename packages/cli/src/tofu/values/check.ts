@@ -2,7 +2,7 @@
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { describeIssues } from '@n3x/core/model/issues';
 import type { z } from 'zod';
-import { declaredWithTimeouts } from '../../arguments/system-timeouts.ts';
+import { declaredWithTimeouts } from '../../sdk/requests/system-timeouts.ts';
 import { toInput } from './convert.ts';
 import { type Path, UNKNOWN, valueAt } from './paths.ts';
 import { type Shape, stepsAlong } from './shape.ts';

@@ -1,6 +1,6 @@
 /** Converts values between tofu and the API. */
 import { z } from 'zod';
-import { isRecord } from '../../client/answers.ts';
+import { isRecord } from '../../sdk/client/answers.ts';
 import { keysOf, mapParts, UNKNOWN } from './paths.ts';
 import { blockOf, type Field, type Shape } from './shape.ts';
 

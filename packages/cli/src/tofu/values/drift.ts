@@ -1,5 +1,5 @@
 /** Tells a change of an object from another spelling of it. */
-import { isRecord } from '../../client/answers.ts';
+import { isRecord } from '../../sdk/client/answers.ts';
 import { keysOf, valueAt } from './paths.ts';
 
 /** Whether two values are equal. An empty list or object is like an absent one. */

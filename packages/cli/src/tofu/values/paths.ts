@@ -1,5 +1,5 @@
 /** Values of a configuration, in which any part may be unknown, and the paths to their parts. */
-import { isRecord } from '../../client/answers.ts';
+import { isRecord } from '../../sdk/client/answers.ts';
 
 /** A value that is known only after another resource was applied. */
 export const UNKNOWN = Symbol('unknown');

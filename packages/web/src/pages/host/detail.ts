@@ -1,6 +1,6 @@
 /** The page of one host. */
 
-import { absenceText } from '@n3x/cli/output/host-absence';
+import { absenceText } from '@n3x/cli/sdk/texts/host-absence';
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';

@@ -1,5 +1,5 @@
 /** The audit log: who did what, and who was refused. */
-import { gapText, parseHarmless } from '@n3x/cli/output/audit-text';
+import { gapText, parseHarmless } from '@n3x/cli/sdk/texts/audit-lines';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { useState } from 'preact/hooks';
 import { send } from '../../api/client.ts';

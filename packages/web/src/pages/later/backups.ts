@@ -1,6 +1,6 @@
 /** Backups with their jobs, schedules and targets. */
-import { formatSpan } from '@n3x/cli/output/age';
-import { keepText, progressText } from '@n3x/cli/output/backup-text';
+import { formatSpan } from '@n3x/cli/sdk/texts/age';
+import { keepText, progressText } from '@n3x/cli/sdk/texts/backup-summary';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';

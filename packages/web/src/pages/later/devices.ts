@@ -1,6 +1,6 @@
 /** Devices and shared folders, and the hardware that hosts offer. */
 
-import { deviceUseText } from '@n3x/cli/output/device-use';
+import { deviceUseText } from '@n3x/cli/sdk/texts/device-use';
 import type { DeviceView, HardwareView } from '@n3x/core/api/device-routes';
 import { mappingText } from '@n3x/core/model/device-uses';
 import { h } from 'preact';

@@ -1,5 +1,5 @@
 /** What the guest of a VM says about itself. */
-import { reportFields } from '@n3x/cli/output/guest-report-text';
+import { reportFields } from '@n3x/cli/sdk/texts/guest-report-text';
 import { useRead } from '../../live/reading.ts';
 import { card, fields, type View } from '../../parts/elements.ts';
 

@@ -1,5 +1,5 @@
 /** The machines that run the installer, below the list of hosts. */
-import { installText, type NewMachine, newMachines } from '@n3x/cli/output/install-text';
+import { installText, type NewMachine, newMachines } from '@n3x/cli/sdk/texts/install-text';
 import { disksText } from '@n3x/core/model/hardware-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { useRead } from '../../live/reading.ts';

@@ -1,6 +1,6 @@
 /** The users with their roles, and all keys. */
 
-import { formatSpan, formatTime } from '@n3x/cli/output/age';
+import { formatSpan, formatTime } from '@n3x/cli/sdk/texts/age';
 import type { KeyView } from '@n3x/core/api/user-schemas';
 import type { User } from '@n3x/core/model/user';
 import { h } from 'preact';

@@ -1,7 +1,7 @@
 /** The page of one VM. */
 
-import { cpuText, moveFields, moveText } from '@n3x/cli/output/move-text';
-import { standbyText } from '@n3x/cli/output/standby-text';
+import { cpuText, moveFields, moveText } from '@n3x/cli/sdk/texts/move-text';
+import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';

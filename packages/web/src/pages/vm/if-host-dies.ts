@@ -1,6 +1,6 @@
 /** What the settings of a VM say about the death of its host. */
 
-import { formatSpan } from '@n3x/cli/output/age';
+import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import type { VmView } from '@n3x/core/api/schemas';
 
 /** The text for the page of a VM. A VM with replicas restarts automatically only within its limit for lost data. */

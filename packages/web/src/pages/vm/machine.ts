@@ -1,5 +1,5 @@
 /** What a VM's guest is made from. */
-import { FIRMWARE_NAMES, hardwareFields, isImported, machineFields } from '@n3x/cli/output/machine-text';
+import { FIRMWARE_NAMES, hardwareFields, isImported, machineFields } from '@n3x/cli/sdk/texts/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { box, code, dim, type View } from '../../parts/elements.ts';

@@ -1,0 +1,282 @@
+/** What every command works with: the client, the deadlines, the output. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { dialerOf } from '../contexts/addresses.ts';
+import type { Remote, SavedContext } from '../contexts/schema.ts';
+import { chooseTarget, type Target } from '../contexts/target.ts';
+import { ApiClient, type CallOptions } from '../sdk/client/api-client.ts';
+import { Deadline } from '../sdk/client/deadline.ts';
+import type { Dialer } from '../sdk/client/dialer.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import type { ClientOperation } from '../sdk/operations/operations.ts';
+import { parseDuration } from '../sdk/requests/duration.ts';
+import type { PathBase } from '../sdk/requests/flake-reference.ts';
+import { DEFAULT_PROJECT, readProject } from '../sdk/requests/project-name.ts';
+import { formatSpan } from '../sdk/texts/age.ts';
+import { startPatience } from '../terminal/patience.ts';
+import { type Paint, painter, type Terminal } from '../terminal/terminal.ts';
+
+/** Time, in ms, a request may take when `--timeout` names none. */
+export const REQUEST_TIMEOUT_MS = 15_000;
+/** Time, in ms, that `--wait` waits when `--timeout` names none: enough for a first build, or a whole system's restart. */
+export const WAIT_TIMEOUT_MS = 900_000;
+/** Time, in ms, before the expiry of a key from which commands warn. */
+const EXPIRY_WARNING_MS = 14 * 86_400_000;
+
+/** Forms of output. */
+export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'yaml'] as const;
+/** A form of output. */
+export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
+
+/** Flags that every command takes. */
+export interface GlobalOptions {
+  readonly socket?: string;
+  readonly context?: string;
+  /** Set by completion, where ssh must not ask for anything. */
+  readonly unattended?: true;
+  readonly output: OutputFormat;
+  readonly timeout?: string;
+  readonly stale?: true;
+  readonly project?: string;
+  readonly color: boolean;
+  readonly quiet?: true;
+  readonly trace?: true;
+}
+
+/** Something whose age is unknown because no quorum was asked. */
+export interface StaleMark {
+  readonly stale: boolean;
+  readonly index: number;
+}
+
+/** The surroundings of one command. */
+export class Context {
+  readonly terminal: Terminal;
+  readonly options: GlobalOptions;
+  /** For standard output. */
+  readonly paint: Paint;
+  readonly hasColours: boolean;
+  /** The time `--timeout` names, in ms. */
+  readonly timeoutMs: number | undefined;
+  readonly #namedProject: string | undefined;
+  readonly #clients: ApiClient[] = [];
+  #client: ApiClient | undefined;
+  #lastTrace: string | undefined;
+  #chosen: Target | undefined;
+  #restartedAtMs: number | undefined;
+
+  /** Throws `UsageError` for a wrong `--timeout` or `--project`. */
+  constructor(terminal: Terminal, options: GlobalOptions) {
+    this.terminal = terminal;
+    this.options = options;
+    if (options.project !== undefined) this.#namedProject = readProject('--project', options.project);
+    else if (terminal.env.N3X_PROJECT) this.#namedProject = readProject('N3X_PROJECT', terminal.env.N3X_PROJECT);
+    this.timeoutMs = options.timeout === undefined ? undefined : parseDuration('--timeout', options.timeout);
+    const noColor = terminal.env.NO_COLOR !== undefined && terminal.env.NO_COLOR !== '';
+    this.hasColours = options.color && !noColor && terminal.stdout.isTTY === true && terminal.env.TERM !== 'dumb';
+    this.paint = painter(this.hasColours);
+  }
+
+  get #target(): Target {
+    this.#chosen ??= chooseTarget(this.terminal, this.options);
+    return this.#chosen;
+  }
+
+  /** The sockets on this machine that the command uses. Empty if none exists, undefined for a remote cluster. */
+  get localSockets(): readonly string[] | undefined {
+    const target = this.#target;
+    return target.type === 'remote' ? undefined : target.type === 'local' ? target.sockets : [];
+  }
+
+  /** The stored context that the command uses. */
+  get saved(): SavedContext | undefined {
+    return this.#target.type === 'remote' ? this.#target.saved : undefined;
+  }
+
+  /** The project from the flag, the variable or the stored context. */
+  get chosenProject(): string | undefined {
+    return this.#namedProject ?? this.saved?.project;
+  }
+
+  /** The project whose VMs are meant. */
+  get project(): string {
+    return this.chosenProject ?? DEFAULT_PROJECT;
+  }
+
+  /** Where the paths of flakes start. */
+  get pathBase(): PathBase {
+    return { cwd: this.terminal.cwd, home: this.terminal.env.HOME, isRemote: this.#target.type === 'remote' };
+  }
+
+  /** The client; n3xd is looked for when it is first asked for. */
+  get client(): ApiClient {
+    if (this.#client !== undefined) return this.#client;
+    const target = this.#target;
+    if (target.type === 'none') throw target.error;
+    if (target.type === 'local' && target.shadowed !== undefined) {
+      this.tell(`using the n3xd on this machine; for the current context add --context ${target.shadowed}`);
+    }
+    this.#client = target.type === 'local' ? this.#open(target.sockets, target.key) : this.clientFor(target.remote);
+    return this.#client;
+  }
+
+  /** Calls an operation as {@link ApiClient.call} does. The deadline defaults to {@link requestDeadline}. */
+  call<Id extends ClientOperation>(operation: Id, options: Partial<CallOptions<Id>> = {}): Promise<RouteResult<Id>> {
+    return this.client.call(operation, { deadline: this.requestDeadline(), ...options });
+  }
+
+  /** A client for any remote cluster. It ends with the command. */
+  clientFor(remote: Remote): ApiClient {
+    return this.#open(
+      dialerOf(remote, { env: this.terminal.env, mayAsk: this.options.unattended !== true }),
+      remote.key,
+    );
+  }
+
+  #open(to: Dialer | readonly string[], key: string | undefined): ApiClient {
+    const onCall = () => startPatience(this.terminal.stderr, this.hidesProgress);
+    const client = new ApiClient(to, onCall, {
+      key,
+      timeoutMs: this.timeoutMs,
+      traceparent: this.terminal.env['TRACEPARENT'],
+      onTrace: (id) => this.#showTrace(id),
+    });
+    this.#clients.push(client);
+    return client;
+  }
+
+  #showTrace(id: string): void {
+    if (this.options.trace && id !== this.#lastTrace) this.terminal.stderr.write(`trace: ${id}\n`);
+    this.#lastTrace = id;
+  }
+
+  /** Says which cluster the command goes to, if that is a remote one. */
+  nameCluster(): void {
+    const target = this.#target;
+    if (target.type !== 'remote') return;
+    const { saved, remote } = target;
+    const cluster = saved?.cluster === undefined ? `the cluster at ${remote.url}` : `cluster ${saved.cluster.name}`;
+    this.tell(`on ${cluster}${saved === undefined ? '' : ` (context ${saved.name})`}`);
+  }
+
+  /** After a successful command: warns if the key expires soon. */
+  warnOfExpiry(): void {
+    const leftMs = (this.#client?.keyExpiresAtMs ?? Number.POSITIVE_INFINITY) - Date.now();
+    if (leftMs > EXPIRY_WARNING_MS || this.quiet) return;
+    this.note(`note: your key expires in ${formatSpan(leftMs)}: get a new one from "n3xctl key create"`);
+  }
+
+  /** Updates the hosts of the stored context, if that is due or `always` is set. */
+  async refresh(always: boolean): Promise<void> {
+    if (this.#client?.answeredBy === undefined || this.saved === undefined || this.terminal.interrupted.aborted) return;
+    const { refreshContext } = await import('../contexts/refresh.ts');
+    await refreshContext(this.terminal.env, this.saved, this.#client, always);
+  }
+
+  /** Ends all clients, and explains if `--trace` has shown nothing. */
+  close(): void {
+    if (this.options.trace && this.#lastTrace === undefined && this.#client?.answeredBy !== undefined) {
+      this.note('note: n3xd recorded no trace: see the endpoint and the sampling in [trace] of its configuration');
+    }
+    for (const client of this.#clients) client.close();
+  }
+
+  /** The deadline of a request. */
+  requestDeadline(): Deadline {
+    return this.deadline(REQUEST_TIMEOUT_MS);
+  }
+
+  /** What `--timeout` says, counted from the start of the program; `otherwiseMs` from now where it says nothing. */
+  deadline(otherwiseMs: number): Deadline {
+    if (this.timeoutMs === undefined) return new Deadline(otherwiseMs);
+    return new Deadline(this.timeoutMs, this.#restartedAtMs ?? this.terminal.startedAtMs);
+  }
+
+  /** Lets `--timeout` count from now, because the user has just answered a question. */
+  restartClock(): void {
+    this.#restartedAtMs = performance.now();
+  }
+
+  /** How fresh reads must be. */
+  get consistency(): { readonly consistency: 'linearizable' | 'stale' } {
+    return { consistency: this.options.stale === true ? 'stale' : 'linearizable' };
+  }
+
+  /** Whether only names and errors are wanted. */
+  get quiet(): boolean {
+    return this.options.quiet === true;
+  }
+
+  /** Whether lines that redraw themselves are unwanted, or the terminal cannot show them. */
+  get hidesProgress(): boolean {
+    return this.quiet || this.terminal.env.TERM === 'dumb';
+  }
+
+  /** Whether output is for a program. */
+  get structured(): boolean {
+    return this.options.output === 'json' || this.options.output === 'yaml';
+  }
+
+  /** Refuses `--stale` on a command that changes something. Throws `UsageError`. */
+  refuseStale(): void {
+    if (this.options.stale === true) throw new UsageError('--stale is for commands that only read');
+  }
+
+  /** Writes text to standard output. */
+  write(text: string): void {
+    this.terminal.stdout.write(text);
+  }
+
+  /** Writes one line to standard error. */
+  note(text: string): void {
+    this.terminal.stderr.write(`${text}\n`);
+  }
+
+  /** Writes a note for people. Programs and `--quiet` do not get it. */
+  tell(text: string): void {
+    if (!this.quiet) this.warn([text]);
+  }
+
+  /** Writes notes that matter even with `--quiet`. Programs find them in the document. */
+  warn(notes: readonly string[]): void {
+    if (!this.structured) for (const text of notes) this.note(`note: ${text}`);
+  }
+
+  /**
+   * Shows a result: the value itself as JSON or YAML, only `names` when quiet, else the text for people. A read
+   * that may be stale is marked on standard error.
+   */
+  async show(
+    value: unknown,
+    forms: {
+      readonly names: readonly string[];
+      readonly text: () => string | Promise<string>;
+      readonly mark?: StaleMark;
+    },
+  ): Promise<void> {
+    if (this.structured) return this.showStructured(value);
+    if (this.quiet) return this.write(forms.names.map((name) => `${name}\n`).join(''));
+    this.write(await forms.text());
+    if (forms.mark?.stale === true) {
+      this.note(`stale: as of index ${forms.mark.index}, read from one host alone and without a quorum`);
+    }
+  }
+
+  /** Writes a value as JSON or YAML. */
+  async showStructured(value: unknown): Promise<void> {
+    if (this.options.output === 'yaml') {
+      const { stringify } = await import('../output/yaml.ts');
+      return this.write(stringify(value));
+    }
+    this.write(`${JSON.stringify(value, null, 2)}\n`);
+  }
+
+  /** Writes one value of an endless list: a line of JSON, or a YAML document. */
+  async showItem(value: unknown, text: () => string): Promise<void> {
+    if (this.options.output === 'json') return this.write(`${JSON.stringify(value)}\n`);
+    if (this.options.output === 'yaml') {
+      const { stringify } = await import('../output/yaml.ts');
+      return this.write(`---\n${stringify(value)}`);
+    }
+    this.write(text());
+  }
+}

@@ -1,0 +1,370 @@
+/**
+ * The client of the API: calls that survive the loss of a host. A call goes to the first host that answers
+ * and moves on to the next; a change carries one request id through all its attempts, so it takes effect once.
+ */
+
+import { randomUUID } from 'node:crypto';
+import type { RouteBodyInput, RouteQueryInput, RouteResult } from '@n3x/core/api/routes';
+import { backoffDelay } from '@n3x/core/base/backoff';
+import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
+import { ConnectionError } from '../errors/connection-error.ts';
+import { OPERATIONS } from '../operations/operation-paths.ts';
+import {
+  type ClientOperation,
+  KEY_EXPIRES_HEADER,
+  operationPath,
+  type QueryValues,
+  REQUEST_ID_HEADER,
+  TIMEOUT_HEADER,
+  TRACE_ID_HEADER,
+} from '../operations/operations.ts';
+import { answerDocument, answerError, GatewayError, isRecord, retryAfterMs } from './answers.ts';
+import { Deadline, pause } from './deadline.ts';
+import type { Connection, Dialer } from './dialer.ts';
+import { exchange, type HttpAnswer, type HttpRequest, type UpgradeAnswer, upgrade } from './http.ts';
+import { SocketDialer } from './socket-dialer.ts';
+
+/** With other hosts to try, how long, in ms, one may take to answer before the next is asked. */
+const ATTEMPT_MS = 2_500;
+/** With one host, how long, in ms, it may take before it is asked again on a new connection. */
+const ONLY_ATTEMPT_MS = 10_000;
+/** Share of an attempt that the server may use, so that its own answer arrives before the client gives up. */
+const SERVER_SHARE = 0.85;
+/** Once the API has said why it cannot answer, the least time, in ms, that another attempt is worth. */
+const LAST_ATTEMPT_MS = 100;
+/** Shortest and longest time, in ms, that the server takes orders about. */
+const SERVER_MS = [100, 600_000] as const;
+/** Number of short attempts over TLS. Later ones are long, because the link or the request may just be slow. */
+const SHORT_ATTEMPTS = 2;
+/** Default time limit in ms for connecting a stream, and for waiting while n3xd is busy. */
+const STREAM_MS = 15_000;
+/** Default time in ms until a stream opens. n3xd may have to wait for a quorum, or reach another host. */
+const OPEN_MS = 12_000;
+const PAUSE_LEAST_MS = 50;
+const PAUSE_MOST_MS = 1_000;
+
+/** Codes of answers after which the same request may well succeed. */
+const RETRIED: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.noQuorum, ERROR_CODES.timeout, ERROR_CODES.overloaded]);
+
+/** What a call needs beside its operation. */
+export interface CallOptions<Id extends ClientOperation> {
+  readonly deadline: Deadline;
+  readonly params?: Readonly<Record<string, string>>;
+  readonly query?: RouteQueryInput<Id>;
+  readonly body?: RouteBodyInput<Id>;
+  /** n3xd tries the change on a copy of its state. */
+  readonly dryRun?: true | undefined;
+  /**
+   * Each attempt is a separate request, which takes effect again. By default, a change takes effect once, however many
+   * attempts it needs.
+   */
+  readonly repeats?: boolean;
+  /** The call means the host that answers, so it goes to one socket only. */
+  readonly pinned?: boolean;
+  /** Ends the call, with its last error. */
+  readonly signal?: AbortSignal;
+}
+
+/** What a stream needs beside its operation. */
+export interface StreamOptions {
+  readonly params?: Readonly<Record<string, string>>;
+  readonly query?: QueryValues;
+  readonly signal: AbortSignal;
+  /** How long, in ms, a socket may take until the stream opens. Without it, the last host to try has until `--timeout`. */
+  readonly openMs?: number;
+}
+
+/** One call that is waited for. */
+export interface Patience {
+  /** The API has answered, with an error after which it is asked again. */
+  answered(code: ErrorCode): void;
+  /** n3xd could not be reached, or did not answer. */
+  lost(): void;
+  /** The call is over: the line goes. */
+  end(): void;
+}
+
+/** Settings of a client. */
+export interface ClientOptions {
+  /** The bearer token. */
+  readonly key?: string | undefined;
+  /** The caller's span, in the form of W3C Trace Context. Other text is ignored. */
+  readonly traceparent?: string | undefined;
+  /** Gets the trace id of each answer that has one. */
+  readonly onTrace?: (id: string) => void;
+  /** Replaces {@link STREAM_MS}. */
+  readonly timeoutMs?: number | undefined;
+}
+
+type Message = Pick<HttpRequest, 'method' | 'path' | 'body'>;
+type Limits = Pick<CallOptions<ClientOperation>, 'deadline' | 'repeats' | 'pinned' | 'signal'>;
+type Open<T> = (connection: Connection, signal: AbortSignal) => Promise<T>;
+
+/** Runs `work` with a signal that follows `outer`. It also aborts if the work takes longer than `ms`. */
+async function within<T>(
+  ms: number,
+  outer: AbortSignal | undefined,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { signal, stop } = new Deadline(Math.ceil(ms) + 1).signal();
+  try {
+    return await work(outer === undefined ? signal : AbortSignal.any([signal, outer]));
+  } finally {
+    stop();
+  }
+}
+
+/** Calls the API of one cluster. One object serves one run of the program. */
+export class ApiClient {
+  readonly #dialer: Dialer;
+  readonly #onCall: (() => Patience) | undefined;
+  readonly #options: ClientOptions;
+  /** Whether any host has answered in this run. */
+  #reached = false;
+  #lastGood: HttpAnswer | undefined;
+  #sawNewKey = false;
+
+  /** `to` is a dialer, or sockets in the order of preference. `onCall` is told how each call goes. */
+  constructor(to: Dialer | readonly string[], onCall?: () => Patience, options: ClientOptions = {}) {
+    this.#dialer = 'connect' in to ? to : new SocketDialer(to);
+    this.#onCall = onCall;
+    this.#options = options;
+  }
+
+  /** How many hosts there are to choose from. */
+  get socketCount(): number {
+    return this.#dialer.count;
+  }
+
+  /** How it reaches n3xd. */
+  get via(): Dialer['type'] {
+    return this.#dialer.type;
+  }
+
+  /** Whether its requests carry a key. */
+  get hasKey(): boolean {
+    return this.#options.key !== undefined;
+  }
+
+  /** The socket or URL of the last successful answer. */
+  get answeredBy(): string | undefined {
+    return this.#lastGood?.from;
+  }
+
+  /** Whether a host has answered with its next TLS key. */
+  get sawNewKey(): boolean {
+    return this.#sawNewKey;
+  }
+
+  /** When its key expires, if an answer has said so. */
+  get keyExpiresAtMs(): number | undefined {
+    return Date.parse(String(this.#lastGood?.headers[KEY_EXPIRES_HEADER])) || undefined;
+  }
+
+  /** Ends what it keeps open between requests. */
+  close(): void {
+    this.#dialer.close?.();
+  }
+
+  /** The headers of an attempt that may take `ms`. */
+  #headers(ms: number, requestId?: string): Record<string, string> {
+    const { key, traceparent = '' } = this.#options;
+    return {
+      ...(/^[\w-]{55,256}$/.test(traceparent) ? { traceparent } : {}),
+      [TIMEOUT_HEADER]: String(Math.min(SERVER_MS[1], Math.max(SERVER_MS[0], Math.floor(ms * SERVER_SHARE)))),
+      ...(requestId === undefined ? {} : { [REQUEST_ID_HEADER]: requestId }),
+      ...(key === undefined ? {} : { authorization: `Bearer ${key}` }),
+    };
+  }
+
+  /** Gives a successful answer, or rejects. */
+  async #exchange(connection: Connection, request: HttpRequest): Promise<HttpAnswer> {
+    const answer = await exchange(connection, request);
+    this.#reached = true;
+    const trace = String(answer.headers[TRACE_ID_HEADER]);
+    if (/^[\da-f]{32}$/.test(trace)) this.#options.onTrace?.(trace);
+    if (answer.status >= 300) throw await answerError(answer);
+    this.#lastGood = answer;
+    this.#sawNewKey ||= connection.hasNewKey === true;
+    return answer;
+  }
+
+  /** The number of hosts that have failed with this error. */
+  #hostsLost({ connected }: ConnectionError): number {
+    return this.via === 'tls' && !connected ? this.#dialer.count : 1;
+  }
+
+  /**
+   * Calls an operation that answers one JSON document. Lost connections and answers that ask for patience are
+   * tried again until the deadline. Rejects with `N3xError` as the API gave it, or with `ConnectionError`; when
+   * nothing has answered yet and every socket refuses, immediately.
+   */
+  async call<Id extends ClientOperation>(operation: Id, options: CallOptions<Id>): Promise<RouteResult<Id>> {
+    const { method } = OPERATIONS[operation];
+    const path = operationPath(operation, options.params, { ...queryValues(options.query), dryRun: options.dryRun });
+    const body = options.body === undefined ? {} : { body: JSON.stringify(options.body) };
+    // A progress line would overwrite a question of ssh.
+    const patience = this.via === 'ssh' && !this.#reached ? undefined : this.#onCall?.();
+    try {
+      return (await this.#call({ method, path, ...body }, options, answerDocument, patience)) as RouteResult<Id>;
+    } finally {
+      patience?.end();
+    }
+  }
+
+  /** Like {@link call}, for any path. The caller reads the body, and the deadline does not cover that. */
+  request(message: Message, limits: Limits): Promise<HttpAnswer> {
+    return this.#call(message, limits, async (answer) => answer, undefined);
+  }
+
+  async #call<T>(
+    message: Message,
+    options: Limits,
+    read: (answer: HttpAnswer) => Promise<T>,
+    waits: Patience | undefined,
+  ): Promise<T> {
+    const { deadline, pinned = false } = options;
+    const dialer = this.#dialer;
+    let requestId = message.method === 'GET' ? undefined : randomUUID();
+    let answered: N3xError | undefined;
+    let pauses = 0;
+    let refusals = 0;
+    let stay = false;
+    let isInDoubt = false;
+    const verdict = () =>
+      isInDoubt && requestId !== undefined && answered !== undefined ? inDoubt(answered) : answered;
+    for (let attempts = 0; ; attempts++) {
+      const isShort = dialer.count > 1 && (dialer.type === 'socket' || attempts < SHORT_ATTEMPTS);
+      let lost: ConnectionError | undefined;
+      let askedMs = 0;
+      try {
+        const connection = await within(deadline.remainingMs(), options.signal, (signal) =>
+          dialer.connect(signal, stay),
+        );
+        const remaining = deadline.remainingMs();
+        const attempt = pinned ? remaining : Math.min(remaining, isShort ? ATTEMPT_MS : ONLY_ATTEMPT_MS);
+        const headers = this.#headers(attempt, requestId);
+        return await within(attempt, options.signal, (signal) =>
+          this.#exchange(connection, { ...message, headers, signal }).then(read),
+        );
+      } catch (error) {
+        if (error instanceof ConnectionError) lost = error;
+        else if (error instanceof N3xError && RETRIED.has(error.code)) {
+          answered = error;
+          askedMs = retryAfterMs(error);
+          refusals = 0;
+          waits?.answered(error.code);
+        } else throw error;
+      }
+      isInDoubt ||= lost?.connected === true || answered?.details?.['outcome'] === 'unknown';
+      if (options.signal?.aborted === true) throw lost ?? verdict() ?? this.#outOfTime(lost, deadline);
+      if (lost !== undefined) {
+        refusals += this.#hostsLost(lost);
+        if (this.#reached) waits?.lost();
+        this.#reached ||= lost.connected;
+        if (!this.#reached && refusals >= dialer.count) throw dialer.unreached(lost);
+      }
+      // Only the host that may have taken a pinned call knows its result.
+      stay ||= pinned && (lost === undefined || lost.connected);
+      const wait = backoffDelay(pauses + 1, [PAUSE_LEAST_MS, PAUSE_MOST_MS]);
+      const pauseMs = lost === undefined || stay || refusals >= dialer.count ? Math.max(wait, askedMs) : 0;
+      // Another short attempt would tell nothing new, so the last error is the answer.
+      const left = deadline.remainingMs() - pauseMs;
+      if (left <= (answered === undefined ? 0 : LAST_ATTEMPT_MS)) throw verdict() ?? this.#outOfTime(lost, deadline);
+      if (!stay && askedMs === 0) dialer.moveOn();
+      if (options.repeats === true) requestId = randomUUID();
+      if (pauseMs > 0) {
+        await pause(pauseMs, options.signal);
+        pauses += 1;
+      }
+    }
+  }
+
+  /**
+   * Opens a stream on the first host that gives it; the caller reads `body` until it ends. Rejects with
+   * `N3xError` or `ConnectionError` and never opens it again: only the caller knows where a stream continues.
+   */
+  async stream(operation: ClientOperation, options: StreamOptions): Promise<HttpAnswer> {
+    const { method } = OPERATIONS[operation];
+    const path = operationPath(operation, options.params, options.query);
+    const headers = this.#headers(options.openMs ?? OPEN_MS);
+    return this.#first(options, (connection, signal) => this.#exchange(connection, { method, path, headers, signal }));
+  }
+
+  /** Turns a connection into raw bytes both ways. Rejects as {@link stream} does. */
+  async upgrade(
+    operation: ClientOperation,
+    protocol: string,
+    options: StreamOptions,
+  ): Promise<Extract<UpgradeAnswer, { upgraded: true }>> {
+    const { method } = OPERATIONS[operation];
+    const path = operationPath(operation, options.params, options.query);
+    const headers = this.#headers(options.openMs ?? OPEN_MS);
+    return this.#first(options, async (connection, signal) => {
+      const answer = await upgrade(connection, protocol, { method, path, headers, signal });
+      if (answer.upgraded) return answer;
+      if (answer.answer.status >= 300) throw await answerError(answer.answer);
+      answer.answer.body.destroy();
+      throw new N3xError(ERROR_CODES.version, `n3xd does not know the protocol ${protocol}; is it older than n3xctl?`);
+    });
+  }
+
+  async #first<T>({ signal, openMs }: StreamOptions, open: Open<T>): Promise<T> {
+    const dialer = this.#dialer;
+    const limitMs = this.#options.timeoutMs ?? STREAM_MS;
+    const deadline = new Deadline(limitMs);
+    let lost: ConnectionError | undefined;
+    let answered: N3xError | undefined;
+    for (let tried = 0; tried < dialer.count && !signal.aborted; ) {
+      try {
+        const connection = await within(limitMs, signal, (limit) => dialer.connect(limit, false));
+        const isPatient = tried === dialer.count - 1 && this.#options.timeoutMs !== undefined;
+        const usualMs = isPatient ? Math.max(OPEN_MS, deadline.remainingMs()) : OPEN_MS;
+        const opened = await within(openMs ?? usualMs, signal, (limit) => open(connection, limit));
+        this.#reached = true;
+        return opened;
+      } catch (error) {
+        if (error instanceof N3xError && error.code === ERROR_CODES.overloaded) {
+          const pauseMs = Math.max(PAUSE_MOST_MS, retryAfterMs(error));
+          if (pauseMs >= deadline.remainingMs()) throw error;
+          await pause(pauseMs, signal);
+          continue;
+        }
+        if (error instanceof ConnectionError) lost = error;
+        else if (error instanceof N3xError && error.code === ERROR_CODES.noQuorum) answered = error;
+        else throw error;
+        tried += error instanceof ConnectionError ? this.#hostsLost(error) : 1;
+        dialer.moveOn();
+      }
+    }
+    throw answered ?? dialer.unreached(lost);
+  }
+
+  #outOfTime(lost: ConnectionError | undefined, deadline: Deadline): Error {
+    if (lost instanceof GatewayError) return lost;
+    const seconds = deadline.spanMs / 1000;
+    if (lost?.connected === true || !this.#reached) {
+      return new N3xError(ERROR_CODES.timeout, `no answer from n3xd within ${seconds} s`, {
+        details: { outcome: 'unknown' },
+      });
+    }
+    return this.#dialer.unreached(lost);
+  }
+}
+
+/** The last answer to a change whose other attempts may have reached the log. n3xd speaks only for the attempt that it got. */
+function inDoubt(last: N3xError): N3xError {
+  if (last.details?.['outcome'] !== 'none') return last;
+  const what = last.code === ERROR_CODES.noQuorum ? 'no quorum' : 'the cluster did not answer in time';
+  const message = `${what}; the request may still take effect: check whether it did`;
+  return new N3xError(last.code, message, { details: { ...last.details, outcome: 'unknown' } });
+}
+
+/** A typed query as its written values. */
+function queryValues(query: unknown): QueryValues {
+  const values: Record<string, string | number | boolean> = {};
+  for (const [name, value] of Object.entries(isRecord(query) ? query : {})) {
+    if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') values[name] = value;
+  }
+  return values;
+}

@@ -1,0 +1,188 @@
+/**
+ * One run of `ssh HOST n3xctl api dial --multiplex`. After a greeting, its standard streams speak HTTP/2. Each CONNECT
+ * stream (RFC 9113, 8.5) is a connection to the socket of that host.
+ */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { type ClientHttp2Session, connect } from 'node:http2';
+import { Duplex, type Readable, type Writable } from 'node:stream';
+import { ConnectionError } from '../errors/connection-error.ts';
+import { codeOf } from './dialer.ts';
+
+/** The first line from `api dial --multiplex`. Login scripts may print other text before it. */
+export const GREETING = 'n3x-dial 1\n';
+/** Header of a refused stream: the reason, percent-encoded. */
+export const PROBLEM_HEADER = 'n3x-problem';
+/** Bytes on their way in each direction. The default of 64 KiB would make a distant host slow. */
+export const WINDOW_BYTES = 2 * 1024 * 1024;
+/** Characters that are kept of the messages of ssh. */
+const KEPT_LENGTH = 2_000;
+/** Exit code of the host's n3xctl for a verb that it does not know. */
+const WRONG_USAGE = 2;
+/** Exit code of a shell for an unknown command. */
+const NOT_FOUND = 127;
+
+/** Where ssh goes. */
+export interface SshOptions {
+  /** `ssh://[USER@]HOST[:PORT][/SOCKET]`, already checked. */
+  readonly url: string;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Whether ssh may ask for a password or about a host key. */
+  readonly mayAsk: boolean;
+}
+
+function sshArguments({ url, mayAsk }: SshOptions): string[] {
+  const { username, hostname, port, pathname } = new URL(url);
+  const settings = ['ClearAllForwardings=yes', 'RemoteCommand=none', 'ConnectTimeout=10', 'ServerAliveInterval=15'];
+  return [
+    ...['-T', '-a', '-x'],
+    ...[...settings, ...(mayAsk ? [] : ['BatchMode=yes'])].flatMap((setting) => ['-o', setting]),
+    ...(username === '' ? [] : ['-l', username]),
+    ...(port === '' ? [] : ['-p', port]),
+    ...['--', hostname.replace(/^\[(.*)\]$/, '$1'), 'n3xctl', 'api', 'dial', '--multiplex'],
+    ...(pathname === '' ? [] : ['--socket', pathname]),
+  ];
+}
+
+/**
+ * Two pipes as a connection for HTTP/2. Node does not read during a write, so two busy ends would wait for each other.
+ * Therefore a write never waits. The windows limit what can queue up.
+ */
+export function joinPipes(input: Readable, output: Writable): Duplex {
+  const pipes = new Duplex({
+    read: () => void input.resume(),
+    write: (chunk, _encoding, done) => {
+      output.write(chunk);
+      done();
+    },
+  });
+  input.on('data', (chunk) => pipes.push(chunk) || input.pause());
+  return pipes;
+}
+
+/**
+ * A stream of HTTP/2 that closes when the other side has ended. It passes on only single buffers with content: Node 20
+ * garbles the batch of text and an empty chunk that its HTTP client writes.
+ */
+function asSocket(stream: Duplex): Duplex {
+  const socket = new Duplex({
+    allowHalfOpen: false,
+    read: () => void stream.resume(),
+    write: (chunk: Buffer, _encoding, done) => (chunk.length === 0 ? done() : void stream.write(chunk, done)),
+    final: (done) => {
+      stream.end();
+      done();
+    },
+    destroy: (error, done) => {
+      stream.destroy();
+      done(error);
+    },
+  });
+  stream.on('data', (chunk) => socket.push(chunk) || stream.pause());
+  stream.once('end', () => socket.push(null)).once('close', () => stream.readableEnded || socket.destroy());
+  return socket.on('error', () => socket.destroy());
+}
+
+/** A running ssh. */
+export class SshSession {
+  readonly #url: string;
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #started = Promise.withResolvers<ClientHttp2Session | ConnectionError>();
+  #session: ClientHttp2Session | undefined;
+  #complaints = '';
+  #hasEnded = false;
+
+  constructor(options: SshOptions) {
+    this.#url = options.url;
+    const child = spawn('ssh', sshArguments(options), { env: { ...options.env } });
+    this.#child = child;
+    child.stdin.on('error', () => child.stdin.destroy());
+    child.stderr.on('data', (chunk) => {
+      this.#complaints = (this.#complaints + String(chunk)).slice(-KEPT_LENGTH);
+    });
+    child.on('error', (error) => {
+      this.#end(this.#failure(codeOf(error) === 'ENOENT' ? 'ssh not found: install OpenSSH' : error.message));
+    });
+    child.once('close', (code) => this.#end(this.#whyEnded(code)));
+    let seen = Buffer.alloc(0);
+    const greeted = (chunk: Buffer): void => {
+      seen = Buffer.concat([seen.subarray(-GREETING.length), chunk]);
+      const at = seen.indexOf(GREETING);
+      if (at < 0) return;
+      child.stdout.removeListener('data', greeted).pause();
+      child.stdout.unshift(seen.subarray(at + GREETING.length));
+      this.#begin();
+    };
+    child.stdout.on('data', greeted);
+  }
+
+  /** Whether further connections need a new session. */
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  #begin(): void {
+    const pipes = joinPipes(this.#child.stdout, this.#child.stdin);
+    const settings = { initialWindowSize: WINDOW_BYTES };
+    const session = connect('http://n3xd', { createConnection: () => pipes, settings });
+    session.once('connect', () => session.destroyed || session.setLocalWindowSize(WINDOW_BYTES));
+    session.on('error', () => this.close()).once('close', () => this.close());
+    this.#session = session;
+    this.#started.resolve(session);
+  }
+
+  #end(why: ConnectionError): void {
+    this.#started.resolve(why);
+    this.close();
+  }
+
+  #failure(reason: string, hint?: string): ConnectionError {
+    const message = `cannot reach n3xd at ${this.#url}: ${reason.replaceAll(/\p{Cc}+/gu, ' ')}`;
+    return new ConnectionError(message, { connected: false, ...(hint === undefined ? {} : { hint }) });
+  }
+
+  #whyEnded(code: number | null): ConnectionError {
+    if (code === NOT_FOUND) return this.#failure('the host has no n3xctl in the PATH of this user');
+    const lines = this.#complaints.split(/[\r\n]+/).filter((line) => line !== '' && !line.startsWith('hint: '));
+    if (code === WRONG_USAGE) {
+      return this.#failure(`the host's n3xctl is too old for ssh://, or its settings are wrong: ${lines.at(-1)}`);
+    }
+    const login = this.#url.split('/', 3).join('/');
+    return this.#failure(lines.at(-1) ?? 'ssh ended without an answer', `try: ssh ${login} n3xctl version`);
+  }
+
+  /** Opens a connection to the socket. Rejects with `ConnectionError`. */
+  async open(signal: AbortSignal): Promise<Duplex> {
+    const late = Promise.withResolvers<ConnectionError>();
+    const giveUp = () => late.resolve(this.#failure('no connection in time', '--timeout gives ssh more time'));
+    signal.addEventListener('abort', giveUp);
+    if (signal.aborted) giveUp();
+    try {
+      const session = await Promise.race([late.promise, this.#started.promise]);
+      if (session instanceof ConnectionError) throw session;
+      if (session.destroyed || session.closed) throw this.#failure('ssh has ended');
+      const stream = session.request({ ':method': 'CONNECT', ':authority': 'n3xd' });
+      stream.on('error', () => stream.destroy());
+      const answered = new Promise<ConnectionError | undefined>((resolve) => {
+        stream.once('close', () => resolve(this.#failure('ssh has ended')));
+        stream.once('response', ({ [PROBLEM_HEADER]: problem }) => {
+          resolve(problem === undefined ? undefined : this.#failure(decodeURIComponent(String(problem))));
+        });
+      });
+      const failure = await Promise.race([late.promise, answered]);
+      if (failure === undefined) return asSocket(stream);
+      stream.destroy();
+      throw failure;
+    } finally {
+      signal.removeEventListener('abort', giveUp);
+    }
+  }
+
+  /** Ends ssh and all its connections. May be called again. */
+  close(): void {
+    this.#hasEnded = true;
+    this.#session?.destroy();
+    this.#child.kill();
+    // A shared master connection of ssh may keep the pipes open.
+    for (const pipe of [this.#child.stdin, this.#child.stdout, this.#child.stderr]) pipe.destroy();
+  }
+}

@@ -1,0 +1,46 @@
+/** The flakes, networks and images that `project set` approves or withdraws. */
+
+import { shownUrl } from '@n3x/core/model/image-names';
+import type { Approved } from '@n3x/core/model/project';
+import { UsageError } from '../errors/usage-error.ts';
+import { absoluteFlake, type PathBase } from './flake-reference.ts';
+import { urlOf } from './image-source.ts';
+
+/** Flags of `project set`. */
+export interface ApprovalFlags {
+  readonly source?: readonly string[];
+  readonly network?: readonly string[];
+  readonly image?: readonly string[];
+  readonly withdrawImage?: readonly string[];
+  readonly withdrawSource?: readonly string[];
+  readonly withdrawNetwork?: readonly string[];
+}
+
+function listed(
+  flag: string,
+  base: PathBase,
+  refs: readonly string[] = [],
+  networks: readonly string[] = [],
+  urls: readonly string[] = [],
+): Approved {
+  // `vm create` writes a reference in the same way. The path itself only needs to exist on the hosts.
+  const written = (ref: string): string => absoluteFlake(flag, ref, { ...base, isRemote: true });
+  return {
+    sources: refs.map((one) => one.replace(/^[^#]*/, written)),
+    networks: [...networks],
+    ...(urls.length > 0 && { images: urls.map((url) => shownUrl(urlOf(url))) }),
+  };
+}
+
+/** The fields of the request; none without such flags. Throws `UsageError`. */
+export function parseApprovals(flags: ApprovalFlags, base: PathBase): { approve?: Approved; withdraw?: Approved } {
+  const approve = listed('--source', base, flags.source, flags.network, flags.image);
+  const withdraw = listed('--withdraw-source', base, flags.withdrawSource, flags.withdrawNetwork, flags.withdrawImage);
+  for (const kind of ['sources', 'networks', 'images'] as const) {
+    const both = approve[kind]?.find((one) => withdraw[kind]?.includes(one));
+    if (both !== undefined) throw new UsageError(`either approve or withdraw ${both}`);
+  }
+  const isEmpty = ({ sources, networks, images = [] }: Approved) =>
+    sources.length + networks.length + images.length === 0;
+  return { ...(isEmpty(approve) ? {} : { approve }), ...(isEmpty(withdraw) ? {} : { withdraw }) };
+}

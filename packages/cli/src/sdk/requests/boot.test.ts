@@ -1,0 +1,96 @@
+import t from 'tap';
+import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { checkCloudConfig } from './cloud-config.ts';
+import { changedSpec } from './vm-change.ts';
+import { asBefore } from './vm-defaults.ts';
+import { checkedSpec, vmRequest } from './vm-request.ts';
+
+const BASE = { cwd: '/', home: '/' };
+const specOf = async (flags: object) => checkedSpec((await vmRequest('a', { start: true, ...flags }, BASE)).spec);
+
+t.test('an image, an ISO and the network each get their defaults', async (t) => {
+  t.match(await specOf({ image: 'debian/13' }), {
+    source: {
+      volumes: [{ name: 'root', sizeMib: 10_240, image: 'debian/13', fsType: 'none' }],
+      boot: { cloudInit: true },
+    },
+    readiness: { type: 'console' },
+  });
+  t.match(await specOf({ iso: ['win'], os: 'windows', disk: '80G', nic: 'virtio' }), {
+    source: { volumes: { length: 3 }, boot: { cloudInit: false, firmware: 'secure', diskBus: 'sata', nic: 'virtio' } },
+    memoryMib: 4096,
+    readiness: { type: 'process' },
+    restart: { policy: 'on-failure' },
+  });
+  t.match(await specOf({ boot: 'net' }), { source: { boot: { order: ['disk', 'net'] } } });
+});
+
+t.test('an update changes only what it names', async (t) => {
+  const flags = { image: 'own', volume: ['data:1G'] };
+  const spec = await specOf({ ...flags, iso: ['a', 'b'] });
+  const changed = (given: object) => checkedSpec(changedSpec(spec, 'a', given, BASE));
+  t.same(await changed(flags), spec);
+  t.same(await changed({ iso: ['none'], disk: '20G' }), await specOf({ ...flags, disk: '20G' }));
+  t.throws(() => changed({ image: 'other' }), /create another VM/);
+});
+
+t.test('a whole system has minutes to boot and to shut down, and an existing one keeps its timeouts', async (t) => {
+  const long = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 };
+  const short = { readyTimeoutSeconds: 120, stopTimeoutSeconds: 60 };
+  for (const flags of [{ image: 'haos' }, { iso: ['win'], os: 'windows' }, { boot: 'net' }])
+    t.has(await specOf(flags), long);
+  t.has(await specOf({}), short);
+  const spec = await specOf({ image: 'haos' });
+  const stored = { ...spec, ...short };
+  const changed = (given: object) => changedSpec(stored, 'a', given, BASE);
+  t.has(changed({ memory: '4G' }), short);
+  t.has(changed({ readyTimeout: 'default', stopTimeout: 'default' }), long);
+  t.same(asBefore(spec, {}, stored), stored, 'a repeated create is no conflict');
+  t.ok(WAIT_TIMEOUT_MS > (spec.stopTimeoutSeconds + spec.readyTimeoutSeconds) * 1000, '--wait outlasts a restart');
+});
+
+t.test('wrong flags are named', async (t) => {
+  await t.rejects(specOf({ firmware: 'bios' }), /add --image, --iso or --boot/);
+  await t.rejects(specOf({ boot: 'usb' }), /--boot/);
+  await t.rejects(specOf({ image: 'own', machine: 'virt' }), /--machine: a machine is/);
+  await t.rejects(specOf({ iso: ['a', 'b', 'c'] }), /--iso/);
+  await t.rejects(specOf({ image: 'own', userData: '/dev/zero' }), /larger than 64 KiB/);
+  await t.rejects(specOf({ image: 'own', userData: '/dev/null' }), /is empty/);
+});
+
+t.test('a disk keeps the settings that an update leaves out', async (t) => {
+  const disks = (size: string) => ({
+    image: 'own',
+    volume: [`name=root,size=${size},bus=sata,pool=fast,keep`, `name=data,size=${size},mount=/data,fs=xfs`],
+  });
+  const changed = changedSpec(await specOf(disks('1G')), 'a', { volume: ['root:2G', 'data:2G'] }, BASE);
+  t.same(await checkedSpec(changed), await specOf(disks('2G')));
+});
+
+t.test('an interface keeps its chosen MAC', async (t) => {
+  const mac = '52:54:00:00:00:01';
+  const other = '52:54:00:00:00:02';
+  const spec = await specOf({ net: [`user,mac=${mac}`] });
+  const macs = async (...net: string[]) => {
+    const { source } = await checkedSpec(changedSpec(spec, 'a', { net }, BASE));
+    return source.kind === 'inline' && source.interfaces.map((one) => one.mac);
+  };
+  t.same(await macs('bridge:br0', 'user'), [mac, undefined]);
+  t.same(await macs(`tap,mac=${other}`), [other]);
+  t.same(await macs('tap,mac=auto'), [undefined]);
+  t.same(await macs('tap', `user,mac=${mac}`), [undefined, mac]);
+});
+
+t.test('user-data is refused only if PyYAML refuses it', async (t) => {
+  const check = (text: string) => () => checkCloudConfig(`#cloud-config\n${text}\n`);
+  for (const text of ['a: [b', 'a: "b', 'a:\n\t- b', 'a:\n  - b\n c: d']) t.throws(check(text), /line \d/, text);
+  for (const text of ['a: 1\na: 2', 'a: [\nb\n]', 'a: "b\nc"', 'a: "b"#c', 'a: [sh, -, b]'])
+    t.doesNotThrow(check(text), text);
+  t.same(checkCloudConfig('## template: jinja\n#cloud-config\n{% if a %}'), []);
+});
+
+t.test('a password is taken only as a hash, and turns cloud-init on', async (t) => {
+  const passwordHash = `$6$salt$${'a'.repeat(86)}`;
+  t.match(await specOf({ iso: ['own'], passwordHash }), { source: { boot: { cloudInit: true, passwordHash } } });
+  await t.rejects(specOf({ image: 'own', passwordHash: 'sesame' }), { message: /^(?!.*sesame).*openssl passwd/ });
+});

@@ -1,0 +1,112 @@
+/** The flags of a VM that boots its own system, and the defaults that follow from them. */
+import {
+  BOOT_DEVICES,
+  isMachineVolume,
+  PASSWORD_HASH,
+  ROOT_VOLUME,
+  SYSTEM_TIMEOUTS,
+} from '@n3x/core/model/boot-limits';
+import { storedMib } from '@n3x/core/model/image-names';
+import { UsageError } from '../errors/usage-error.ts';
+import { parseChoice } from './choices.ts';
+import type { Fields } from './flag-kinds.ts';
+import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
+
+/** Size in MiB of the disk for an image, unless the image is larger. */
+const DEFAULT_DISK_MIB = 10_240;
+/** Windows 11 refuses to install with less, and its installer has no drivers for virtio. */
+const WINDOWS = {
+  spec: { vcpu: 2, memoryMib: 4096 },
+  boot: { firmware: 'secure', tpm: true, diskBus: 'sata', nic: 'e1000e' },
+} as const;
+
+interface DiskFlags {
+  readonly image?: string;
+  readonly disk?: string;
+}
+
+/** Reads `--boot`. A system that was installed from the network should boot from its disk. */
+export function parseBootOrder(flag: string, text: string): (typeof BOOT_DEVICES)[number][] {
+  return text === 'net' ? ['disk', 'net'] : text.split(',').map((word) => parseChoice(flag, word, BOOT_DEVICES));
+}
+
+/** Reads `--password-hash`. The error does not repeat the text, which may be a password. */
+export function parsePasswordHash(flag: string, text: string): string {
+  if (PASSWORD_HASH.test(text)) return text;
+  throw new UsageError(`${flag} takes a hash, never the password: write ${flag} "$(openssl passwd -6)"`);
+}
+
+/** A disk that n3x does not mount gets no file system. */
+function asDisk(volume: VolumeInput): VolumeInput {
+  return volume.mountPoint === undefined ? { fsType: 'none', ...volume } : volume;
+}
+
+/** The disks of a new VM. That of `--disk`, or a volume with its name, gets the image. */
+function disksOf(volumes: readonly VolumeInput[], { image, disk }: DiskFlags): VolumeInput[] {
+  const root = volumes.find(({ name }) => name === ROOT_VOLUME);
+  const others = volumes.filter((one) => one !== root).map(asDisk);
+  if (root === undefined && image === undefined) return others;
+  const { mountPoint, ...first }: VolumeInput = root ?? { name: ROOT_VOLUME, sizeMib: DEFAULT_DISK_MIB };
+  const mount = mountPoint === undefined || (mountPoint === DISK_MOUNT && disk !== undefined) ? {} : { mountPoint };
+  return [asDisk({ ...first, ...mount, ...(image !== undefined && { image }) }), ...others];
+}
+
+/** The fields of a new VM, with its machine if the flags ask for one. Throws `UsageError`. */
+export function withBoot(fields: Fields, flags: DiskFlags): Fields {
+  const { boot, source, spec, restart } = fields;
+  const volumes = disksOf(source.volumes ?? [], flags);
+  const image = volumes[0]?.image;
+  if (image === undefined && boot.cdroms === undefined && boot.order === undefined) {
+    if (Object.keys(boot).length === 0) return fields;
+    throw new UsageError('these flags are for a guest with its own system: add --image, --iso or --boot');
+  }
+  const windows = boot.os === 'windows' ? WINDOWS : undefined;
+  const cloudInit =
+    (image !== undefined && windows === undefined) ||
+    (boot.userData ?? boot.passwordHash ?? source.sshKeys) !== undefined;
+  // Only the images of the catalogue are known to show a login on their serial port.
+  const ready = image?.includes('/') ? {} : ({ readiness: { type: 'process' } } as const);
+  return {
+    ...fields,
+    spec: { ...SYSTEM_TIMEOUTS, ...windows?.spec, ...ready, ...spec },
+    source: { ...source, volumes, boot: { cloudInit, ...windows?.boot, ...boot } },
+    // It reboots within its process. So the process ends only when the guest is switched off.
+    restart: { policy: 'on-failure', ...restart },
+  };
+}
+
+/** The volumes after an update: `--volume` lists the further disks, and `--disk` sizes the first. Settings that are not named stay. */
+export function changedDisks(
+  name: string,
+  before: readonly VolumeInput[],
+  { image, disk }: DiskFlags,
+  given: readonly VolumeInput[] | undefined,
+): VolumeInput[] {
+  const first = before.find((one) => !isMachineVolume(one));
+  if (image !== undefined && image !== first?.image)
+    throw new UsageError(`--image: ${name} cannot change its image: create another VM, or another set`);
+  if (disk !== undefined && first === undefined)
+    throw new UsageError(`--disk: an update adds no volume: stop ${name}, and use \`n3xctl volume create\``);
+  const kept = before.flatMap((one) => {
+    const asked = given?.find((other) => other.name === one.name);
+    if (asked !== undefined) return { ...one, ...asked };
+    if (one === first) return disk === undefined ? one : { ...one, sizeMib: parseDisk(disk).sizeMib };
+    return given === undefined || isMachineVolume(one) ? one : [];
+  });
+  return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name)).map(asDisk)];
+}
+
+/** Enlarges a disk of the default size, if its image of so many bytes needs more. */
+export function enlargeDisk(disk: VolumeInput, flags: DiskFlags, bytes = 0): void {
+  if (flags.disk === undefined && disk.sizeMib === DEFAULT_DISK_MIB)
+    disk.sizeMib = Math.max(disk.sizeMib, storedMib(bytes));
+}
+
+/** Whether flags name an image or its file. */
+export function namesImages({
+  image,
+  iso,
+  volume = [],
+}: DiskFlags & Partial<Record<'iso' | 'volume', readonly string[]>>): boolean {
+  return (image ?? iso) !== undefined || volume.some((text) => text.includes('image='));
+}

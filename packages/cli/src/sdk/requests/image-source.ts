@@ -1,0 +1,34 @@
+/** The name, URL and digest of a new image. */
+import { UsageError } from '../errors/usage-error.ts';
+
+/** With the longest project, a name has room for this many characters. */
+const NAME_MAX = 31;
+
+/** `Win11_24H2.iso` becomes `win11-24h2-iso`. */
+export function nameOfFile(file: string): string {
+  const words = file.toLowerCase().match(/[a-z0-9]+/g) ?? [];
+  return words
+    .join('-')
+    .replace(/^(?![a-z])/, 'image-')
+    .slice(0, NAME_MAX)
+    .replace(/-$/, '');
+}
+
+/** The URL as a browser would ask for it. No error repeats it, because it may contain a password. */
+export function urlOf(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.protocol !== 'https:' && url?.protocol !== 'http:') {
+    throw new UsageError('the URL of an image must be like https://HOST/PATH, or begin with http://');
+  }
+  url.hash = '';
+  return url.href;
+}
+
+/** Reads `--sha256`. Throws `UsageError`. */
+export function parseDigest(digest: string | undefined): string | undefined {
+  const sha256 = digest?.toLowerCase().replace(/^sha256:/, '');
+  if (sha256 !== undefined && !/^[0-9a-f]{64}$/.test(sha256)) {
+    throw new UsageError('--sha256 takes 64 digits from 0-9 and a-f, as sha256sum prints them');
+  }
+  return sha256;
+}

@@ -1,0 +1,53 @@
+/** The figures of a link profile as users write them. */
+import { LINK_PROFILES, type LinkFigures } from '@n3x/core/model/link-profile';
+import { UsageError } from '../errors/usage-error.ts';
+
+/** Flags of `network profile create`. */
+export type FigureFlags = {
+  readonly [Flag in 'delay' | 'jitter' | 'rate' | 'loss' | 'duplicate' | 'reorder']?: string;
+};
+
+/** A kind of figure. `units` has the steps in each unit, and the limits are in steps. */
+interface Scale {
+  readonly units: Readonly<Record<string, number>>;
+  readonly limits: readonly [number, number];
+  readonly expected: string;
+}
+
+const MICROSECONDS: Scale = { units: { ms: 1e3, s: 1e6 }, limits: [0, 2e6], expected: 'a time from 0ms to 2s' };
+const PERMILLE: Scale = { units: { '%': 10 }, limits: [0, 1e3], expected: 'a share from 0% to 100%, in steps of 0.1%' };
+const BITS: Scale = {
+  units: { kbit: 1e3, mbit: 1e6, gbit: 1e9 },
+  limits: [8e3, 1e10],
+  expected: 'a rate from 8kbit to 10gbit, such as 20mbit',
+};
+
+function stepsOf(flags: FigureFlags, flag: keyof FigureFlags, { units, limits, expected }: Scale): number | undefined {
+  const text = flags[flag];
+  if (text === undefined) return undefined;
+  const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?(\D+)$/.exec(text.replace(/b\/s$/, 'bit').toLowerCase()) ?? [];
+  const exact = text === '0' ? 0 : Number(number) * Number(units[unit]);
+  const steps = Math.round(exact);
+  if (Math.abs(exact - steps) < 1e-5 && steps >= limits[0] && steps <= limits[1]) return steps;
+  throw new UsageError(`--${flag}: "${text}" is not ${expected}${/^[\d.]+$/.test(text) ? ': add the unit' : ''}`);
+}
+
+/** Reads the flags. Throws `UsageError`. */
+export function linkFigures(flags: FigureFlags): LinkFigures {
+  const delay = stepsOf(flags, 'delay', MICROSECONDS) ?? 0;
+  const jitter = stepsOf(flags, 'jitter', MICROSECONDS) ?? 0;
+  const bits = stepsOf(flags, 'rate', BITS);
+  const reorderPermille = stepsOf(flags, 'reorder', PERMILLE) ?? 0;
+  if (Object.keys(flags).length === 0)
+    throw new UsageError('name at least one figure, such as --delay 40ms or --rate 20mbit');
+  if (jitter > delay) throw new UsageError(`--jitter: "${flags.jitter}" is more than the delay: raise --delay`);
+  if (reorderPermille > 0 && delay < 1e3) throw new UsageError('--reorder needs a --delay of at least 1ms');
+  const maxMs = (delay + jitter) / 1e3;
+  return {
+    latency: { minMs: (delay - jitter) / 1e3, maxMs, slowPermille: 0, slowMs: maxMs },
+    bytesPerSecond: bits === undefined ? LINK_PROFILES.default.bytesPerSecond : Math.round(bits / 8),
+    lossPermille: stepsOf(flags, 'loss', PERMILLE) ?? 0,
+    duplicatePermille: stepsOf(flags, 'duplicate', PERMILLE) ?? 0,
+    reorderPermille,
+  };
+}

@@ -1,0 +1,185 @@
+/** The flags of `network create` and `network set` put together into the requests they mean. */
+import type { RouteBody } from '@n3x/core/api/routes';
+import { FAMILIES, type Family, parseRange } from '@n3x/core/model/ip';
+import { describeIssues } from '@n3x/core/model/issues';
+import type { NetworkChanges, NetworkLink } from '@n3x/core/model/network';
+import { MTU_RANGE, VLAN_MAX, VXLAN_MAX } from '@n3x/core/model/network-limits';
+import { UsageError } from '../errors/usage-error.ts';
+import { parseSeconds } from './duration.ts';
+import { parseRules } from './network-rules.ts';
+import { parseWholeNumber } from './number.ts';
+
+/** Flags that describe a network, as written. */
+export interface NetworkFlags {
+  readonly ipv4?: string;
+  readonly ipv6?: string;
+  readonly gateway?: readonly string[];
+  readonly dns?: readonly string[];
+  readonly exclude?: readonly string[];
+  readonly hold?: string;
+  readonly allow?: readonly string[];
+  readonly force?: true;
+  readonly vxlan?: string;
+  readonly vlan?: string;
+  readonly bridge?: string;
+  readonly dhcp?: string;
+  readonly mtu?: string;
+}
+
+/** In place of a gateway's address: a router has the first address of the subnet. */
+const EXTERNAL = 'external';
+
+function holdSeconds(text: string): number {
+  return /^0[a-z]*$/.test(text) ? 0 : parseSeconds('--hold', text);
+}
+
+/** The addresses of one IP version. Throws `UsageError` for a text that is no address. */
+function ofFamily(flag: string, texts: readonly string[] | undefined, family: Family): string[] {
+  return (texts ?? []).filter((text) => {
+    const range = parseRange(text);
+    if (range === undefined)
+      throw new UsageError(`${flag}: "${text}" is not an address${flag === '--exclude' ? ' or FIRST-LAST' : ''}`);
+    return range.family === family;
+  });
+}
+
+/** The link of a network on a bridge; undefined for other networks. */
+function bridgeOf(flags: NetworkFlags): NetworkLink | undefined {
+  const { bridge, dhcp } = flags;
+  if (bridge === undefined) {
+    if (dhcp === undefined) return undefined;
+    throw new UsageError('--dhcp external needs --bridge: name the bridge of the hosts that leads to your router');
+  }
+  const others = ['ipv4', 'ipv6', 'gateway', 'dns', 'exclude', 'hold', 'mtu', 'vlan', 'vxlan'] as const;
+  const stray = others.find((flag) => flags[flag] !== undefined);
+  if (stray === undefined) return { bridge, dhcp: EXTERNAL };
+  throw new UsageError(`--${stray} cannot go with --bridge, where your router and the bridge decide: leave one out`);
+}
+
+/** How hosts connect the guests; undefined when they do not. */
+function linkOf({ vxlan, vlan, mtu, gateway }: NetworkFlags): NetworkLink | undefined {
+  const size = mtu === undefined ? {} : { mtu: parseWholeNumber('--mtu', mtu, ...MTU_RANGE) };
+  if (vlan !== undefined) {
+    if (vxlan !== undefined) throw new UsageError('a network has either --vlan or --vxlan: leave one out');
+    // Whoever names a gateway on a VLAN means a router that is there.
+    return {
+      vlan: parseWholeNumber('--vlan', vlan, 1, VLAN_MAX),
+      ...size,
+      ...(gateway === undefined ? {} : { gateway: EXTERNAL }),
+    };
+  }
+  if (vxlan !== undefined && !/^(auto|\d+)$/.test(vxlan))
+    throw new UsageError(`--vxlan: "${vxlan}" is not auto or a number`);
+  if (gateway?.includes(EXTERNAL))
+    throw new UsageError('--gateway external needs --vlan: add that, or give an address');
+  if (vxlan !== undefined)
+    return { vxlan: vxlan === 'auto' ? vxlan : parseWholeNumber('--vxlan', vxlan, 1, VXLAN_MAX), ...size };
+  if (mtu === undefined) return undefined;
+  throw new UsageError('--mtu needs --vxlan or --vlan: other networks have the size of their interfaces');
+}
+
+/** The flag that a refused field of a spec came from. */
+function flagOf(path: readonly PropertyKey[]): string {
+  const steps = path.map(String);
+  if (steps[0] === 'name') return 'name';
+  const flags: Readonly<Record<string, string>> = {
+    holdSeconds: '--hold',
+    dns: '--dns',
+    bridge: '--bridge',
+    exclude: '--exclude',
+    rules: '--allow',
+    addRule: 'rule',
+    removeRule: 'rule',
+  };
+  for (const step of steps.toReversed()) {
+    if (flags[step] !== undefined) return flags[step];
+    if (step === 'gateway' || step === 'gateways') return '--gateway';
+    if (step === 'ipv4' || step === 'ipv6') return `--${step}`;
+  }
+  return steps.join('.');
+}
+
+/** The request for a network, checked against the API's own schema. Throws `UsageError` that names the flag. */
+export async function networkRequest(name: string, flags: NetworkFlags): Promise<RouteBody<'createNetwork'>> {
+  const bridged = bridgeOf(flags);
+  const subnets = FAMILIES.map((family) => {
+    const subnet = flags[family];
+    const [gateway, second] = ofFamily(
+      '--gateway',
+      flags.gateway?.filter((one) => one !== EXTERNAL),
+      family,
+    );
+    const exclude = ofFamily('--exclude', flags.exclude, family);
+    if (second !== undefined) throw new UsageError(`--gateway: only one per IP version, not ${gateway} and ${second}`);
+    if (subnet === undefined) {
+      const stray = gateway ?? exclude[0];
+      if (stray === undefined) return {};
+      throw new UsageError(`${gateway === undefined ? '--exclude' : '--gateway'}: ${stray} needs --${family}`);
+    }
+    const rest = { ...(gateway === undefined ? {} : { gateway }), ...(exclude.length === 0 ? {} : { exclude }) };
+    return { [family]: { subnet, ...rest } };
+  });
+  const link = bridged ?? linkOf(flags);
+  const rules = parseRules(flags.allow);
+  const spec = {
+    ...subnets[0],
+    ...subnets[1],
+    ...(flags.dns === undefined ? {} : { dns: [...flags.dns] }),
+    ...(flags.hold === undefined ? {} : { holdSeconds: holdSeconds(flags.hold) }),
+    ...(link === undefined ? {} : { link }),
+    ...(rules === undefined || rules === null ? {} : { rules }),
+  };
+  if (bridged === undefined && flags.ipv4 === undefined && flags.ipv6 === undefined) {
+    throw new UsageError(
+      'network create needs a subnet: give --ipv4, --ipv6 or both, or --bridge for addresses from your router',
+      `for example: n3xctl network create ${name} --ipv4 10.0.0.0/24`,
+    );
+  }
+  const { networkCreateRequestSchema } = await import('@n3x/core/api/network-schemas');
+  const request = { name, spec };
+  const checked = networkCreateRequestSchema.safeParse(request);
+  if (checked.success) return checked.data;
+  const [issue] = describeIssues(checked.error, networkCreateRequestSchema, request);
+  throw new UsageError(`${flagOf(issue?.steps ?? [])}: ${issue?.message ?? 'invalid'}`);
+}
+
+/** A list that replaces another; `none` alone empties it. */
+function replacement(flag: string, texts: readonly string[] | undefined): string[] | undefined {
+  if (texts === undefined) return undefined;
+  if (!texts.includes('none')) return [...texts];
+  if (texts.length > 1) throw new UsageError(`${flag}: "none" cannot go with other values`);
+  return [];
+}
+
+/** The request to change a network. Throws `UsageError` that names the flag. */
+export async function networkChanges(flags: NetworkFlags): Promise<NetworkChanges> {
+  if (flags.gateway?.includes(EXTERNAL)) {
+    throw new UsageError(
+      '--gateway: only a new network can choose external; give an address, or create the network again',
+    );
+  }
+  const gateways = replacement('--gateway', flags.gateway);
+  const dns = replacement('--dns', flags.dns);
+  const exclude = replacement('--exclude', flags.exclude);
+  const rules = parseRules(flags.allow);
+  const changes: NetworkChanges = {
+    ...(rules === undefined ? {} : { rules, ...(flags.force && { force: true }) }),
+    ...(gateways === undefined ? {} : { gateways: gateways.length === 0 ? null : gateways }),
+    ...(dns === undefined ? {} : { dns }),
+    ...(exclude === undefined ? {} : { exclude }),
+    ...(flags.hold === undefined ? {} : { holdSeconds: holdSeconds(flags.hold) }),
+  };
+  if (Object.keys(changes).length === 0) {
+    throw new UsageError('nothing to set: give --gateway, --dns, --exclude, --allow or --hold');
+  }
+  return await checkedChanges(changes);
+}
+
+/** Checks changes against the API's own schema. Throws `UsageError`. */
+export async function checkedChanges(changes: NetworkChanges): Promise<NetworkChanges> {
+  const { networkChangesSchema } = await import('@n3x/core/model/network');
+  const checked = networkChangesSchema.safeParse(changes);
+  if (checked.success) return checked.data;
+  const [issue] = describeIssues(checked.error, networkChangesSchema, changes);
+  throw new UsageError(`${flagOf(issue?.steps ?? [])}: ${issue?.message ?? 'invalid'}`);
+}

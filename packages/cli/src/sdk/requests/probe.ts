@@ -1,0 +1,54 @@
+import type { VmSpecInput } from '@n3x/core/model/vm';
+import { UsageError } from '../errors/usage-error.ts';
+import { PROBE_FORMS } from './choices.ts';
+import { parsePort } from './network.ts';
+
+/** One question to a guest, as the API takes it. */
+export type ProbeInput = NonNullable<VmSpecInput['readiness']>;
+
+/** Words between blanks, or a JSON array where a word has blanks or quotes. Throws `UsageError`. */
+export function parseWords(flag: string, text: string): string[] {
+  const wrong = (why: string) =>
+    new UsageError(
+      `${flag}: ${why}`,
+      'separate words with spaces; for a word with spaces or quotes use a JSON array: command:["PROGRAM","ARGUMENT"]',
+    );
+  if (!text.startsWith('[')) {
+    if (/["'\\]/.test(text)) throw wrong(`"${text}" has quotes, but no shell runs the command`);
+    return text.split(/\s+/).filter((word) => word !== '');
+  }
+  let words: unknown;
+  try {
+    words = JSON.parse(text);
+  } catch (error) {
+    throw wrong(`"${text}" is not JSON: ${error instanceof Error ? error.message : String(error)}`);
+  }
+  if (!Array.isArray(words) || !words.every((word) => typeof word === 'string')) {
+    throw wrong(`"${text}" is not an array of strings`);
+  }
+  return words;
+}
+
+/** Reads a probe. Throws `UsageError`; `flag` is named in it. */
+export function parseProbe(flag: string, text: string): ProbeInput {
+  if (text === 'process' || text === 'notify' || text === 'agent') return { type: text };
+  const colon = text.indexOf(':');
+  const type = text.slice(0, Math.max(0, colon));
+  const rest = text.slice(colon + 1);
+  if (type === 'console' && rest !== '') {
+    try {
+      new RegExp(rest, 'u');
+    } catch (error) {
+      throw new UsageError(`${flag}: ${error instanceof Error ? error.message : String(error)}`);
+    }
+    return { type, pattern: rest };
+  }
+  if (type === 'tcp') return { type, port: parsePort(flag, rest) };
+  if (type === 'http' && !rest.startsWith('//')) {
+    const slash = rest.indexOf('/');
+    if (slash === -1) return { type, port: parsePort(flag, rest) };
+    return { type, port: parsePort(flag, rest.slice(0, slash)), path: rest.slice(slash) };
+  }
+  if (type === 'command' && rest.trim() !== '') return { type, argv: parseWords(flag, rest.trim()) };
+  throw new UsageError(`${flag}: "${text}" is not one of ${PROBE_FORMS}`);
+}

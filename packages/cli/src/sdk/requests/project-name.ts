@@ -1,0 +1,35 @@
+/**
+ * Names of VMs as users write them and as the API takes them. They repeat a little of the model's `vm-name.ts`, so that
+ * start-up need not load the schemas; a test holds the two together.
+ */
+import { UsageError } from '../errors/usage-error.ts';
+
+/** The project that VMs belong to when nothing else is said. */
+export const DEFAULT_PROJECT = 'default';
+
+const PROJECT = /^[a-z](?:[a-z0-9-]{0,29}[a-z0-9])?$/;
+
+/** Whether the text can name a project. */
+export function isProjectName(text: string): boolean {
+  return PROJECT.test(text);
+}
+
+/** The project that a flag or variable names; `default` without one. Throws `UsageError` that names the flag or variable. */
+export function readProject(from: string, text: string | undefined): string {
+  if (text === undefined || text === '') return DEFAULT_PROJECT;
+  if (isProjectName(text)) return text;
+  throw new UsageError(
+    `${from}: "${text}" is not a project name: use 1 to 31 of a-z, 0-9 and -, starting with a letter and not ending with -`,
+  );
+}
+
+/** The name of a VM as the API takes it. A name without a project belongs to `project`. */
+export function vmNameIn(project: string, name: string): string {
+  if (name.startsWith(`${DEFAULT_PROJECT}.`)) return name.slice(DEFAULT_PROJECT.length + 1);
+  return name.includes('.') || project === DEFAULT_PROJECT ? name : `${project}.${name}`;
+}
+
+/** The name of a VM without its project. */
+export function nameInProject(name: string): string {
+  return name.slice(name.indexOf('.') + 1);
+}

@@ -1,0 +1,64 @@
+/** The settings of `volume set`. */
+import { nearest } from '@n3x/core/base/near-miss';
+import { INTERVAL_MIN_SECONDS, type ProtectionChanges, REPLICAS_MAX } from '@n3x/core/model/protection';
+import { parseRetention } from '@n3x/core/model/retention';
+import { UsageError } from '../errors/usage-error.ts';
+import { parseSeconds } from './duration.ts';
+import { parseWholeNumber } from './number.ts';
+
+function parseInterval(key: string, text: string): number {
+  if (/^\d+$/.test(text)) throw new UsageError(`${key}: "${text}" has no unit: write for example ${text}m, or off`);
+  const seconds = parseSeconds(key, text);
+  if (seconds >= INTERVAL_MIN_SECONDS) return seconds;
+  throw new UsageError(`${key}: "${text}" is too often: the shortest time is ${INTERVAL_MIN_SECONDS}s`);
+}
+
+function parseKeep(text: string): ProtectionChanges {
+  if (text === 'default') return { retention: null };
+  const parsed = parseRetention(isOff(text) ? '0' : text);
+  if (parsed.ok) return { retention: parsed.retention };
+  throw new UsageError(`keep: "${text}" does not work: ${parsed.reason}`);
+}
+
+const isOff = (text: string): boolean => ['off', 'none', '0'].includes(text);
+
+/** What can be set, with the reader of its value. */
+export const SETTINGS = new Map<string, (text: string) => ProtectionChanges>([
+  [
+    'replicate',
+    (text) => ({ replicateSeconds: text === 'default' ? null : isOff(text) ? 0 : parseInterval('replicate', text) }),
+  ],
+  [
+    'replicas',
+    (text) => {
+      if (isOff(text)) throw new UsageError(`replicas: the number is 1 to ${REPLICAS_MAX}`, 'for none: replicate=off');
+      return { replicas: text === 'default' ? null : parseWholeNumber('replicas', text, 1, REPLICAS_MAX) };
+    },
+  ],
+  [
+    'snapshots',
+    (text) => ({ snapshotSeconds: text === 'default' || isOff(text) ? null : parseInterval('snapshots', text) }),
+  ],
+  ['keep', parseKeep],
+]);
+
+/** Reads `replicate=`, `replicas=`, `snapshots=` and `keep=`. Throws `UsageError`. */
+export function parseProtection(texts: readonly string[]): ProtectionChanges {
+  const changes: ProtectionChanges = {};
+  const seen = new Set<string>();
+  for (const text of texts) {
+    const [key = '', value] = text.split(/=(.*)/s);
+    const parse = SETTINGS.get(key);
+    if (parse === undefined) {
+      const keys = [...SETTINGS.keys()];
+      const near = nearest(key, keys);
+      const hint = near === undefined ? `the settings are ${keys.join(', ')}` : `did you mean ${near}?`;
+      throw new UsageError(`"${key}" is not a setting of volumes: ${key === 'size' ? 'use "volume grow"' : hint}`);
+    }
+    if (!value) throw new UsageError(`"${text}" has no value: write ${key}=VALUE`);
+    if (seen.has(key)) throw new UsageError(`"${key}" is given twice`);
+    seen.add(key);
+    Object.assign(changes, parse(value));
+  }
+  return changes;
+}

@@ -1,0 +1,122 @@
+/** The flags of `rollout plan` and `rollout start` put together into the request they mean. */
+import type { RouteBodyInput } from '@n3x/core/api/routes';
+import type { RolloutCheck } from '@n3x/core/model/rollout';
+import { UsageError } from '../errors/usage-error.ts';
+import { OFFLINE_MODES, parseChoice } from './choices.ts';
+import { parseSeconds } from './duration.ts';
+import type { PathBase } from './flake-reference.ts';
+import { parseLabels } from './labels.ts';
+import { absoluteFlake } from './local-input.ts';
+import { parseWholeNumber } from './number.ts';
+import { parseWords } from './probe.ts';
+
+type Request = RouteBodyInput<'createRollout'>;
+
+/** Flags that describe a rollout, as written. */
+export interface RolloutFlags {
+  readonly flake?: string;
+  readonly name?: string;
+  readonly select?: readonly string[];
+  readonly canary?: string;
+  readonly maxUnavailable?: string;
+  readonly soak?: string;
+  readonly hostTimeout?: string;
+  readonly health?: readonly string[];
+  readonly drain?: string;
+  readonly offline?: string;
+  readonly lock?: string;
+  readonly lockSlots?: string;
+  readonly retry?: true;
+  readonly rebootOnly?: true;
+  readonly testOnly?: true;
+}
+
+/** Most hosts of one rollout, as the API has it. */
+const HOSTS_MAX = 1024;
+/** Most slots of a lock, as the API has it. */
+const LOCK_SLOTS_MAX = 128;
+const WEEK_SECONDS = 604_800;
+const DAY_SECONDS = 86_400;
+
+/** How a health check of a host is written. */
+const CHECK_FORMS = 'unit:NAME, http://HOST[:PORT]/PATH, command:PROGRAM [ARGUMENT...]';
+
+/** Reads a number of hosts, or a share of them. Throws `UsageError`. */
+function parseShare(flag: string, text: string): number | string {
+  if (/^(?:[1-9]\d?|100)%$/.test(text)) return text;
+  if (/^[1-9]\d{0,3}$/.test(text) && Number(text) <= HOSTS_MAX) return Number(text);
+  throw new UsageError(`${flag}: "${text}" is not a number of hosts from 1 to ${HOSTS_MAX}, or a share like 25%`);
+}
+
+/** Reads whole seconds within a range. Throws `UsageError`. */
+function parseSpan(flag: string, text: string, [least, most]: readonly [number, number], range: string): number {
+  const seconds = /^0[a-z]*$/.test(text) ? 0 : parseSeconds(flag, text);
+  if (seconds >= least && seconds <= most) return seconds;
+  throw new UsageError(`${flag}: "${text}" is out of range: ${range}`);
+}
+
+/** Reads a health check of a host. Throws `UsageError`. */
+export function parseCheck(flag: string, text: string): RolloutCheck {
+  const [, type, rest = ''] = /^(unit|command):(.*)$/s.exec(text) ?? [];
+  if (type === 'unit') {
+    if (/^[A-Za-z0-9:_.@\\-]{1,255}$/.test(rest)) return { type, unit: rest };
+    throw new UsageError(`${flag}: "${rest}" is not the name of a systemd unit, for example nginx.service`);
+  }
+  if (type === 'command' && rest.trim() !== '') return { type, argv: parseWords(flag, rest.trim()) };
+  if (/^https?:\/\/\S+$/.test(text) && URL.canParse(text)) return { type: 'http', url: text };
+  throw new UsageError(`${flag}: "${text}" is not one of ${CHECK_FORMS}`);
+}
+
+/**
+ * Reads the flake with the configurations of the hosts. Each host fetches it, so a directory of this machine is refused.
+ * Written as a URL, a path means a directory that every host has. Throws `UsageError`.
+ */
+export function parseHostsFlake(flag: string, text: string, base: PathBase): string {
+  if (text.includes('#')) {
+    throw new UsageError(`${flag}: name only the flake, without "#": each host takes nixosConfigurations.<its name>`);
+  }
+  if (/^(?:path|git\+file):(?:\/\/)?\//.test(text)) return text;
+  const ref = absoluteFlake(flag, text, base);
+  if (!/^(?:path|git\+file):/.test(ref)) return ref;
+  // Hosts build as root, for whom Git refuses the repositories of other users.
+  const asPath = ref.replace(/^git\+file:\/\//, 'path:');
+  const ofGit = asPath === ref ? '' : `, or --flake ${ref} if the repository belongs to root`;
+  throw new UsageError(
+    `${flag}: ${text} is a directory on this machine, and each host has to fetch the flake itself`,
+    `push it, and name for example github:me/infra. If every host has it at the same path: --flake ${asPath}${ofGit}`,
+  );
+}
+
+/** The request for a rollout over the named hosts. Throws `UsageError` that names the flag. */
+export function rolloutRequest(hosts: readonly string[], flags: RolloutFlags, base: PathBase): Request {
+  const { flake, name, select, canary, maxUnavailable, soak, hostTimeout, health, drain, offline } = flags;
+  const { lock, lockSlots } = flags;
+  if (flake === undefined && flags.rebootOnly !== true) {
+    throw new UsageError(
+      'name the flake with the configurations of the hosts: --flake REF',
+      'for example: n3xctl rollout plan --flake github:me/infra',
+    );
+  }
+  if (lock === undefined && lockSlots !== undefined) {
+    throw new UsageError('--lock-slots: name the lock as well, with --lock');
+  }
+  return {
+    action: flags.rebootOnly === true ? 'reboot' : flags.testOnly === true ? 'test' : 'switch',
+    ...(flake === undefined ? {} : { flake: parseHostsFlake('--flake', flake, base) }),
+    ...(name === undefined ? {} : { name }),
+    ...(hosts.length === 0 ? {} : { hosts: [...hosts] }),
+    ...(select === undefined ? {} : { select: parseLabels('--select', select) }),
+    ...(canary === undefined ? {} : { canary: parseWholeNumber('--canary', canary, 0, HOSTS_MAX) }),
+    ...(maxUnavailable === undefined ? {} : { maxUnavailable: parseShare('--max-unavailable', maxUnavailable) }),
+    ...(soak === undefined ? {} : { soakSeconds: parseSpan('--soak', soak, [0, WEEK_SECONDS], '0s to 7d') }),
+    ...(hostTimeout === undefined
+      ? {}
+      : { timeoutSeconds: parseSpan('--host-timeout', hostTimeout, [30, DAY_SECONDS], '30s to 1d') }),
+    ...(health === undefined ? {} : { checks: health.map((text) => parseCheck('--health', text)) }),
+    ...(drain === undefined ? {} : { drainSeconds: parseSpan('--drain', drain, [0, WEEK_SECONDS], '0s to 7d') }),
+    ...(offline === undefined ? {} : { offline: parseChoice('--offline', offline, OFFLINE_MODES) }),
+    ...(flags.retry === undefined ? {} : { retry: true }),
+    ...(lock === undefined ? {} : { lock }),
+    ...(lockSlots === undefined ? {} : { lockSlots: parseWholeNumber('--lock-slots', lockSlots, 1, LOCK_SLOTS_MAX) }),
+  };
+}

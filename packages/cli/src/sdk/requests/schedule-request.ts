@@ -1,0 +1,45 @@
+/** The flags of a backup schedule. */
+import type { RouteBodyInput } from '@n3x/core/api/routes';
+import { parseRetention, type Retention } from '@n3x/core/model/retention';
+import { UsageError } from '../errors/usage-error.ts';
+import { parseLabels } from './labels.ts';
+
+/** Flags of a schedule, as written. */
+export interface ScheduleFlags {
+  readonly select?: readonly string[];
+  readonly at: string;
+  readonly keep: string;
+  readonly timeZone?: string;
+  readonly target?: string;
+  readonly quiesce?: true;
+}
+
+/** Reads `--at`. Throws `UsageError`. */
+export function readTimes(text: string): string[] {
+  const times = text.split(',').map((time) => time.trim().replace(/^\d:/, '0$&'));
+  const wrong = times.find((time) => !/^(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}$/.test(time));
+  if (wrong !== undefined) throw new UsageError(`--at: "${wrong}" is no time of the day: write one like 02:30`);
+  return [...new Set(times)].sort();
+}
+
+/** Reads `--keep`. Throws `UsageError`. */
+export function readKeep(text: string): Retention {
+  const keep = parseRetention(text);
+  if (!keep.ok) throw new UsageError(`--keep: ${keep.reason}`);
+  return keep.retention;
+}
+
+/** Reads `--select`. Throws `UsageError`. */
+export function readSelect(given: readonly string[]): Record<string, string> {
+  return parseLabels(
+    '--select',
+    given.flatMap((pairs) => (pairs === '' ? [] : pairs.split(','))),
+  );
+}
+
+/** The request for a new schedule. Throws `UsageError` that names the flag. */
+export function scheduleRequest(flags: ScheduleFlags): RouteBodyInput<'addBackupSchedule'> {
+  const keep = readKeep(flags.keep);
+  const { target, quiesce, timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC' } = flags;
+  return { target, select: readSelect(flags.select ?? []), at: readTimes(flags.at), timeZone, keep, quiesce };
+}

@@ -1,0 +1,173 @@
+/** The flags of `vm update`, applied to an existing spec. */
+
+import { formatSizeMib } from '@n3x/core/model/quantity';
+import { UsageError } from '../errors/usage-error.ts';
+import { parseAnnotations } from './annotations.ts';
+import { changedDisks } from './boot.ts';
+import type { Fields } from './flag-kinds.ts';
+import type { PathBase } from './flake-reference.ts';
+import { parseNetworkChoice, withKeptMacs } from './network.ts';
+import { withSystemTimeouts } from './system-timeouts.ts';
+import { textsOf, VM_FLAGS } from './vm-flags.ts';
+import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
+import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
+
+/** A spec as the API gives it. */
+type Spec = import('@n3x/core/api/schemas').VmView['spec'];
+type SpecInput = import('@n3x/core/api/schemas').VmCreateRequest['spec'];
+
+function describesGuest(flags: VmFlags): string[] {
+  return [...guestFlags(flags), ...(flags.ssh === false ? ['--no-ssh'] : [])];
+}
+
+/** Separates the flags that set something from the settings that others remove, as in `--host any`. Throws `UsageError`. */
+function splitRemovals(given: VmFlags): { flags: VmFlags; paths: (readonly string[])[] } {
+  const flags = { ...given };
+  const paths: (readonly string[])[] = [];
+  for (const { name, long, path, removes } of VM_FLAGS) {
+    const texts = textsOf(given, name);
+    const word = removes.find((one) => texts.includes(one));
+    if (word === undefined) continue;
+    if (texts.length > 1) throw new UsageError(`${long}: "${word}" cannot go with other values`);
+    Reflect.deleteProperty(flags, name);
+    paths.push(path);
+  }
+  return { flags, paths };
+}
+
+/** `value` without the field at `path`. */
+function without(value: unknown, [field, ...rest]: readonly string[]): unknown {
+  if (typeof value !== 'object' || value === null || field === undefined) return value;
+  const fields = new Map<string, unknown>(Object.entries(value));
+  if (!fields.has(field)) return value;
+  if (rest.length === 0) fields.delete(field);
+  else fields.set(field, without(fields.get(field), rest));
+  return Object.fromEntries(fields);
+}
+
+/** `KEY-` among labels removes that one and keeps the others. Without one the texts replace all labels: undefined. */
+function editedLabels(
+  flag: string,
+  texts: readonly string[] | undefined,
+  before: Readonly<Record<string, string>>,
+): Record<string, string> | undefined {
+  if (texts?.some((text) => text.endsWith('-') && !text.includes('=')) !== true) return undefined;
+  const labels = new Map(Object.entries(before));
+  for (const [key, value] of Object.entries(parseAnnotations(texts, flag, 'label'))) {
+    if (value === null) labels.delete(key);
+    else labels.set(key, value);
+  }
+  return Object.fromEntries(labels);
+}
+
+function changedSource(
+  { source }: Spec,
+  name: string,
+  flags: VmFlags,
+  { source: set, boot }: Fields,
+  base: PathBase,
+): SpecInput['source'] {
+  if (flags.flake !== undefined) {
+    const before = source.kind === 'flake' ? source : undefined;
+    const { networks } = before ?? {};
+    return {
+      ...(networks === undefined ? {} : { networks }),
+      ...flakeSource(before?.attribute ?? name, flags.flake, flags.network, base),
+    };
+  }
+  if (flags.network !== undefined) {
+    if (source.kind === 'flake') return { ...source, networks: flags.network.map(parseNetworkChoice) };
+    throw new UsageError(`--network is for a VM with a flake; for ${name} use --net network=NAME`);
+  }
+  if (source.kind === 'flake' || describesGuest(flags).length === 0) return source;
+  const { interfaces, volumes, ...named } = set;
+  // Ports need an interface for them, and the VM may have one already.
+  const has = source.interfaces.some((one) => one.type === 'user' || (one.type === 'tap' && one.network !== undefined));
+  const all = flags.net ? withKeptMacs(source.interfaces, flags.net) : has ? source.interfaces : interfaces;
+  const { sshKeys, ...kept } = source;
+  const login = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
+  const changed = { ...kept, ...login, ...named, interfaces: all ?? source.interfaces };
+  if (source.boot !== undefined)
+    return {
+      ...changed,
+      boot: { ...source.boot, ...boot },
+      volumes: changedDisks(name, source.volumes, flags, volumes),
+    };
+  if (isSet(boot) || flags.image !== undefined)
+    throw new UsageError(`Nix builds the guest of ${name}: for a guest with its own system, create another VM`);
+  return { ...changed, volumes: changedVolumes(name, source.volumes, flags.disk, volumes) };
+}
+
+/** `--volume` replaces the other volumes, and `--disk` changes only the size of the one at `/`. */
+function changedVolumes(
+  name: string,
+  before: readonly VolumeInput[],
+  disk: string | undefined,
+  given: readonly VolumeInput[] | undefined,
+): VolumeInput[] {
+  const isRoot = ({ mountPoint }: VolumeInput) => mountPoint === DISK_MOUNT;
+  const root = before.find(isRoot);
+  const all = [...(given ?? before)];
+  if (root !== undefined && !all.some((one) => isRoot(one) || one.name === root.name)) {
+    all.splice(before.indexOf(root), 0, root);
+  }
+  if (disk === undefined) return all;
+  if (root === undefined) {
+    const size = disk === 'none' ? 'SIZE' : formatSizeMib(parseDisk(disk).sizeMib);
+    const wayOut = `stop it, and run \`n3xctl volume create ${name} root:${size}:/\``;
+    throw new UsageError(`--disk: ${name} has no disk, and an update adds no volume: ${wayOut}`);
+  }
+  if (disk === 'none') {
+    const wayOut = `stop ${name}, and run \`n3xctl volume detach ${name}/${root.name}\``;
+    throw new UsageError(`--disk: an update removes no volume: ${wayOut}`);
+  }
+  return all.map((one) => (isRoot(one) ? { ...one, sizeMib: parseDisk(disk).sizeMib } : one));
+}
+
+/**
+ * The spec with the changes that the flags name; the rest stays. A list is replaced as a whole. The result is still to be
+ * checked. Throws `UsageError` that names the flag.
+ */
+export function changedSpec(spec: Spec, name: string, given: VmFlags, base: PathBase): unknown {
+  const guest = describesGuest(given);
+  if (spec.source.kind === 'flake' && given.flake === undefined && guest.length > 0) {
+    throw new UsageError(`the guest of ${name} is defined by its flake: ${guest.join(', ')} cannot change it`);
+  }
+  const { flags, paths } = splitRemovals(given);
+  const { label, require, disk: _, ...others } = flags;
+  const before = spec.placement.requireLabels;
+  const labels = editedLabels('--label', label, spec.labels);
+  const required = editedLabels('--require', require, before);
+  const whole = {
+    ...others,
+    ...(label === undefined || labels !== undefined ? {} : { label }),
+    ...(require === undefined || required !== undefined ? {} : { require }),
+  };
+  const fields = fieldsOf(whole, base);
+  const { placement, health, restart } = fields;
+  // --zone changes that one label only.
+  const kept = whole.require === undefined ? (required ?? before) : {};
+  const changed = {
+    ...spec,
+    source: changedSource(spec, name, flags, fields, base),
+    ...fields.spec,
+    ...(labels === undefined ? {} : { labels }),
+    // Each of them has several flags, and the parts that are not named stay.
+    ...(isSet(health) && { health: { ...spec.health, ...health } }),
+    ...(isSet(restart) && { restart: { ...spec.restart, ...restart } }),
+    placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement.requireLabels } },
+  };
+  return withSystemTimeouts(paths.reduce<unknown>(without, changed));
+}
+
+/**
+ * What happens to a VM when its host fails is settled when it gets a host, and the default depends on other settings. So the
+ * VM keeps it when those change, and the user need not know about it. Returns the setting to add, if any.
+ */
+export async function keptFailover(before: Spec, spec: Spec): Promise<Pick<Spec, 'failover'>> {
+  const { vmFailover } = await import('@n3x/core/model/vm');
+  const kept = vmFailover(before);
+  return before.failover !== undefined || spec.failover !== undefined || vmFailover(spec) === kept
+    ? {}
+    : { failover: kept };
+}

@@ -1,0 +1,224 @@
+/** The flags of `vm create` put together into the request they mean. */
+import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { ConnectionError } from '../errors/connection-error.ts';
+import { UsageError } from '../errors/usage-error.ts';
+import { withBoot } from './boot.ts';
+import type { Fields } from './flag-kinds.ts';
+import type { PathBase } from './flake-reference.ts';
+import { parseFlake } from './local-input.ts';
+import { parseNetworkChoice } from './network.ts';
+import { nameInProject } from './project-name.ts';
+import { withDefaults } from './vm-defaults.ts';
+import { textsOf, VM_FLAGS } from './vm-flags.ts';
+import { type AskedVolume, parseDisk, parseVolume, type VolumeInput } from './volume.ts';
+
+/** The flags of a VM as written. Only those are named that code reads beside the table. */
+export interface VmFlags {
+  readonly flake?: string;
+  readonly memory?: string;
+  readonly disk?: string;
+  readonly image?: string;
+  readonly iso?: readonly string[];
+  readonly userData?: string;
+  readonly volume?: readonly string[];
+  readonly net?: readonly string[];
+  readonly forward?: readonly string[];
+  readonly network?: readonly string[];
+  readonly sshKey?: readonly string[];
+  /** False with `--no-ssh`. */
+  readonly ssh?: boolean;
+  readonly label?: readonly string[];
+  readonly require?: readonly string[];
+  readonly zone?: string;
+}
+
+/** Flags of `vm create` that say what is asked for. */
+export interface VmCreateFlags extends VmFlags {
+  readonly start: boolean;
+}
+
+type Source = VmCreateRequest['spec']['source'];
+type SpecInput = VmCreateRequest['spec'];
+
+/** The given flags that describe the guest, as they are written. */
+export function guestFlags(flags: VmFlags): string[] {
+  return VM_FLAGS.filter(({ inline, name }) => inline && textsOf(flags, name).length > 0).map(({ long }) => long);
+}
+
+/** What is known of a volume that a new one is made from. */
+export type KnownVolume = Required<Pick<VolumeInput, 'sizeMib' | 'fsType'>> & { readonly uid: string };
+/** Finds a volume by what a user calls it. */
+export type FindVolume = (ref: string) => Promise<KnownVolume>;
+type KnownVolumes = ReadonlyMap<string, KnownVolume>;
+
+/** A volume as the API takes it. A copy has the size and file system of the original. */
+function volumeInput(asked: AskedVolume, found: KnownVolumes): VolumeInput {
+  const { from, sizeMib } = asked;
+  const known = from === undefined ? undefined : found.get(from);
+  if (from !== undefined && known === undefined) {
+    throw new UsageError(`--volume: from= works only for a single new VM`);
+  }
+  const size = sizeMib ?? known?.sizeMib;
+  if (size === undefined) throw new UsageError(`--volume: ${asked.name} needs a size`);
+  if (known === undefined) return { ...asked, sizeMib: size };
+  return { ...asked, sizeMib: size, fsType: asked.fsType ?? known.fsType, from: known.uid };
+}
+
+/** The volumes to copy from, by their names in the flags. */
+async function findVolumes(flags: VmCreateFlags, find: FindVolume | undefined): Promise<KnownVolumes> {
+  const found = new Map<string, KnownVolume>();
+  for (const { from } of flags.volume?.map((text) => parseVolume(text)) ?? []) {
+    if (from !== undefined && find !== undefined) found.set(from, await find(from));
+  }
+  return found;
+}
+
+/** The fields that the flags set, without a flake's fields. Throws `UsageError` that names the flag. */
+export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = new Map()): Fields {
+  const fields: Fields = { spec: {}, source: {}, boot: {}, placement: {}, health: {}, restart: {} };
+  const { spec, source } = fields;
+  const given = {
+    ...flags,
+    require: [...(flags.require ?? []), ...textsOf(flags, 'zone').map((zone) => `zone=${zone}`)],
+  };
+  for (const { name, write } of VM_FLAGS) {
+    const texts = textsOf(given, name);
+    if (texts.length > 0) write?.(fields, texts, base);
+  }
+  const volumes = withDisk(
+    flags.disk,
+    flags.volume?.map((text) => volumeInput(parseVolume(text), found)),
+  );
+  if (volumes !== undefined) source.volumes = volumes;
+  if (source.forwards !== undefined) {
+    // Ports are forwarded through user networking only, so to ask for one is to ask for the other.
+    source.interfaces ??= [{ type: 'user' }];
+    if (source.interfaces.length === 0)
+      throw new UsageError('--forward needs a network interface, and --net none removes it');
+  }
+  if (spec.maxLossSeconds !== undefined) {
+    if (spec.failover === 'stay') {
+      throw new UsageError('--max-loss lets a VM fail over automatically, so it cannot go with --failover stay');
+    }
+    spec.failover = 'restart';
+  }
+  return fields;
+}
+
+/** Whether flags have set a field of this part. */
+export function isSet(part: object): boolean {
+  return Object.keys(part).length > 0;
+}
+
+/** The volumes with the one of `--disk` in front. */
+function withDisk(text: string | undefined, volumes: VolumeInput[] | undefined): VolumeInput[] | undefined {
+  if (text === undefined) return volumes;
+  const disk = parseDisk(text);
+  const twin = volumes?.find(({ name, mountPoint }) => name === disk.name || mountPoint === disk.mountPoint);
+  if (twin === undefined) return [disk, ...(volumes ?? [])];
+  throw new UsageError(
+    `--disk is the volume ${disk.name} at /, so it cannot go with --volume ${twin.name}: leave one out`,
+  );
+}
+
+/** The flake that the flags name. Throws `UsageError`. */
+export function flakeSource(
+  name: string,
+  flake: string,
+  networks: readonly string[] | undefined,
+  base: PathBase,
+): Source {
+  const { ref, attribute } = parseFlake('--flake', flake, base);
+  // Users copy attribute paths from elsewhere; the output's name is implied here.
+  return {
+    kind: 'flake',
+    ref,
+    attribute: attribute?.replace(/^nixosConfigurations\./, '') ?? nameInProject(name),
+    ...(networks === undefined ? {} : { networks: networks.map(parseNetworkChoice) }),
+  };
+}
+
+/** Which flag a refused field of the request came from. */
+export function flagOf(path: readonly PropertyKey[]): string {
+  const [first, second, third, fourth] = path.map(String);
+  if (first === 'name') return 'name';
+  if (first !== 'spec' || second === undefined) return path.join('.');
+  if (path.at(-1) === 'image') return '--image';
+  const isOf = (row: readonly string[]) =>
+    [second, `${second},${third}`, `${second},${third},${fourth}`].includes(row.join());
+  const flag = VM_FLAGS.find((row) => isOf(row.path))?.long;
+  if (flag !== undefined) return flag === '--memory' ? '--memory, in MiB' : flag;
+  if (second === 'source') return third === undefined || third === 'attribute' ? '--flake' : `--${third}`;
+  return `--${second === 'placement' ? (third ?? 'require') : second}`;
+}
+
+/** A spec checked as the API will check it, with its defaults. Throws `UsageError` that names the flag or field. */
+export async function checkedSpec(spec: unknown): Promise<VmView['spec']> {
+  const [{ vmSpecSchema }, { describeIssues }] = await Promise.all([
+    import('@n3x/core/model/vm'),
+    import('@n3x/core/model/issues'),
+  ]);
+  const checked = vmSpecSchema.safeParse(spec);
+  if (checked.success) return checked.data;
+  const [issue] = describeIssues(checked.error, vmSpecSchema, spec);
+  throw new UsageError(`${flagOf(['spec', ...(issue?.steps ?? [])])}: ${issue?.message ?? 'invalid'}`);
+}
+
+/** Makes the request for a VM. `findKeys` gives the caller's ssh keys. Throws `UsageError` that names the flag. */
+export async function vmRequest(
+  name: string,
+  flags: VmCreateFlags,
+  base: PathBase,
+  findVolume?: FindVolume,
+  findKeys: () => Promise<readonly string[]> = async () => [],
+): Promise<VmCreateRequest> {
+  const inline = guestFlags(flags);
+  if (flags.flake !== undefined && inline.length > 0) {
+    throw new UsageError(`--flake defines the whole guest and cannot go with ${inline.join(', ')}`);
+  }
+  if (flags.flake === undefined && flags.network !== undefined) {
+    throw new UsageError('--network goes with --flake; without a flake use --net network=NAME');
+  }
+  const { spec, source, placement, health, restart } = withBoot(
+    fieldsOf(flags, base, await findVolumes(flags, findVolume)),
+    flags,
+  );
+  const asked: SpecInput = {
+    source:
+      flags.flake === undefined ? { kind: 'inline', ...source } : flakeSource(name, flags.flake, flags.network, base),
+    ...(isSet(placement) && { placement }),
+    ...spec,
+    ...(isSet(health) && { health }),
+    ...(isSet(restart) && { restart }),
+  };
+  const needsKeys =
+    flags.flake === undefined && flags.sshKey === undefined && flags.ssh !== false && source.boot?.cloudInit !== false;
+  return {
+    name,
+    spec: withDefaults(asked, flags, needsKeys ? await findKeys() : []),
+    power: flags.start ? 'running' : 'stopped',
+  };
+}
+
+/**
+ * Sends a request for a VM. If it is invalid, throws `UsageError` that names the flag. n3xctl loads the schema only
+ * after a failure, because that takes as long as the rest of its start.
+ */
+export async function namingFlags<T>(request: VmCreateRequest, send: () => Promise<T>): Promise<T> {
+  try {
+    return await send();
+  } catch (error) {
+    // A wrong flag is the first thing to mend, also where no n3xd answers.
+    const isInvalid = error instanceof N3xError && error.code === ERROR_CODES.invalid;
+    if (!isInvalid && !(error instanceof ConnectionError)) throw error;
+    const [{ vmCreateRequestSchema }, { describeIssues }] = await Promise.all([
+      import('@n3x/core/api/schemas'),
+      import('@n3x/core/model/issues'),
+    ]);
+    const checked = vmCreateRequestSchema.safeParse(request);
+    if (checked.success) throw error;
+    const [issue] = describeIssues(checked.error, vmCreateRequestSchema, request);
+    throw new UsageError(`${flagOf(issue?.steps ?? [])}: ${issue?.message ?? 'invalid'}`);
+  }
+}

@@ -1,0 +1,107 @@
+/** What a guest that is described by flags has, and the way into it. */
+import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
+import { isMachineVolume, machineVolumes } from '@n3x/core/model/boot-limits';
+import { usedDevices } from '@n3x/core/model/device-uses';
+import { keysText } from '@n3x/core/model/ssh-key';
+import { isImported } from './machine-text.ts';
+import { formatMemory } from './memory.ts';
+import { printable } from './printable.ts';
+
+type InlineSource = Extract<VmView['spec']['source'], { kind: 'inline' }>;
+
+function networkText({ interfaces }: InlineSource): string {
+  if (interfaces.length === 0) return 'no network';
+  const texts = interfaces.map((one) =>
+    'network' in one && one.network ? `network ${one.network}` : `${one.type} network`,
+  );
+  return [...new Set(texts)].join(' and ');
+}
+
+/** The disks, with their sizes: whoever wrote `data:20` for 20G sees it here. */
+function volumesText({ volumes }: InlineSource): string {
+  return volumes
+    .filter((one) => !isMachineVolume(one))
+    .map(({ name, sizeMib }) => `, volume ${name} of ${formatMemory(sizeMib)}`)
+    .join('');
+}
+
+/** The root file system of a guest is in memory, unless a volume is mounted there. */
+export function keepsAllFiles({ volumes, boot }: InlineSource): boolean {
+  if (boot !== undefined) return !volumes.every(isMachineVolume);
+  return volumes.some(({ mountPoint }) => mountPoint === '/');
+}
+
+/** Which files of a guest outlast a stop. `remedy` is what would give it a disk. */
+export function filesText(source: InlineSource, remedy = '--disk SIZE'): string {
+  if (keepsAllFiles(source)) return 'all its files last';
+  const { volumes, modules } = source;
+  const paths = volumes.flatMap(({ mountPoint }) => mountPoint ?? []);
+  const own = modules.length === 0 ? '' : ', except for what its modules mount';
+  if (paths.length === 0) return `starts empty each time${own} (${remedy} keeps its files)`;
+  return printable(`only files in ${paths.join(', ')} last, the rest starts empty each time${own}`);
+}
+
+/** Sizes, network, volumes and login in one line that ends with the command to log in; empty for a VM with a flake of the user's. */
+export function guestText({ name, spec }: Pick<VmView, 'name' | 'spec'>): string {
+  const { source, vcpu, memoryMib } = spec;
+  if (source.kind === 'flake') return '';
+  const has = `${vcpu} vcpu, ${formatMemory(memoryMib)}, ${networkText(source)}${volumesText(source)}, ${filesText(source)}`;
+  if (source.sshKeys === undefined && source.boot !== undefined) return `${has}; its screen: n3xctl vm screen ${name}`;
+  if (source.sshKeys === undefined)
+    return `${has}, no ssh login (to add one: n3xctl vm update ${name} --ssh-key FILE); its console: n3xctl vm console ${name}`;
+  return `${has}, ssh login for ${keysText(source.sshKeys)}: n3xctl vm ssh ${name}`;
+}
+
+/** Where a guest comes from, in a few words. */
+export function sourceText(source: VmView['spec']['source']): string {
+  if (source.kind === 'flake') return `${source.ref}#${source.attribute}`;
+  if (source.boot === undefined) return `inline (${source.hypervisor})`;
+  const image = source.volumes[0]?.image;
+  if (image === undefined) return 'own system';
+  return isImported(image) ? 'imported' : `image ${image}`;
+}
+
+/** A note if a change takes devices or folders from a VM while it gives it others. The user may have meant to add them. */
+export function replacedDevices(name: string, before: VmView['spec'], after: VmView['spec']): string[] {
+  const had = usedDevices(before);
+  const has = usedDevices(after);
+  const lost = had.filter((one) => !has.includes(one));
+  if (lost.length === 0 || has.every((one) => had.includes(one))) return [];
+  return [`${name} loses ${lost.join(', ')}: repeat --device and --share for each one that it should have`];
+}
+
+/** A note if new hardware may break the guest, and no probe would notice. `vm` is the VM, or one of the set. */
+export function uncheckedChanges(name: string, vm: string, before: VmView['spec'], after: VmView['spec']): string[] {
+  const hardware = ({ source }: VmView['spec']) => {
+    if (source.kind !== 'inline' || source.boot === undefined) return '';
+    const { firmware, machine, nic, diskBus, order, tpm } = source.boot;
+    const buses = source.volumes.filter((one) => !isMachineVolume(one)).map(({ bus = diskBus }) => bus);
+    return [firmware, machine, nic, order, tpm, buses].join();
+  };
+  if (after.readiness.type !== 'process' || hardware(before) === hardware(after)) return [];
+  return [
+    `n3x cannot tell whether the guest works with this hardware: look with \`n3xctl vm screen ${vm}\`, and go back with \`n3xctl vm rollback ${name}\``,
+  ];
+}
+
+/** What a new VM with its own system may lack. */
+export function newMachineNotes({
+  boot,
+  volumes = [],
+}: Extract<VmCreateRequest['spec']['source'], { kind: 'inline' }>): string[] {
+  if (boot === undefined) return [];
+  const { firmware = 'uefi', tpm = false, cdroms = [], cloudInit } = boot;
+  const first = volumes.find((one) => !isMachineVolume(one));
+  if (first === undefined && cdroms.length > 0)
+    return ['it has no disk to install to: for that, create it with --disk SIZE'];
+  if (first?.from === undefined) return [];
+  const fresh = machineVolumes({ firmware, tpm }).filter(({ name }) => !volumes.some((one) => one.name === name));
+  const flags = fresh.map(({ name }) => `--volume name=${name},from=UID`).join(' ');
+  const notes: string[] = [];
+  if (fresh.length > 0)
+    notes.push(
+      `the disk comes without its boot entries or TPM keys: to keep them, create the VM with ${flags}${tpm ? '' : ', and for a TPM with --tpm --volume name=n3x-tpm,from=UID'}`,
+    );
+  if (cloudInit) notes.push('cloud-init sees a new instance: it replaces the host keys, and runs the user-data again');
+  return notes;
+}

@@ -1,0 +1,28 @@
+/** The pages that `ui` can start with. */
+import { nearest } from '@n3x/core/base/near-miss';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { vmNameIn } from '../sdk/requests/project-name.ts';
+
+/** Their names. */
+export const PAGES = [
+  ...['cluster', 'vms', 'hosts', 'volumes', 'images', 'backups', 'devices', 'networks', 'events', 'whatif'],
+  ...['rollouts', 'sets', 'locks', 'projects', 'tokens', 'users', 'audit', 'settings'],
+];
+const WITH_NAMES = ['vms', 'hosts', 'rollouts'];
+
+/** The path for `vms`, `/vms/web` or `vm/web`. Throws `UsageError`. */
+export function pagePath(text: string, project: string): string {
+  const [word = 'cluster', name, ...more] = text.split('/').filter((part) => part !== '');
+  const page = PAGES.find((one) => one === word || one === `${word}s`);
+  if (page === undefined) {
+    const near = nearest(word, PAGES);
+    const hint = near === undefined ? `use ${PAGES.join(', ')}, or vms/NAME` : `did you mean ${near}?`;
+    throw new UsageError(`there is no page ${JSON.stringify(word)}: ${hint}`);
+  }
+  if (name === undefined) return page === 'cluster' ? '/' : `/${page}`;
+  if (more.length > 0 || !WITH_NAMES.includes(page)) {
+    const named = WITH_NAMES.map((one) => `${one}/NAME`).join(', ');
+    throw new UsageError(`there is no page ${JSON.stringify(text)}: use ${page}, or one of ${named}`);
+  }
+  return `/${page}/${encodeURIComponent(page === 'vms' ? vmNameIn(project, name) : name)}`;
+}

@@ -1,0 +1,133 @@
+/** Declares verbs: what users type, what help says, and the handler that runs. */
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { type Command, Option, type OptionValues } from 'commander';
+import { Context, type GlobalOptions } from '../invocation/context.ts';
+import { vmNameIn } from '../sdk/requests/project-name.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { type Action, acceptFlag, otherWords } from './spellings.ts';
+import { unknownCommand } from './unknown-command.ts';
+
+/** What a verb does. Arguments come in the order of the command line, flags by name. */
+export type Handler<T> = (context: Context, args: readonly string[], options: T) => Promise<void>;
+
+/** One verb. */
+export interface Verb<T extends OptionValues> {
+  readonly name: string;
+  /** The common action that it is, if its name is another word. The words of that action work too. */
+  readonly means?: Action;
+  /** Its name in earlier releases, if that is no word of its action. */
+  readonly formerly?: string;
+  /** Whether its noun alone runs it. */
+  readonly isDefault?: true;
+  /** It deletes or interrupts something. So it first names a remote cluster, and it takes `--yes`. */
+  readonly destructive?: true;
+  /** It starts work that outlasts the request, so it takes `--wait` and `--no-wait`. `until` ends "wait until". */
+  readonly work?: { readonly until: string; readonly waits?: true };
+  /** It shows or changes hosts or their pins, so it always refreshes the stored context. */
+  readonly aboutHosts?: true;
+  /** One line for help, starting with a verb. */
+  readonly description: string;
+  /** Whole command lines. Help shows them, and a test runs them. */
+  readonly examples: readonly [string, ...string[]];
+  /** More for the verb's own help. */
+  readonly notes?: string;
+  /** Loads the handler, only when the verb runs: start-up stays short. */
+  readonly load: () => Promise<Handler<T>>;
+}
+
+/** Adds a verb to its noun. Arguments and options go on the command that it returns. */
+export type AddVerb = <T extends OptionValues>(verb: Verb<T>) => Command;
+
+const DECLARED = new WeakMap<Command, Omit<Verb<OptionValues>, 'load'>>();
+const NOUNS = new WeakSet<Command>();
+
+/** How a command was declared. Undefined for a noun. */
+export function declarationOf(command: Command): Omit<Verb<OptionValues>, 'load'> | undefined {
+  return DECLARED.get(command);
+}
+
+/** Adds the hidden flags that follow from the rules. Only the verb that runs gets them: start-up stays short. */
+function acceptUsualFlags(verb: Command): void {
+  if (!DECLARED.has(verb)) return;
+  const has = (flags: string) => verb.options.some((option) => option.flags.endsWith(flags));
+  if (has('-f, --follow')) acceptFlag(verb, '--watch', 'follow');
+  if ((DECLARED.get(verb)?.destructive || verb.name() === 'delete') && !has('--yes')) acceptFlag(verb, '-y, --yes');
+  // A command to run may have such a flag itself.
+  if (verb.registeredArguments.every((one) => one.name() !== 'command')) acceptFlag(verb, '--json', 'output', 'json');
+}
+
+function addWaiting(command: Command, until: string, waits: boolean): void {
+  command
+    .option('--wait', `wait until ${until}${waits ? ' (default)' : ''}`)
+    .option('--no-wait', `return once the cluster has accepted it${waits ? '' : ' (default)'}`)
+    .setOptionValueWithSource('wait', waits, 'default');
+}
+
+/** Makes the function that adds verbs to `noun`, which may be the program itself. */
+export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
+  if (!NOUNS.has(noun)) {
+    NOUNS.add(noun);
+    noun.hook('preSubcommand', (_, verb) => acceptUsualFlags(verb));
+    noun.on('command:*', ([word = '']: readonly string[]) => {
+      throw unknownCommand(noun, word);
+    });
+  }
+  return (verb) => {
+    const { name, description, examples, notes, work, load } = verb;
+    const command = noun.command(name, { isDefault: verb.isDefault === true }).description(description);
+    DECLARED.set(command, verb);
+    command.aliases([...otherWords(name, verb.means), ...(verb.formerly === undefined ? [] : [verb.formerly])]);
+    if (work !== undefined) addWaiting(command, work.until, work.waits === true);
+    if (notes !== undefined) command.addHelpText('after', `\n${notes}`);
+    command.addHelpText('after', `\nExamples:\n${examples.map((line) => `  ${line}`).join('\n')}`);
+    return command.action(async () => {
+      const run = await load();
+      const context = new Context(terminal, command.optsWithGlobals<GlobalOptions>());
+      if (verb.destructive) context.nameCluster();
+      try {
+        await run(context, await argumentsOf(command, context), command.opts());
+        context.warnOfExpiry();
+      } catch (error) {
+        const missing = missingVm(error);
+        if (missing !== undefined) await (await import('./vm-or-set.ts')).refuseSet(context, missing, error);
+        throw error;
+      } finally {
+        await context.refresh(verb.aboutHosts === true).finally(() => context.close());
+      }
+    });
+  };
+}
+
+/** The name of the VM that an error has not found. It may be the name of a set. */
+function missingVm(error: unknown): string | undefined {
+  const { kind, name } = (error instanceof N3xError && error.code === ERROR_CODES.notFound && error.details) || {};
+  return kind === 'vm' && typeof name === 'string' ? name : undefined;
+}
+
+/** The arguments as the API takes them: a VM or volume named without a project belongs to the selected one. */
+function argumentsOf(command: Command, context: Context): Promise<readonly string[]> {
+  const declared = command.registeredArguments;
+  const isNamedFirst = command.parent?.name() === 'vm' && declared[0]?.name() !== 'path';
+  const texts = command.args.map(async (text, index) => {
+    const argument = declared[Math.min(index, declared.length - 1)];
+    // Only the first of two arguments names a VM.
+    if (declared[1]?.name() === 'new' && command.args.length === 1) return text;
+    if (argument?.name() === 'volume') return (await import('./volume-reference.ts')).volumeRef(context, text);
+    return ['vm', 'secret'].includes(argument?.name() ?? '') || (isNamedFirst && index === 0)
+      ? vmNameIn(context.project, text)
+      : text;
+  });
+  return Promise.all(texts);
+}
+
+/** The flag with which a user consents. */
+export const YES = ['-y, --yes', 'do not ask'] as const;
+
+/** An option that may be given several times. Its value is the list of what was given. */
+export function repeated(flags: string, description: string): Option {
+  return new Option(flags, `${description} (repeatable)`).argParser(collect);
+}
+
+function collect(value: string, earlier: readonly string[] | undefined): readonly string[] {
+  return [...(earlier ?? []), value];
+}

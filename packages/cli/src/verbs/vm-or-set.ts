@@ -1,0 +1,102 @@
+/** What verbs share that take a VM or a set of VMs. */
+import type { VmView } from '@n3x/core/api/schemas';
+import type { SetView } from '@n3x/core/api/set-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { KEYS_PENDING } from '@n3x/core/model/guest-keys';
+import type { Context } from '../invocation/context.ts';
+import { setLine } from '../output/set-text.ts';
+import { vmLine } from '../output/vm-text.ts';
+import type { Deadline } from '../sdk/client/deadline.ts';
+import { UsageError } from '../sdk/errors/usage-error.ts';
+import { waitForSet } from '../wait/set-wait.ts';
+import { waitForVm } from '../wait/vm-wait.ts';
+
+/** Asks about a VM, and about a set if there is no such VM. If there is neither, the error is about VMs. */
+export async function either<OfVm, OfSet>(
+  ofVm: () => Promise<OfVm>,
+  ofSet: () => Promise<OfSet>,
+): Promise<{ readonly vm: OfVm } | { readonly set: OfSet }> {
+  try {
+    return { vm: await ofVm() };
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
+    try {
+      return { set: await ofSet() };
+    } catch (second) {
+      throw second instanceof N3xError && second.code === ERROR_CODES.notFound ? error : second;
+    }
+  }
+}
+
+/** The VM or set of a name. VMs and sets share their names, so there is only ever one of the two. */
+export async function findEither(
+  context: Context,
+  name: string,
+  deadline: Deadline,
+): Promise<{ readonly vm: VmView } | { readonly set: SetView }> {
+  const read = { deadline, params: { name }, query: context.consistency };
+  return await either(
+    () => context.call('getVm', read),
+    () => context.call('getSet', read),
+  );
+}
+
+/** Throws `UsageError` if `error` says that there is no such VM because the name belongs to a set. */
+export async function refuseSet(context: Context, name: string, error: unknown): Promise<void> {
+  if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound || error.details?.['kind'] !== 'vm') return;
+  const found = await findEither(context, name, context.requestDeadline()).catch(() => undefined);
+  if (found !== undefined && 'set' in found) throw isSet(name);
+}
+
+/** Refuses a set where only a VM will do. */
+export function isSet(name: string): UsageError {
+  return new UsageError(`${name} is a set: name one of its VMs, such as ${name}-0`);
+}
+
+/** What is said after a change: once it is requested, and once it has taken effect. */
+const DONE = {
+  create: ['created', 'created'],
+  update: ['update requested', 'updated'],
+  rollback: ['rollback requested', 'rolled back'],
+  scale: ['scale requested', 'scaled'],
+} as const;
+
+function doneText(change: keyof typeof DONE, { changed }: Answer, waited: boolean): string {
+  return changed ? DONE[change][waited ? 1 : 0] : 'unchanged';
+}
+
+interface Answer {
+  readonly changed: boolean;
+  readonly index: number;
+  readonly notes?: readonly string[] | undefined;
+}
+
+/** Shows the result of a change of a VM. With `until` it waits for that first. */
+export async function showVm(
+  context: Context,
+  answer: Answer & { readonly vm: VmView },
+  until: Deadline | undefined,
+  change: keyof typeof DONE,
+): Promise<void> {
+  const { changed, index, notes } = answer;
+  const waits = until !== undefined && answer.vm.power === 'running';
+  const vm = waits ? await waitForVm(context, { goal: 'updated', vm: answer.vm, deadline: until }) : answer.vm;
+  const lacksKeys = waits && vm.status.reason === KEYS_PENDING;
+  if (lacksKeys) context.warn([vm.status.message]);
+  const text = () =>
+    vmLine(vm, `${doneText(change, answer, waits)}${lacksKeys ? ', but its ssh keys are pending' : ''}`);
+  await context.show({ vm, changed, index, ...(notes && { notes }) }, { names: [vm.name], text });
+}
+
+/** Shows the result of a change of a set. With `until` it waits for that first. */
+export async function showSet(
+  context: Context,
+  answer: Answer & { readonly set: SetView },
+  until: Deadline | undefined,
+  change: keyof typeof DONE,
+): Promise<void> {
+  const { changed, index, notes } = answer;
+  const set = until === undefined ? answer.set : await waitForSet(context, answer.set, until);
+  const text = () => setLine(set, doneText(change, answer, until !== undefined));
+  await context.show({ set, changed, index, ...(notes && { notes }) }, { names: [set.name], text });
+}
