@@ -77,7 +77,7 @@ export function simulate(options: RunOptions): RunResult {
   return new Run(options).run();
 }
 
-/** One run. */
+/** A simulated cluster with its workload, faults and checkers, for one seed. */
 class Run {
   readonly #options: RunOptions;
   readonly #random: SeededRandom;

@@ -443,7 +443,7 @@ export class Daemon {
   }
 
   async #becomeStranger(member: Member): Promise<void> {
-    // Nobody would thaw what the switch of that membership freezes.
+    // Take all VMs off the dead-man's switch: without a cluster, no new lease would ever thaw them.
     this.#driver.watch([]);
     await this.#fencing.turnTo(await openFenceDirectory(this.config, false));
     this.#loaded = underName(this.#loaded, undefined);

@@ -145,7 +145,7 @@ export class Member {
       journal,
       directory: dirname(config.api.socket),
       trunk: config.network.trunk ?? undefined,
-      // Only a service of the system shares its network with other units.
+      // The name server can have its own unit only if n3xd is a system service, so that both see the same links.
       hasUnits: process.env['NOTIFY_SOCKET'] === '/run/systemd/notify',
       onObserved: (networks, facts) => this.shell.handle({ type: 'networksObserved', networks, facts }),
     });

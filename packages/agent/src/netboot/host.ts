@@ -11,7 +11,7 @@ import type { NetbootConfig } from '../config/config.ts';
 import type { NixOptions } from '../nix/nix-calls.ts';
 import type { PeerNode } from '../transport/node.ts';
 
-/** The daemon. */
+/** What a boot server needs from its daemon. */
 export interface BootServerHost {
   readonly hostId: number;
   readonly name: string;

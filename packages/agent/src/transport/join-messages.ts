@@ -47,7 +47,7 @@ const codes = Object.values(ERROR_CODES) as [ErrorCode, ...ErrorCode[]];
 
 const peerSchema = z.strictObject({ id: z.int().min(1), peerId: z.string().min(1).max(128), addresses });
 
-/** The answer. */
+/** A member's answer to a host that asks to join. */
 export const joinResponseSchema = z.discriminatedUnion('ok', [
   z.strictObject({
     ok: z.literal(true),

@@ -27,7 +27,7 @@ export interface Access {
   readonly anywhere?: true;
 }
 
-/** One route. */
+/** One operation of the API. The server, the client and the OpenAPI document all follow from it. */
 export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   /** Parameters are written `:name`. */

@@ -38,7 +38,7 @@ export interface PlanContext {
   refusal(declared: Declaration): string | undefined;
 }
 
-/** A plan. */
+/** The steps that take the state to the objects in a user's files. */
 export interface Plan {
   readonly view: PlanView;
   /** Never propose it if the view has a refusal. */

@@ -134,7 +134,7 @@ function heirOf(look: Look, contenders: readonly Contender[], chosen: readonly C
   if (only === undefined || chosen.length > 1 || !yieldsVote(state, only.id)) return undefined;
   const taken = takenHosts(state);
   const able = contenders.filter(({ id, well }) => well && !taken.has(id) && !yieldsVote(state, id));
-  // A step that is in flight may take the host that would get the vote.
+  // An uncommitted step of a rollout may reboot the very host that would get the vote.
   const isCalm = ![...view.inFlight].some((key) => key.startsWith('rollout/'));
   const steady = able.filter(({ id }) => isCalm && isSteady(look, id, options.lostAfterMs));
   const heir = able.find(({ votes }) => votes) ?? steady.find(({ preferred }) => preferred) ?? steady[0];
@@ -248,7 +248,7 @@ function planRemoved({ state, view }: Look): Decision[] {
   const decisions: Decision[] = [];
   for (const { id, membership } of state.hosts()) {
     if (membership !== 'leaving' || voters.includes(id) || learners.includes(id)) continue;
-    // It would be refused, and asked for again at once.
+    // `apply` refuses to remove a host with fenced VMs, and the leader would propose it again without a pause.
     if ([...state.vmsOnHost(id)].some(({ spec }) => isFenced(spec))) continue;
     decisions.push({ type: 'command', key: `removed/${id}`, command: { type: 'hostRemoved', hostId: id } });
   }

@@ -377,7 +377,7 @@ export class HostLoop {
 
   #renewal(from: NodeId, message: LeaseRenewMessage): void {
     this.#control.keepingUp.told(from, message.isDiskSlow === true);
-    // It could not use a grant, but each one would keep its VMs from starting elsewhere.
+    // A host that lags behind the log cannot use a lease, but each grant would delay the failover of its VMs.
     if (this.#control.keepingUp.isBehind(from)) return;
     this.#leases.received(from, message);
   }

@@ -21,7 +21,7 @@ export function restsOnClock(input: LoopInput, leasedReads: boolean): boolean {
   return type === 'MsgHeartbeat' || type === 'MsgReadIndex';
 }
 
-/** One input. */
+/** An event that the shell passes to the loop. */
 export type LoopInput =
   /**
    * Time has passed. `nowMs` is monotonic (boot time), `wallMs` is the wall clock. Comes every `tickMs` of the options.

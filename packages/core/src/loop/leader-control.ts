@@ -156,7 +156,7 @@ export class LeaderControl {
       const isHeard = lastHeardMs !== null && nowMs - lastHeardMs <= CONTROL_OPTIONS.lostAfterMs;
       const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs);
       const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
-      // It may have been heard through a relay in an earlier term, or have answered before it became an agent.
+      // The host may have reported through a relay in an earlier term, or directly before it became an agent.
       const mayBeRelayed = this.relayed.applied.has(id) || state.hostCount > this.#options.directHosts;
       const isRelayed = this.relayed.reportedAt(id) === lastHeardMs || (mayBeRelayed && !progress.get(id)?.match);
       peers.set(id, {

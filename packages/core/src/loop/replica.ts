@@ -135,7 +135,7 @@ export class Replica {
     const format = this.#formatInForce;
     const host = this.#state.host(this.#parts.options.hostId)?.name ?? 'unknown';
     const isTold = principal !== undefined && format >= ACTOR_SINCE;
-    // Users exist only from the format with permits on. So an earlier format loses no check, only facts for the audit log.
+    // Formats before permits have no users. Leaving the permit out there skips no check, only details of the audit log.
     const by = isTold ? { principal, host, ...(format >= PERMIT_SINCE ? permit : {}) } : undefined;
     return encodeProposal({ format, requestId, atMs, by, command: writtenIn(format, command) });
   }

@@ -29,7 +29,7 @@ export const REACH_SINCE = 6;
 
 /** The union of all commands. */
 export const commandSchema = z.discriminatedUnion('type', [first, ...others]);
-/** A command. */
+/** A change of the replicated state, as a log entry holds it. */
 export type Command = z.infer<typeof commandSchema>;
 
 /** A command with everything it needs to take effect once. */

@@ -360,7 +360,7 @@ export function vmFailover(spec: VmSpec): Failover {
   return isDisposable({ spec }) && host === undefined && strategy !== 'manual' ? 'restart' : 'stay';
 }
 
-/** Its volumes. */
+/** The volumes of a VM; empty if it has none. */
 export function vmVolumes(vm: Pick<Vm, 'volumes'>): NonNullable<Vm['volumes']> {
   return vm.volumes ?? NO_VOLUMES;
 }
@@ -372,7 +372,7 @@ export function isFenced(spec: VmSpec): boolean {
   return vmFailover(spec) === 'restart';
 }
 
-/** Its priority. */
+/** The priority of a VM, which decides whom it may preempt. */
 export function vmPriority(vm: Vm): number {
   return vm.spec.priority ?? 0;
 }

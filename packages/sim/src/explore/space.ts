@@ -13,7 +13,7 @@ import { changeOf, type OwnInput, type Step } from './node-input.ts';
 import { NodeTable, type NodeView } from './node-table.ts';
 import { BUDGET_MAX, BUDGETS, type Budget, firstState, type Scenario } from './scenario.ts';
 
-/** A state. */
+/** A state of the explored group, encoded as numbers. */
 export type Row = number[];
 
 /** A possible step, as numbers. */

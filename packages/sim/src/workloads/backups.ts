@@ -24,7 +24,7 @@ const FAULT_MS = 2_000;
 const LASTS_MS = 4_000;
 const CONDITIONS: readonly Condition[] = ['full', 'refusing', 'silent', 'patchy'];
 
-/** The parts. */
+/** What a run needs to exercise and check backups. */
 export class BackupParts implements Parts {
   readonly rules: BackupRules;
   readonly observer: BackupRules;

@@ -58,7 +58,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked {
   return { type: 'vmUpdate', name, spec, rebuild: false };
 }
 
-/** The parts. */
+/** What a run needs to exercise and check devices. */
 export function deviceParts(world: () => World, random: Random): Parts {
   const rules = new DeviceRules();
   let users: Asker<Asked> | undefined;

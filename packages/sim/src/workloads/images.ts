@@ -53,7 +53,7 @@ function aboutVm(state: ClusterState, random: Random, pick: Pick): Asked[] {
   return [{ type: 'vmCreate', name, uid: `o${random.below(2 ** 30)}`, spec, power: 'running' }];
 }
 
-/** The parts. */
+/** What a run needs to exercise and check images. */
 export class ImageParts implements Parts {
   readonly rules: ImageRules;
   readonly #images: SimulatedImages;

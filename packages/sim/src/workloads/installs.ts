@@ -25,7 +25,7 @@ const SECRET_HASH = 'a'.repeat(64);
 
 type Asked = NetbootCommand<'installAccept' | 'installCancel'>;
 
-/** The parts. */
+/** What a run needs to exercise and check installs of new machines. */
 export class InstallParts implements Parts {
   readonly rules = new InstallRules();
   readonly #world: () => World;

@@ -79,7 +79,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked | undefi
   return { type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate', targetId: host.id, ...way };
 }
 
-/** The parts. */
+/** What a run needs to exercise and check live moves. */
 export class LiveParts implements Parts {
   readonly #world: () => World;
   readonly #random: Random;

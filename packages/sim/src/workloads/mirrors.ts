@@ -15,7 +15,7 @@ import { Asker, type Pick } from './asker.ts';
 import { nextRequest, tidyRequests } from './mirror-users.ts';
 import type { Parts } from './parts.ts';
 
-/** The parts. */
+/** What a run needs to exercise and check mirrors. */
 export class MirrorParts implements Parts {
   readonly rules: MirrorRules;
   readonly observer: SimulatedMirrors;

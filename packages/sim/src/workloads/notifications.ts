@@ -33,7 +33,7 @@ function choose(state: ClusterState, random: Random): Asked[] {
   );
 }
 
-/** The parts. */
+/** What a run needs to exercise and check notifications. */
 export class NotificationParts implements Parts {
   readonly rules: NotificationRules;
   readonly #receivers: SimulatedReceivers;

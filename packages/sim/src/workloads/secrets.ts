@@ -22,7 +22,7 @@ const VMS = 8;
 /** A machine loses its file of keys at one end of its daemon in so many. */
 const LOSES_KEYS_ONE_IN = 8;
 
-/** The parts. */
+/** What a run needs to exercise and check secrets. */
 export class SecretParts implements Parts {
   readonly rules: SecretRules;
   readonly observer: WorldObserver;

@@ -25,7 +25,7 @@ function choose(state: ClusterState, pick: Pick): Asked[] {
   return [{ type: 'hostShape', name, shape, seconds: pick([5, 8]) ?? 5, acceptFreeze: true }];
 }
 
-/** The parts. */
+/** What a run needs to exercise and check shaped links. */
 export class ShapingParts implements Parts {
   readonly rules: ShapingRules;
   readonly observer: WorldObserver = {

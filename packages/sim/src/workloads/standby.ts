@@ -36,7 +36,7 @@ function choose(state: ClusterState, random: Random): Asked[] {
   return [asked[random.below(5 * asked.length)] ?? []].flat();
 }
 
-/** The parts. */
+/** What a run needs to exercise and check standby hosts. */
 export class StandbyParts implements Parts {
   readonly stores: SimulatedStores;
   readonly rules: StandbyRules;

@@ -77,7 +77,7 @@ function choose(state: ClusterState, pick: Pick, liarId = 0): Command[] {
   return pick<Command[]>([[move], [{ type: 'vmRollback', name }], [], [], []]) ?? [];
 }
 
-/** The parts. */
+/** What a run needs to exercise and check builds that agents report. */
 export function vouchingParts(world: () => World, random: Random): Parts {
   const rules = new VouchingRules();
   let users: Asker<Command> | undefined;

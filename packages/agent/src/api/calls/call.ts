@@ -20,7 +20,7 @@ import { suggesting } from './unknown-object.ts';
 /** Most attempts of a change whose permissions keep changing. */
 const ATTEMPTS_MAX = 4;
 
-/** One request. */
+/** Gives a handler the request's input and caller, and reads or changes the state on the caller's behalf. */
 export class Call<Id extends OperationId = OperationId> {
   readonly backend: ApiBackend;
   readonly caller: Caller;

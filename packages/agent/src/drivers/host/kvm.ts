@@ -13,7 +13,7 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { unlessMissing } from '../../base/files.ts';
 import { readBootId } from '../../base/process-identity.ts';
 
-/** The answer. */
+/** Whether this host can run guests with KVM, and why. */
 export interface KvmResult {
   readonly works: boolean;
   /** One line for users. */

@@ -11,7 +11,7 @@ import { readFile, rm } from '../../base/disk.ts';
 import { unlessGone } from '../../base/files.ts';
 import type { Layout } from './layout.ts';
 
-/** Its name. */
+/** Name of the file that records a live move. */
 export const LIVE_FILE = 'live.json';
 const fileSchema = z.object({
   bootState: bootStateSchema.optional(),

@@ -118,7 +118,7 @@ export async function removeShaping(): Promise<void> {
   if ((await allLinkNames()).some(isDetour)) await end(realExec);
 }
 
-/** The port. */
+/** The shaping port of a real host. `onDone` gets the result of each action. */
 export function shapingPort(onDone: (input: ShapingInput) => void): ShapingPort {
   return {
     perform: (token, action) =>

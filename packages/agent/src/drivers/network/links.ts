@@ -58,7 +58,7 @@ export const forwardsSchema = z.array(
   z.looseObject({ mac: z.string(), ifname: z.string().optional(), dst: z.string().optional() }),
 );
 
-/** One link. */
+/** A network interface, as `ip -json address show` describes it. */
 export type Link = z.infer<typeof linksSchema>[number];
 
 /** The links of a host by name, and where each VXLAN sends frames for everyone. */

@@ -85,7 +85,7 @@ export interface NetworkDriverOptions {
   readonly guestKinds?: readonly string[];
 }
 
-/** The driver. */
+/** The networks port of a real host. */
 export class NetworkDriver implements NetworkPort {
   readonly #options: NetworkDriverOptions;
   readonly #exec: Exec;

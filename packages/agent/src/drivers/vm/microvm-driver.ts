@@ -356,7 +356,7 @@ export class MicrovmDriver implements DriverPort {
   }
 
   perform(token: number, action: DriverAction): void {
-    // The next daemon will do it.
+    // n3xd is shutting down. After its restart, the reconciler asks for this action again.
     if (this.#abort.signal.aborted && (action.type === 'build' || action.type === 'start')) return;
     const name = 'vm' in action ? action.vm.name : action.name;
     const cancelled = new AbortController();

@@ -253,7 +253,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const found = isPlain ? others : JSON.stringify([others, pools]);
     const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, found];
     if (from.every((part, at) => part === this.#agreed[at])) return;
-    // A restart of n3xd must not make the host lose its trunk, its bridges or its switch for a moment.
+    // A restart of n3xd must not make the host lose its trunk, its bridges or its dead-man's switch for a moment.
     const { trunk, bridges } = host.facts ?? {};
     const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
     const facts = {
@@ -296,7 +296,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const vms: Watched[] = [];
     const stopping = this.#stopping();
     const add = (vm: Vm, epoch: number | undefined): void => {
-      // An older build, to which the host may go back until then, would never thaw it.
+      // Before format 6 the host may be downgraded, and an older n3xd would never thaw a frozen guest.
       const isFrozen = inForce(state, 6) && freezes(vm);
       if (epoch !== undefined)
         vms.push({

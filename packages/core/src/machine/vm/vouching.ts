@@ -1,6 +1,7 @@
 /**
- * A runner has scripts that run as root, so a confined host must not choose one for other hosts. What such a host reports
- * gets its id, unless the log already has it from a server. `docs/decisions/vouching.md` has the reasons.
+ * A runner has scripts that run as root, so a confined host must not choose one for other hosts. The log marks
+ * each runner and source that such a host reports with the host's id (`agentId`), unless a server has reported the same.
+ * `docs/decisions/vouching.md` has the reasons.
  */
 
 import type { KnownBuild, Pin } from '../../model/built.ts';
@@ -23,7 +24,7 @@ export function isVouched(state: ClusterState, hostId: number, { agentId }: Repo
   return agentId === undefined || agentId === hostId || !isConfined(state, agentId);
 }
 
-/** The field for a record that takes its runner from `from`. */
+/** The `agentId` for a record that copies its runner from `from`, so that the copy is trusted no further. */
 export function agentOf(from: Reported | undefined): Reported {
   return from?.agentId === undefined ? {} : { agentId: from.agentId };
 }
@@ -35,7 +36,8 @@ function isSameSource(known: Pin, { role, ref, stored, locked }: Pin): boolean {
 }
 
 function recordedBuild(state: ClusterState, vm: Vm, agentId: number, built: KnownBuild): KnownBuild | undefined {
-  // A host repeats the log's build until it has its own. That must not make it this host's.
+  // Until a host has built the VM itself, its reports repeat the build from the log, with the id of the agent that made
+  // it. Keep that record: under the reporting host's id, this host would trust another agent's runner.
   if (built.agentId !== undefined) return vm.status.built;
   const builds = [vm.status.built, vm.revision?.built].flatMap((one) => one ?? []);
   const vouched = [vm.lookup, ...builds, vm.clonedFrom, revisionOfMember(state, vm)?.revision]
@@ -58,7 +60,7 @@ export function asRecorded(state: ClusterState, vm: Vm, hostId: number, status: 
   return { ...rest, ...(hasRunner && { agentId: hostId }), ...(built && { built }) };
 }
 
-/** The VM without a lookup that its build has made needless. */
+/** Drops the sources that the leader has looked up for a build, once that build is reported. */
 export function withoutUsedLookup(vm: Vm): Vm {
   if (vm.lookup === undefined || vm.status.built?.generation !== buildGeneration(vm)) return vm;
   const { lookup: _, ...rest } = vm;
