@@ -130,7 +130,7 @@ export interface LinkPlace {
 export async function dialDirect(place: LinkPlace, ticket: Buffer, signal: AbortSignal): Promise<TLSSocket> {
   const { connect } = await import('node:tls');
   const callback = (length: number, bytes: Uint8Array): void => void socket.emit('data', bytes.subarray(0, length));
-  const options: ConnectionOptions = {
+  const options: ConnectionOptions & { onread: object } = {
     ...SUITES,
     ...place,
     onread: { buffer: Buffer.allocUnsafe(65_536), callback },

@@ -13,7 +13,7 @@ import { collectionFlag } from './files.ts';
 
 /** The fields in the order of the schema. A newer n3xd may send fields that this build does not know. */
 function written(object: Declaration, withDefaults: boolean): unknown {
-  const ordered = { kind: object.kind, ...(declarationSchema.safeParse(object).data ?? object) };
+  const ordered = Object.assign({ kind: object.kind }, declarationSchema.safeParse(object).data ?? object);
   if (withDefaults) return ordered;
   // Without `power`, a later apply does not start a VM that somebody has stopped.
   if ('power' in ordered && ordered.power === 'running') delete ordered.power;
