@@ -10,7 +10,7 @@ interface Freezes {
   /** When the current one was noticed; undefined while the process runs. */
   sinceMs: number | undefined;
   thawedAtMs: number | undefined;
-  /** Length of those that are over. */
+  /** Total length of the earlier ones. */
   pastMs: number;
 }
 
@@ -23,8 +23,8 @@ export class FrozenVms {
     this.#fence = fence;
   }
 
-  /** Looks whether the VM's process is frozen. `pid` is undefined when it has none. */
-  async look(name: string, pid: number | undefined): Promise<boolean> {
+  /** Checks whether the VM's process is frozen. `pid` is undefined when it has none. */
+  async poll(name: string, pid: number | undefined): Promise<boolean> {
     if (this.#freezes.get(name)?.pid !== pid) this.#freezes.delete(name);
     if (pid === undefined) return false;
     const isFrozen = (await readProcess(pid))?.state === 'T' && (await this.#fence().hasFrozen(name, pid));
@@ -40,7 +40,7 @@ export class FrozenVms {
     return isFrozen;
   }
 
-  /** Whether the VM was frozen at the last look. */
+  /** Whether the VM was frozen at the last poll. */
   has(name: string): boolean {
     return this.#freezes.get(name)?.sinceMs !== undefined;
   }
@@ -56,9 +56,9 @@ export class FrozenVms {
     return pastMs + (sinceMs === undefined ? 0 : bootMs() - sinceMs);
   }
 
-  /** Lets a frozen run go on, unless `untilMs` passes first. Returns whether it did. */
+  /** Resumes a frozen run, unless `untilMs` passes first. Returns whether it did. */
   async thaw(name: string, { id, pid }: Pick<Run, 'id' | 'pid'>, untilMs: number): Promise<boolean> {
-    if (pid === null || !(await this.look(name, pid))) return false;
+    if (pid === null || !(await this.poll(name, pid))) return false;
     return await this.#fence().thaw(name, pid, await findProcessesOfRun(id), untilMs);
   }
 }

@@ -1,8 +1,7 @@
 /** Finds the VMs on the host by inspecting it, and reports changes. */
 
 import { same } from '@n3x/core/machine/state/difference';
-import type { EvaluatedTap } from '@n3x/core/model/revision';
-import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
@@ -12,27 +11,23 @@ import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { agentAnswers } from '../guest-agent/port.ts';
 import { noteFile } from '../guests/running-guests.ts';
-import { readBuilt } from '../microvm/built-file.ts';
-import { readCdroms } from '../microvm/cdroms-file.ts';
-import type { Layout, Left } from '../microvm/layout.ts';
+import type { Claim, Layout } from '../microvm/layout.ts';
 import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
 import { readForwards } from '../microvm/runner.ts';
-import { readTaps } from '../microvm/taps-file.ts';
 import type { VmProcess } from '../usage/counters.ts';
 import type { FrozenVms } from './frozen-vms.ts';
+import { managedOf, readBuild, readLastEnd, readRunners } from './observed-files.ts';
 import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
 import type { ProbeContext } from './probes/probe.ts';
 import { type Condition, ProbeLoop, UNASKED } from './probes/probe-loop.ts';
 import { StalledGuests } from './probes/stalled-guests.ts';
-import { readKilled } from './supervise/killed-file.ts';
-import { hasLostLease } from './supervise/run-end.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 
 /** Time in ms between two full checks, and between two checks of the known processes. */
-const FULL_LOOK_MS = 3000;
-const QUICK_LOOK_MS = 250;
+const FULL_POLL_MS = 3000;
+const QUICK_POLL_MS = 250;
 /** Log sizes and QEMU's state of healthy guests are checked once per this many full checks. */
 const TEND_EVERY = 5;
 
@@ -60,22 +55,21 @@ interface Probed {
   readonly loop: ProbeLoop;
 }
 
-/** The evaluated part of a configuration, without absent fields. */
-function evaluatedOf(
-  { vcpu, memoryMib, disks }: NonNullable<Marker['evaluated']>,
-  taps: EvaluatedTap[] | undefined,
-): NonNullable<ObservedVm['evaluated']> {
-  return { vcpu, memoryMib, ...(disks === undefined ? {} : { disks }), ...(taps === undefined ? {} : { taps }) };
+/** The owner of a VM's directory, and what runs in it. */
+interface Inspection {
+  readonly claim: Claim;
+  readonly process: RunningProcess | undefined;
+  readonly live: Pick<ObservedVm, 'bootState' | 'transfer' | 'emulated'>;
 }
 
 /** Watches the VMs of a host. */
 export class Observer {
   readonly #options: ObserverOptions;
   readonly #watcher = new Watcher({
-    look: () => this.#look(),
+    look: () => this.#poll(),
     report: (vms) => this.#options.onObserved(vms),
     onError: (error) => this.#options.onError(error),
-    pollMs: FULL_LOOK_MS,
+    pollMs: FULL_POLL_MS,
   });
   #quickTimer: NodeJS.Timeout | undefined;
   readonly #probes = new Map<string, Probed>();
@@ -83,7 +77,7 @@ export class Observer {
   /** Pids at the last check, by VM. */
   #running = new Map<string, number>();
   #watched = new Map<string, DriverVm>();
-  #looks = 0;
+  #polls = 0;
   /** The processes of managed VMs at the last check. */
   processes: readonly VmProcess[] = [];
 
@@ -94,7 +88,7 @@ export class Observer {
   /** Starts periodic checks. */
   start(): void {
     void this.#watcher.start();
-    this.#quickTimer = setInterval(() => void this.#quickLook(), QUICK_LOOK_MS);
+    this.#quickTimer = setInterval(() => void this.#quickPoll(), QUICK_POLL_MS);
   }
 
   /** Stops reporting. */
@@ -134,15 +128,15 @@ export class Observer {
     return this.#watcher.observe();
   }
 
-  async #look(): Promise<ObservedVm[]> {
+  async #poll(): Promise<ObservedVm[]> {
     const { layout } = this.#options;
     const found: ObservedVm[] = [];
     const running = new Map<string, number>();
     const watched = this.#watched;
     const surveys: Surveys = new Map();
-    this.#looks += 1;
+    this.#polls += 1;
     for (const name of await layout.names()) {
-      const vm = await this.#lookAt(name, surveys);
+      const vm = await this.#observeVm(name, surveys);
       if (vm === undefined) continue;
       if (vm.process !== undefined) running.set(name, vm.process.pid);
       found.push(vm);
@@ -150,7 +144,7 @@ export class Observer {
     for (const [name, probed] of this.#probes) {
       // A frozen or paused guest answers no probe, and that must not count against it.
       const pid = running.get(name);
-      if (pid !== undefined && !this.#standsStill(name, pid)) continue;
+      if (pid !== undefined && !this.#isSuspended(name, pid)) continue;
       probed.loop.stop();
       this.#probes.delete(name);
     }
@@ -163,90 +157,81 @@ export class Observer {
     return this.#options.agents?.tend(found) ?? found;
   }
 
-  async #lookAt(name: string, surveys: Surveys): Promise<ObservedVm | undefined> {
-    const { layout, supervisorOf, frozen } = this.#options;
-    let claim = await layout.claim(name);
-    let process: RunningProcess | undefined;
-    let live: Pick<ObservedVm, 'bootState' | 'transfer' | 'emulated'> = {};
-    if (claim.kind === 'managed') {
-      const supervisor = supervisorOf(claim.marker);
-      const inspect = surveys.get(supervisor) ?? (await supervisor.survey?.()) ?? supervisor.inspect.bind(supervisor);
-      surveys.set(supervisor, inspect);
-      process = await inspect(name, claim.marker);
-      live = await observeLive(layout, name, process?.pid);
-      const isTended = this.#looks % TEND_EVERY === 0;
-      // That may let the guest go on.
-      if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer)) {
-        // A stop must learn soon that its guest cannot shut down.
-        const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
-        if (isTended || isUrgent || !this.#stalled.executes(process.pid)) this.#askQemu(name, process.pid);
-      }
-      if (isTended) await supervisor.tend(name);
-      // The check itself may have found that a run has ended.
-      if (process !== undefined || claim.marker.run !== null) claim = await layout.claim(name);
-      if (process !== undefined && claim.kind === 'managed') await this.#keepFenced(name, claim.marker);
-    }
-    const isFrozen = await frozen.look(name, process?.pid);
+  async #observeVm(name: string, surveys: Surveys): Promise<ObservedVm | undefined> {
+    const { layout, frozen } = this.#options;
+    const { claim, process, live } = await this.#inspect(name, surveys);
+    const isFrozen = await frozen.poll(name, process?.pid);
     const thawedAtMs = process && this.#continuedAtMs(name, process.pid);
     if (claim.kind === 'free') return undefined;
-    const linked = await layout.readLink(name, 'current');
-    const bootedRunner = await layout.readLink(name, 'booted');
-    // After a reinstallation of the host, the directory may be back while the Nix store is a new one.
-    const currentRunner = linked !== undefined && (await exists(linked)) ? linked : undefined;
-    const links = {
-      ...(currentRunner === undefined ? {} : { currentRunner }),
-      ...(bootedRunner === undefined ? {} : { bootedRunner }),
-    };
+    const { links, isLinked } = await readRunners(layout, name);
     // Foreign VMs are neither tended nor probed. Their owner decides about them.
     if (claim.kind === 'foreign') {
       const { left } = claim;
       return { name, ...(left === undefined ? {} : { managed: managedOf(left, layout) }), ...links, ready: false };
     }
-    process ??= endingOf(claim.marker);
     if (claim.mark === undefined) await layout.sign(layout.directory(name));
-    const isAwaited = live.transfer?.side === 'receiver' && isUnderWay(live.transfer);
-    const condition = process === undefined || isAwaited ? UNASKED : this.#condition(name, claim.marker, process.pid);
+    const running = process ?? endingOf(claim.marker);
+    const isReceiving = live.transfer?.side === 'receiver' && isUnderWay(live.transfer);
+    const condition = running === undefined || isReceiving ? UNASKED : this.#condition(name, claim.marker, running.pid);
     const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
-    const { evaluated, lastExit } = marker;
-    const noted = linked === undefined ? undefined : await readBuilt(layout, name);
-    const taps = evaluated === undefined ? undefined : await readTaps(layout, name);
-    const runState = process && this.#stalled.runState(process.pid);
-    const killed = await readKilled(layout, name);
     return {
       name,
       managed: managedOf({ marker, mark: claim.mark }, layout),
       ...links,
-      ...(process === undefined
-        ? {}
-        : { process: { pid: process.pid, startedAtMs: startOf(marker.run ?? process, layout) } }),
       ...live,
-      ready: condition.ready,
-      ...(condition.unhealthy ? { unhealthy: true } : {}),
-      ...(condition.said === undefined ? {} : { said: condition.said }),
-      ...(evaluated === undefined ? {} : { evaluated: evaluatedOf(evaluated, taps) }),
-      ...(noted === undefined || noted.built.runner !== currentRunner ? {} : { built: noted.built }),
-      ...(process === undefined && (await hasLostLease(layout, name)) ? { leaseLost: true } : {}),
-      ...(noted?.built.machineType === undefined ? {} : { cdroms: await readCdroms(layout, name) }),
-      ...(runState === undefined ? {} : { runState }),
+      ...healthOf(condition),
+      ...(await readBuild(layout, name, marker, { links, isLinked })),
+      ...(running && this.#processOf(marker, running)),
+      ...(await readLastEnd(layout, name, marker, running)),
       ...(isFrozen ? { frozen: true } : {}),
       ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
-      ...(killed === undefined ? {} : { killed }),
-      ...(lastExit === undefined ? {} : { lastExit: { ...exitOf(lastExit), atMs: layout.sinceBoot(lastExit.atMs) } }),
     };
   }
 
-  #standsStill(name: string, pid: number): boolean {
+  /** Finds out who owns a VM. For a managed one, it finds the process and does the periodic upkeep. */
+  async #inspect(name: string, surveys: Surveys): Promise<Inspection> {
+    const { layout, supervisorOf, frozen } = this.#options;
+    let claim = await layout.claim(name);
+    if (claim.kind !== 'managed') return { claim, process: undefined, live: {} };
+    const supervisor = supervisorOf(claim.marker);
+    const inspect = surveys.get(supervisor) ?? (await supervisor.survey?.()) ?? supervisor.inspect.bind(supervisor);
+    surveys.set(supervisor, inspect);
+    const process = await inspect(name, claim.marker);
+    const live = await observeLive(layout, name, process?.pid);
+    const isTended = this.#polls % TEND_EVERY === 0;
+    // Asking QEMU may resume the guest, which must not happen during a freeze or a live move.
+    if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer)) {
+      // A stop must learn soon that its guest cannot shut down.
+      const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
+      if (isTended || isUrgent || !this.#stalled.executes(process.pid)) this.#askQemu(name, process.pid);
+    }
+    if (isTended) await supervisor.tend(name);
+    // The check itself may have found that a run has ended.
+    if (process !== undefined || claim.marker.run !== null) claim = await layout.claim(name);
+    if (process !== undefined && claim.kind === 'managed') await this.#keepFenced(name, claim.marker);
+    return { claim, process, live };
+  }
+
+  #processOf({ run }: Marker, process: RunningProcess): Pick<ObservedVm, 'process' | 'runState'> {
+    const runState = this.#stalled.runState(process.pid);
+    return {
+      process: { pid: process.pid, startedAtMs: startOf(run ?? process, this.#options.layout) },
+      ...(runState === undefined ? {} : { runState }),
+    };
+  }
+
+  #isSuspended(name: string, pid: number): boolean {
     return this.#options.frozen.has(name) || this.#stalled.runState(pid) !== undefined;
   }
 
-  /** When the guest last went on after a freeze or a pause. */
+  /** When the guest last resumed after a freeze or a pause. */
   #continuedAtMs(name: string, pid: number): number | undefined {
     const thawedAtMs = this.#options.frozen.thawedAtMs(name);
     const continuedAtMs = this.#stalled.continuedAtMs(pid);
     return continuedAtMs === undefined ? thawedAtMs : Math.max(continuedAtMs, thawedAtMs ?? 0);
   }
 
-  /** A pause in a full pool may be over before any look has shown it. */
+  /** A pause in a full pool may be over before any poll has shown it. */
   #askQemu(name: string, pid: number): void {
     void this.#stalled.ask(pid, () => this.#options.agents?.notePause({ name, pid }, false));
   }
@@ -289,10 +274,10 @@ export class Observer {
     const { run } = marker;
     if (run === null) return UNASKED;
     const probed = this.#probes.get(name);
-    const known = probed?.runId === run.id ? probed.loop.condition : noted(run);
+    const known = probed?.runId === run.id ? probed.loop.condition : storedCondition(run);
     const vm = this.#watched.get(name);
-    if (vm === undefined || vm.uid !== marker.uid || this.#standsStill(name, pid)) return known;
-    if (probed?.runId === run.id && asks(probed.vm) === asks(vm)) return known;
+    if (vm === undefined || vm.uid !== marker.uid || this.#isSuspended(name, pid)) return known;
+    if (probed?.runId === run.id && probeSettings(probed.vm) === probeSettings(vm)) return known;
     probed?.loop.stop();
     const loop = new ProbeLoop({
       vm,
@@ -355,14 +340,14 @@ export class Observer {
   }
 
   /** Notices quickly when a process has ended, even one that is not a child of this daemon, or was frozen. */
-  async #quickLook(): Promise<void> {
+  async #quickPoll(): Promise<void> {
     try {
       const { frozen } = this.#options;
       for (const [name, pid] of this.#running) {
         const state = (await readProcess(pid))?.state;
         if (state === undefined) return this.refresh();
         const was = frozen.has(name);
-        if (was !== (state === 'T') && was !== (await frozen.look(name, pid))) return this.refresh();
+        if (was !== (state === 'T') && was !== (await frozen.poll(name, pid))) return this.refresh();
       }
     } catch (error) {
       this.#options.onError(error);
@@ -371,13 +356,13 @@ export class Observer {
 }
 
 /** The stored condition of a run's guest. */
-function noted({ readySeen, unhealthySaid }: Run): Condition {
+function storedCondition({ readySeen, unhealthySaid }: Run): Condition {
   if (unhealthySaid === undefined) return { ready: readySeen, unhealthy: false };
   return { ready: readySeen, unhealthy: true, said: unhealthySaid };
 }
 
 /** Everything that affects a loop's probes, as text. */
-function asks({ spec, allocation, seenAddresses }: DriverVm): string {
+function probeSettings({ spec, allocation, seenAddresses }: DriverVm): string {
   const leases = seenAddresses?.flatMap(({ leased }) => leased ?? []) ?? [];
   return JSON.stringify([spec.readiness, spec.health, spec.readyTimeoutSeconds, allocation, ...leases]);
 }
@@ -396,20 +381,6 @@ function startOf(run: Pick<Run, 'startedAtMs'> & Partial<Pick<Run, 'startTicks'>
   return startTicks == null ? layout.sinceBoot(startedAtMs) : ticksMs(startTicks);
 }
 
-function managedOf({ marker, mark }: Left, layout: Layout): NonNullable<ObservedVm['managed']> {
-  const { uid, epoch, builtGeneration, restarts, startedGeneration, again } = marker;
-  return {
-    uid,
-    epoch,
-    builtGeneration,
-    restarts,
-    ...(mark === undefined ? {} : { mark }),
-    ...(startedGeneration === undefined ? {} : { startedGeneration }),
-    ...(again === undefined ? {} : { again: again.map((time) => layout.sinceBoot(time)) }),
-  };
-}
-
-function exitOf({ code, signal, atMs, unhealthy }: NonNullable<Marker['lastExit']>): LastExit {
-  if (unhealthy && signal !== null) return { code, signal: null, atMs, unhealthy, crashed: signal };
-  return { code, signal, atMs, ...(unhealthy === undefined ? {} : { unhealthy }) };
+function healthOf({ ready, unhealthy, said }: Condition): Pick<ObservedVm, 'ready' | 'unhealthy' | 'said'> {
+  return { ready, ...(unhealthy ? { unhealthy: true } : {}), ...(said === undefined ? {} : { said }) };
 }
