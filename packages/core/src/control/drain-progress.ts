@@ -11,7 +11,7 @@ import { liveText } from '../model/live-text.ts';
 import { delaysDrain, displacedBy, isLeaving, moveOf } from '../model/move.ts';
 import { isFenced, type Vm } from '../model/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
-import { LOOKS_PER_HOST } from './moves.ts';
+import { EXAMINED_PER_HOST } from './moves.ts';
 
 /** A VM that is still on the draining host, or has left it and has not started yet. */
 export interface DrainedVm {
@@ -69,7 +69,7 @@ function afterLeaving(state: ClusterState, vm: Vm): DrainedVm {
   return { name: vm.name, state: problem === undefined ? 'moving' : 'stuck', to, text, hasLeft: true };
 }
 
-function look(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
+function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
   const { name } = vm;
   if (!host.reachable) {
     const grace = isFenced(vm.spec) ? graceSecondsOf(state, vm, host) : 0;
@@ -110,15 +110,15 @@ export function drainProgress(state: ClusterState, host: Host, wallMs: number): 
   const vms = unstarted.slice(0, LISTED);
   const counts = { moving: 0, waiting: 0, stuck: 0 };
   for (const entry of unstarted) counts[entry.state] += 1;
-  let looks = 0;
+  let examined = 0;
   let left = 0;
   for (const vm of [...state.vmsOnHost(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     left += 1;
     let entry: DrainedVm;
     if (moveOf(vm) !== undefined || goesAnyway(vm)) entry = onItsWay(state, vm);
-    else if (looks < LOOKS_PER_HOST) {
-      looks += 1;
-      entry = look(state, host, vm, wallMs);
+    else if (examined < EXAMINED_PER_HOST) {
+      examined += 1;
+      entry = examine(state, host, vm, wallMs);
     } else entry = { name: vm.name, state: 'waiting', to: null, text: 'has not been examined yet' };
     counts[entry.state] += 1;
     if (vms.length < LISTED) vms.push(entry);

@@ -26,10 +26,10 @@ type View = Pick<LeaderView, 'selfId' | 'wallMs' | 'inFlight'>;
 const PREFIX = 'move/';
 
 /** Most VMs that are examined per host in one pass. The cost of each grows with the number of hosts. */
-export const LOOKS_PER_HOST = 64;
+export const EXAMINED_PER_HOST = 64;
 
 /** The same limit for a host whose VMs fitted nowhere when last examined. */
-export const LOOKS_WHEN_STUCK = 8;
+export const EXAMINED_WHEN_STUCK = 8;
 
 /** Time in ms after which the next VMs are examined, if a host has many. */
 export const TURN_MS = 1_000;
@@ -92,7 +92,7 @@ interface Progress {
   /** Number of VMs that are not moving, whether examined or not. */
   readonly rest: number;
   /** Whether any VM is moving, or will move without anybody's help. */
-  readonly getsOn: boolean;
+  readonly isProgressing: boolean;
   /** Whether all VMs were examined. */
   readonly isWhole: boolean;
 }
@@ -100,26 +100,35 @@ interface Progress {
 /** The VMs to examine in this pass. If there are many, they take turns. */
 function toExamine(vms: readonly Vm[], drain: Drain, left: number, wallMs: number): readonly Vm[] {
   // If all VMs were stuck and nothing has changed, they probably still are.
-  const most = drain.outcome === 'stuck' && drain.left === left ? LOOKS_WHEN_STUCK : LOOKS_PER_HOST;
+  const most = drain.outcome === 'stuck' && drain.left === left ? EXAMINED_WHEN_STUCK : EXAMINED_PER_HOST;
   if (vms.length <= most) return vms;
   return rotated(vms, Math.floor(Math.max(0, wallMs) / TURN_MS) * most).slice(0, most);
 }
 
 /** A VM whose last move failed recently, with the reason. */
-function triedInVain({ name, moveFailure: failure }: Vm, wallMs: number): string | undefined {
+function recentFailure({ name, moveFailure: failure }: Vm, wallMs: number): string | undefined {
   const isRecent = failure !== undefined && delaysDrain(failure, wallMs);
   return isRecent ? `${name} (failed to move: ${failure.message})` : undefined;
 }
 
-function planHost(
-  state: ClusterState,
-  host: Host,
-  drain: Drain,
-  { loads, planned, effort }: Pass,
-  { wallMs, selfId: by }: View,
-): Progress {
-  const moves: Decision[] = [];
-  const stuck: string[] = [];
+/** What a pass has decided so far for one draining host. */
+interface HostPlan {
+  readonly state: ClusterState;
+  readonly drain: Drain;
+  readonly pass: Pass;
+  readonly view: View;
+  readonly moves: Decision[];
+  readonly stuck: string[];
+  readonly awaited: Set<string>;
+  /** Names of the VMs that move in groups. */
+  readonly grouped: Set<string>;
+  /** How many more VMs may begin to move. */
+  room: number;
+  /** Whether a VM waits because it can soon move live. */
+  awaitsLive: boolean;
+}
+
+function planHost(state: ClusterState, host: Host, drain: Drain, pass: Pass, view: View): Progress {
   const unstarted = unstartedFrom(state, host.id);
   const failed = unstarted.flatMap((vm) => {
     const problem = startProblem(state, vm);
@@ -127,71 +136,97 @@ function planHost(
   });
   // A VM keeps its turn until it starts. Otherwise all would be stopped before the first one fails.
   const starting = unstarted.length - failed.length;
-  let room = drain.parallel - emptying(state, host.id) - starting;
+  const room = drain.parallel - emptying(state, host.id) - starting;
   const all = [...state.vmsOnHost(host.id)].sort(byName);
   const candidates = all.filter((vm) => moveOf(vm) === undefined && !goesAnyway(vm));
-  const looked = toExamine(candidates, drain, all.length, wallMs);
-  const gone = new Set<string>();
-  const awaited = new Set<string>();
-  let isPatient = false;
-  /** Whether their sets let these VMs go. Notes why not. */
-  const areSpared = (vm: Vm, vms: readonly Vm[]): boolean => {
-    const isDue = ({ name, moving }: Vm) => moving !== undefined || planned.has(name);
-    const hold = sparesSets(drain.mode) ? setHold(state, vms, isDue) : undefined;
-    if (hold === undefined) for (const { name } of vms) planned.add(name);
-    else if (hold.isStuck) stuck.push(`${vm.name} waits, because ${hold.message}`);
-    else awaited.add(hold.set);
-    return hold === undefined;
+  const examined = toExamine(candidates, drain, all.length, view.wallMs);
+  const plan: HostPlan = {
+    state,
+    drain,
+    pass,
+    view,
+    moves: [],
+    stuck: [],
+    awaited: new Set(),
+    grouped: new Set(),
+    room,
+    awaitsLive: false,
   };
-  for (const vm of looked) {
-    if (room <= 0 || vm.assignment === null) break;
-    if (gone.has(vm.name)) continue;
-    const failure = triedInVain(vm, wallMs);
-    if (failure !== undefined) {
-      stuck.push(failure);
-      continue;
-    }
-    const isEarly = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < PATIENCE_MS;
-    if (isEarly && passingObstacle(vm) !== undefined) {
-      isPatient = true;
-      continue;
-    }
-    effort.searches -= 1;
-    const goal = relocate(state, vm, drain.mode, loads);
-    if (goal.type === 'stuck') {
-      stuck.push(`${vm.name} ${goal.message}`);
-      continue;
-    }
-    if (goal.type === 'together') {
-      const inVain = goal.vms.flatMap((one) => triedInVain(one, wallMs) ?? []);
-      if (inVain.length > 0) {
-        stuck.push(`${vm.name} can only move together with ${inVain.join(', ')}`);
-        continue;
-      }
-      // A group larger than the limit moves when no other VM is moving.
-      if (goal.vms.length > room && room < drain.parallel) continue;
-      if (!areSpared(vm, goal.vms)) continue;
-      moves.push(moveTogether(goal, drain.mode, by));
-      for (const one of goal.vms) {
-        loads.reserve(one, goal.host.id);
-        gone.add(one.name);
-      }
-      room -= goal.vms.length;
-      continue;
-    }
-    if (!areSpared(vm, [vm])) continue;
+  for (const vm of examined) {
+    if (plan.room <= 0 || vm.assignment === null) break;
+    if (!plan.grouped.has(vm.name)) planVm(plan, vm, vm.assignment.epoch);
+  }
+  const { moves, stuck, awaited, grouped, awaitsLive } = plan;
+  const isProgressing =
+    moves.length > 0 || all.length > candidates.length || awaited.size > 0 || starting > 0 || awaitsLive;
+  const alone = moves.length - moves.filter(isTogether).length;
+  const rest = candidates.length - alone - grouped.size;
+  const isWhole = examined.length === candidates.length;
+  return { moves, stuck, awaited, unstarted: unstarted.length, failed, rest, isProgressing, isWhole };
+}
+
+/** Plans the move of one VM, or notes why it stays. */
+function planVm(plan: HostPlan, vm: Vm, epoch: number): void {
+  const { state, drain, stuck } = plan;
+  const { loads, effort } = plan.pass;
+  const { wallMs, selfId: by } = plan.view;
+  const failure = recentFailure(vm, wallMs);
+  if (failure !== undefined) {
+    stuck.push(failure);
+    return;
+  }
+  const isEarly = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < PATIENCE_MS;
+  if (isEarly && passingObstacle(vm) !== undefined) {
+    plan.awaitsLive = true;
+    return;
+  }
+  effort.searches -= 1;
+  const goal = relocate(state, vm, drain.mode, loads);
+  if (goal.type === 'stuck') {
+    stuck.push(`${vm.name} ${goal.message}`);
+  } else if (goal.type === 'together') {
+    planGroup(plan, vm, goal);
+  } else if (takeFromSets(plan, vm, [vm])) {
     const target = goal.type === 'to' ? { targetId: goal.host.id, weighing: goal.weigh(by) } : {};
     if (goal.type === 'to') loads.reserve(vm, goal.host.id);
-    const of = { name: vm.name, uid: vm.uid, epoch: vm.assignment.epoch };
-    const command = { type: 'vmMove', ...of, cause: drain.mode, ...target } as const;
-    moves.push({ type: 'command', key: PREFIX + vm.name, command });
-    room -= 1;
+    const command = { type: 'vmMove', name: vm.name, uid: vm.uid, epoch, cause: drain.mode, ...target } as const;
+    plan.moves.push({ type: 'command', key: PREFIX + vm.name, command });
+    plan.room -= 1;
   }
-  const getsOn = moves.length > 0 || all.length > candidates.length || awaited.size > 0 || starting > 0 || isPatient;
-  const alone = moves.length - moves.filter(isTogether).length;
-  const rest = candidates.length - alone - gone.size;
-  const isWhole = looked.length === candidates.length;
-  return { moves, stuck, awaited, unstarted: unstarted.length, failed, rest, getsOn, isWhole };
+}
+
+/** Plans the move of `vm` with the VMs that it must stay near. */
+function planGroup(plan: HostPlan, vm: Vm, goal: Relocation & { type: 'together' }): void {
+  const { drain, pass, moves, stuck, grouped, room } = plan;
+  const { wallMs, selfId: by } = plan.view;
+  const failures = goal.vms.flatMap((one) => recentFailure(one, wallMs) ?? []);
+  if (failures.length > 0) {
+    stuck.push(`${vm.name} can only move together with ${failures.join(', ')}`);
+    return;
+  }
+  // A group larger than the limit moves when no other VM is moving.
+  if (goal.vms.length > room && room < drain.parallel) return;
+  if (!takeFromSets(plan, vm, goal.vms)) return;
+  moves.push(moveTogether(goal, drain.mode, by));
+  for (const one of goal.vms) {
+    pass.loads.reserve(one, goal.host.id);
+    grouped.add(one.name);
+  }
+  plan.room -= goal.vms.length;
+}
+
+/** Counts these VMs as moving if their sets can spare them. Otherwise it notes why `vm` waits, and returns false. */
+function takeFromSets(
+  { state, drain, pass: { planned }, stuck, awaited }: HostPlan,
+  vm: Vm,
+  vms: readonly Vm[],
+): boolean {
+  const isDue = ({ name, moving }: Vm) => moving !== undefined || planned.has(name);
+  const hold = sparesSets(drain.mode) ? setHold(state, vms, isDue) : undefined;
+  if (hold === undefined) for (const { name } of vms) planned.add(name);
+  else if (hold.isStuck) stuck.push(`${vm.name} waits, because ${hold.message}`);
+  else awaited.add(hold.set);
+  return hold === undefined;
 }
 
 /** The command that moves several VMs together. */
@@ -249,7 +284,7 @@ function note(
   }
   const sets = [...progress.awaited].sort();
   const waits = sets.length === 0 ? '' : `waits for ${sets.length === 1 ? 'set' : 'sets'} ${firstFew(sets, 3)}`;
-  if (progress.getsOn) return decide(undefined, line(...failed, waits));
+  if (progress.isProgressing) return decide(undefined, line(...failed, waits));
   // The VMs that wait for a set may not have been examined in this turn.
   if (!progress.isWhole && drain.outcome === undefined && drain.message !== undefined) {
     if ([...state.vmsOnHost(host.id)].some((vm) => setHold(state, [vm])?.isStuck === false)) return undefined;
@@ -267,7 +302,7 @@ export function isMoveInFlight({ inFlight }: Pick<View, 'inFlight'>): boolean {
 
 /** Whether a pass may end before it has examined every draining host. */
 export function drainsTakeTurns(state: ClusterState): boolean {
-  return Math.min(state.vmCount, state.hostCount * LOOKS_PER_HOST) > searchesPerPass(state);
+  return Math.min(state.vmCount, state.hostCount * EXAMINED_PER_HOST) > searchesPerPass(state);
 }
 
 /** The draining hosts. Only one stuck drain comes before the others, whose deadlines may still be met. */
@@ -280,8 +315,10 @@ function drainsInTurn(state: ClusterState, wallMs: number): Host[] {
 }
 
 /** Whether the drain of a host would go on if a pass examined it now. */
-export function wouldGetOn(state: ClusterState, host: Host, view: View): boolean {
-  return host.reachable && host.drain !== undefined && planHost(state, host, host.drain, newPass(state), view).getsOn;
+export function wouldProgress(state: ClusterState, host: Host, view: View): boolean {
+  return (
+    host.reachable && host.drain !== undefined && planHost(state, host, host.drain, newPass(state), view).isProgressing
+  );
 }
 
 /**
@@ -305,8 +342,8 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
     if (pass.effort.searches <= 0 && !isEmpty) continue;
     const progress = planHost(state, host, drain, pass, view);
     if (!isLate) decisions.push(...progress.moves);
-    const told = note(state, host, drain, progress, isLate);
-    if (told !== undefined) decisions.push(told);
+    const noted = note(state, host, drain, progress, isLate);
+    if (noted !== undefined) decisions.push(noted);
   }
   return decisions;
 }

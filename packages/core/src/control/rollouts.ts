@@ -17,7 +17,7 @@ import type { Host } from '../model/host.ts';
 import { goesOn, isFinished, type Rollout } from '../model/rollout.ts';
 import { isTaken, isThrough, type RolloutHost } from '../model/rollout-host.ts';
 import { CONTROL_OPTIONS, type Decision, heard, type LeaderView } from './decision.ts';
-import { drainsTakeTurns, isMoveInFlight, wouldGetOn } from './moves.ts';
+import { drainsTakeTurns, isMoveInFlight, wouldProgress } from './moves.ts';
 import { nextReturn, overdueReboot, overdueVms, type Timers } from './rollout-vms.ts';
 
 /** One host of a rollout, with its member of the cluster. */
@@ -112,7 +112,7 @@ function drainedHosts(look: Look): number[] {
   );
   const confirmed = inTurn(stuck, view.wallMs)
     .slice(0, 1)
-    .filter((host) => !wouldGetOn(state, host, view));
+    .filter((host) => !wouldProgress(state, host, view));
   return [...sure, ...confirmed].slice(0, DRAINED_PER_PASS).map(({ id }) => id);
 }
 

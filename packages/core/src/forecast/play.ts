@@ -4,7 +4,7 @@
  */
 
 import type { Steps } from '../base/steps.ts';
-import { LOOKS_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
+import { EXAMINED_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
 import { ownFailover } from '../control/snapshots.ts';
 import type { Command } from '../machine/command.ts';
 import { unstartedVms } from '../machine/move/starts.ts';
@@ -114,7 +114,7 @@ export class Play {
     if (!isDraining(drain)) this.#sandbox.apply({ type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL });
     // The controller examines only some VMs of a large host in each turn.
     const { state } = this.#sandbox;
-    yield* this.#settle(Math.floor(state.indexes.onHost(id).size / LOOKS_WHEN_STUCK), membersAround(state, id));
+    yield* this.#settle(Math.floor(state.indexes.onHost(id).size / EXAMINED_WHEN_STUCK), membersAround(state, id));
   }
 
   /**

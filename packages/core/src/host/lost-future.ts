@@ -3,7 +3,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { isLostIndex } from '../model/cluster.ts';
 
 /** Whether a Raft index is from a time that was lost in a recovery of the cluster, or that this host has not applied yet. */
-export function isFromLostFuture(state: ClusterState, index: number): boolean {
+export function isLostOrUnapplied(state: ClusterState, index: number): boolean {
   return index > state.index || isLostIndex(state.cluster, index);
 }
 

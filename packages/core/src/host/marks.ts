@@ -10,7 +10,7 @@ import { madeAt } from '../model/volume.ts';
 import type { ObservedVm } from '../ports/driver.ts';
 import type { Mark } from '../ports/mark.ts';
 import type { ObservedCopy, ObservedVolume } from '../ports/volumes.ts';
-import { isFromLostFuture } from './lost-future.ts';
+import { isLostOrUnapplied } from './lost-future.ts';
 
 /** The marks that belong to one member of a cluster. */
 export interface OwnMarks {
@@ -103,5 +103,5 @@ export function isForgottenVolume(state: ClusterState, uid: string): boolean {
 /** The same for a snapshot. Only a recovery leads to that, because a host deletes all others that the log lacks. */
 export function isForgottenSnapshot(state: ClusterState, id: string): boolean {
   const index = snapshotIndex(id);
-  return index <= state.index && isFromLostFuture(state, index);
+  return index <= state.index && isLostOrUnapplied(state, index);
 }

@@ -54,38 +54,12 @@ export function takeReady(r: NodeState, handed: Handed, localSteps: Message[]): 
   const mustSync = entries.length > 0 || hard.term !== handed.hard.term || hard.vote !== handed.hard.vote;
 
   const messages = r.messages;
-  const responses = r.messagesAfterAppend;
-  const appended = appendResponse(r, snapshot);
-  const applied = applyResponse(r, committedEntries);
-  if (async) {
-    if (entries.length > 0 || changedHard !== undefined || snapshot !== undefined || responses.length > 0) {
-      r.messagesAfterAppend = [];
-      // The node's own acknowledgements go first, because the entries are still in memory.
-      if (appended !== undefined) responses.push(appended);
-      const term = changedHard?.term ?? 0;
-      const to = LOCAL_APPEND;
-      const append: Fillable<MsgStorageAppend> = { type: 'MsgStorageAppend', from: r.id, to, term, entries, responses };
-      if (changedHard !== undefined) append.hardState = changedHard;
-      if (snapshot !== undefined) append.snapshot = snapshot;
-      messages.push(append);
-    }
-    if (applied !== undefined) {
-      messages.push({
-        type: 'MsgStorageApply',
-        from: r.id,
-        to: LOCAL_APPLY,
-        term: 0,
-        entries: committedEntries,
-        responses: [applied],
-      });
-    }
-  } else {
-    // The driver writes before it sends, so these messages can go along. Messages to this node wait for `advance`.
-    for (const message of responses) (message.to === r.id ? localSteps : messages).push(message);
-    r.messagesAfterAppend = [];
-    if (appended !== undefined) localSteps.push(appended);
-    if (applied !== undefined) localSteps.push(applied);
-  }
+  const applied: MsgStorageApplyResp | undefined =
+    committedEntries.length === 0
+      ? undefined
+      : { type: 'MsgStorageApplyResp', from: LOCAL_APPLY, to: r.id, term: 0, entries: committedEntries };
+  if (async) queueStorageMessages(r, entries, changedHard, snapshot, applied);
+  else queueLocalSteps(r, snapshot, applied, localSteps);
 
   const readStates = r.readStates.length === 0 ? NO_READS : r.readStates;
   const ready: Fillable<Ready> = { readStates, entries, committedEntries, messages, mustSync };
@@ -100,6 +74,54 @@ export function takeReady(r: NodeState, handed: Handed, localSteps: Message[]): 
   const last = committedEntries.at(-1);
   if (last !== undefined) r.log.acceptApplying(last.index, entriesSize(committedEntries), !async);
   return ready;
+}
+
+/** Async mode: turns the write and the committed entries into messages, which carry the responses that wait for them. */
+function queueStorageMessages(
+  r: NodeState,
+  entries: readonly Entry[],
+  changedHard: HardState | undefined,
+  snapshot: SnapshotMeta | undefined,
+  applied: MsgStorageApplyResp | undefined,
+): void {
+  const { messages, messagesAfterAppend: responses } = r;
+  const appended = appendResponse(r, snapshot);
+  if (entries.length > 0 || changedHard !== undefined || snapshot !== undefined || responses.length > 0) {
+    r.messagesAfterAppend = [];
+    // The node's own acknowledgements go first, because the entries are still in memory.
+    if (appended !== undefined) responses.push(appended);
+    const term = changedHard?.term ?? 0;
+    const to = LOCAL_APPEND;
+    const append: Fillable<MsgStorageAppend> = { type: 'MsgStorageAppend', from: r.id, to, term, entries, responses };
+    if (changedHard !== undefined) append.hardState = changedHard;
+    if (snapshot !== undefined) append.snapshot = snapshot;
+    messages.push(append);
+  }
+  if (applied !== undefined) {
+    messages.push({
+      type: 'MsgStorageApply',
+      from: r.id,
+      to: LOCAL_APPLY,
+      term: 0,
+      entries: applied.entries,
+      responses: [applied],
+    });
+  }
+}
+
+/** Sync mode: the driver writes before it sends, so responses go out with the other messages. The node's own wait for `advance`. */
+function queueLocalSteps(
+  r: NodeState,
+  snapshot: SnapshotMeta | undefined,
+  applied: MsgStorageApplyResp | undefined,
+  localSteps: Message[],
+): void {
+  const { messages, messagesAfterAppend: responses } = r;
+  const appended = appendResponse(r, snapshot);
+  for (const message of responses) (message.to === r.id ? localSteps : messages).push(message);
+  r.messagesAfterAppend = [];
+  if (appended !== undefined) localSteps.push(appended);
+  if (applied !== undefined) localSteps.push(applied);
 }
 
 /**
@@ -120,11 +142,6 @@ function appendResponse(r: NodeState, snapshot: SnapshotMeta | undefined): MsgSt
   };
   if (snapshot !== undefined) response.snapshot = snapshot;
   return response;
-}
-
-function applyResponse(r: NodeState, entries: readonly Entry[]): MsgStorageApplyResp | undefined {
-  if (entries.length === 0) return undefined;
-  return { type: 'MsgStorageApplyResp', from: LOCAL_APPLY, to: r.id, term: 0, entries };
 }
 
 function sameSoftState(r: NodeState, soft: SoftState): boolean {

@@ -30,7 +30,7 @@ function look(cluster: SampleCluster, hostId: number, image: Omit<ObservedVolume
     copies: new Map(),
     trouble: () => undefined,
     isBusy: () => false,
-    mayTell: () => false,
+    mayReportProgress: () => false,
     mayReport: () => false,
   });
   for (const { command } of proposals) cluster.apply(command);

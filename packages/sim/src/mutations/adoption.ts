@@ -23,11 +23,10 @@ export const ADOPTION_MUTATIONS: readonly Mutation[] = [
   ),
   bug('released-as-deleted', 'what is handed back is stopped and removed', COMMON, {
     find: '} else if (vm.releasing === true) {',
-    replace: '} else if (epoch < 0) {',
+    replace: '} else if (assignment.epoch < 0) {',
   }),
   bug('released-still-held', 'a host that hands a VM back goes on looking after it', COMMON, {
-    find: "if (found?.managed === undefined) removed.push({ type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch });",
-    replace:
-      "if (found?.managed === undefined) actions.push({ type: 'stop', name: vm.name, uid: vm.uid, timeoutSeconds: 1 });",
+    find: "result.removed.push({ type: 'vmRemoved', hostId: input.hostId, name: vm.name, uid: vm.uid, epoch });",
+    replace: "result.actions.push({ type: 'stop', name: vm.name, uid: vm.uid, timeoutSeconds: 1 });",
   }),
 ];

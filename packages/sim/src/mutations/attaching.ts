@@ -48,8 +48,8 @@ export const ATTACHING_MUTATIONS: readonly Mutation[] = [
     'an update or rollback changes which volumes a VM asks for',
     { budget: 20, ...ATTACHING },
     {
-      find: 'if (!same(disks(before), disks(spec))) {',
-      replace: 'if (!same(disks(before), disks(spec)) && name === "") {',
+      find: 'if (same(disks(before), disks(spec))) return',
+      replace: 'if (same(disks(before), disks(spec)) || name !== "") return',
     },
   ),
   bug(

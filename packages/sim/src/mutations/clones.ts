@@ -6,8 +6,8 @@ const WHERE = { budget: 30, workload: 'clones', profile: 'calm', hosts: 3, durat
 /** The planted bugs. */
 export const CLONE_MUTATIONS: readonly Mutation[] = [
   bug('rename-starts-early', 'a host starts a renamed VM while it still runs under its old name', WHERE, {
-    find: 'const former = misnamed.get(vm.uid);',
-    replace: "const former = misnamed.get('');",
+    find: 'const former = pass.misnamed.get(vm.uid);',
+    replace: "const former = pass.misnamed.get('');",
   }),
   bug('rename-snapshot-early', 'a snapshot is taken while the guest still runs under its old name', WHERE, {
     find: 'runs && isRenaming(vm)',

@@ -6,8 +6,8 @@ const IMAGES = { workload: 'images', profile: 'default', budget: 40 } as const;
 /** The planted bugs of images. */
 export const IMAGE_MUTATIONS: readonly Mutation[] = [
   bug('volume-before-image', 'a volume is created empty while its image is on its way', IMAGES, {
-    find: 'else if (image !== undefined) offer(',
-    replace: 'else offer(',
+    find: 'if (image !== undefined)\n      offer(input, steps, ',
+    replace: 'offer(input, steps, ',
   }),
   bug('start-before-cdrom', 'a VM starts before its CD-ROM is on its host', IMAGES, {
     find: 'if (copyOn(image, hostId)?.isWhole) return undefined;',

@@ -20,8 +20,8 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
     'a VM is moved to a host whatever room there is on it',
     { budget: 20, ...MOVES, profile: 'calm' },
     {
-      find: 'if (misfit !== undefined) return misfit;',
-      replace: 'if (misfit !== undefined && !target.reachable) return misfit;',
+      find: 'return unfit(vm, target, against, hint);',
+      replace: 'return target.reachable ? undefined : unfit(vm, target, against, hint);',
     },
   ),
   bug(
@@ -63,7 +63,7 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
     'drain-beyond-its-limit',
     'more VMs leave a host at the same time than were asked for',
     { budget: 20, ...MOVES, profile: 'calm' },
-    { find: 'let room = drain.parallel - emptying(state, host.id) - starting;', replace: 'let room = 99;' },
+    { find: 'const room = drain.parallel - emptying(state, host.id) - starting;', replace: 'const room = 99;' },
     {
       find: 'if (emptying(state, host.id) < drain.parallel) return undefined;',
       replace: 'if (emptying(state, host.id) < 99) return undefined;',
@@ -86,6 +86,6 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
       find: 'if (isEmptied && before > 0 && before + group.length > most) {',
       replace: 'if (isEmptied && before > 99) {',
     },
-    { find: 'if (goal.vms.length > room && room < drain.parallel) continue;', replace: '' },
+    { find: 'if (goal.vms.length > room && room < drain.parallel) return;', replace: '' },
   ),
 ];

@@ -14,8 +14,9 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     replace: 'false;',
   }),
   bug('thaw-of-what-is-gone', 'a host thaws a VM that another host has got', AWAY, {
-    find: '    if (!isExpected) clear(found);',
-    replace: '    if (!isExpected && found.frozen) thaw.push(found.name);\n    if (!isExpected) clear(found);',
+    find: 'if (!isExpected) clearOrphan(pass, found);',
+    replace:
+      'if (!isExpected && found.frozen) pass.result.thaw.push(found.name);\n  if (!isExpected) clearOrphan(pass, found);',
   }),
   bug(
     'return-under-new-epoch',

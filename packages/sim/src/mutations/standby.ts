@@ -22,8 +22,8 @@ export const STANDBY_MUTATIONS: readonly Mutation[] = [
     replace: '{ name, uid } : { name, uid, runner: wanted }',
   }),
   bug('old-runner-kept', 'after an update, a standby host does not get the new runner', STANDBY, {
-    find: 'runner === held.get(name) ||',
-    replace: 'held.has(name) ||',
+    find: 'runner === held.get(vm.name) ||',
+    replace: 'held.has(vm.name) ||',
   }),
   bug(
     'full-standby-counts',

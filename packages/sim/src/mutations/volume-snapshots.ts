@@ -65,8 +65,8 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     'a host keeps the snapshots that the log has deleted',
     { budget: 40, ...SNAPSHOTS },
     {
-      find: '(found !== undefined && action === undefined);',
-      replace: '(found !== undefined && action === undefined && snapshot !== undefined);',
+      find: 'running.has(id) || found !== undefined;',
+      replace: 'running.has(id) || (found !== undefined && snapshot !== undefined);',
     },
   ),
   bug(
@@ -83,8 +83,8 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     'a host reports that a volume has grown, and leaves its image alone',
     { budget: 40, ...SNAPSHOTS },
     {
-      find: 'const { sizeMib, growing } = volume;\n    if (has < sizeMib) actions',
-      replace: 'const { sizeMib, growing } = volume;\n    if (has < sizeMib && vm === undefined) actions',
+      find: 'const { sizeMib, growing } = volume;\n  if (has < sizeMib) actions',
+      replace: 'const { sizeMib, growing } = volume;\n  if (has < sizeMib && vm === undefined) actions',
     },
   ),
 ];

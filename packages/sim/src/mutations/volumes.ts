@@ -18,8 +18,8 @@ export const VOLUME_MUTATIONS: readonly Mutation[] = [
     'a VM with data is placed on another host, with new volumes',
     { budget: 120, workload: 'volumes', profile: 'leases', durationMs: 45_000 },
     {
-      find: 'if (isElsewhere(volume, host.id) && !comes) add',
-      replace: 'if (isElsewhere(volume, -1) && host.id < 0) add',
+      find: 'if (isElsewhere(volume, host.id) && !comes) {',
+      replace: 'if (isElsewhere(volume, -1) && host.id < 0) {',
     },
   ),
 ];

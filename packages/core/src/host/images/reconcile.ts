@@ -20,7 +20,7 @@ import { poolCapacity, poolNames } from '../../model/pool.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { ImageAction, ObservedImage } from '../../ports/images.ts';
 import type { ActionFailure } from '../attempts.ts';
-import { isFromLostFuture } from '../lost-future.ts';
+import { isLostOrUnapplied } from '../lost-future.ts';
 
 /** Attempts without progress after which a host gives a download up, or reports the problem of a fetch. */
 const ATTEMPTS = 3;
@@ -63,7 +63,7 @@ function limitMib(state: ClusterState, { name }: Image): number {
 }
 
 function drop({ state, observed, running, trouble }: ImageView, id: string): ImageStep {
-  if (!(observed.has(id) || running.has(id)) || isFromLostFuture(state, imageIndex(id))) return {};
+  if (!(observed.has(id) || running.has(id)) || isLostOrUnapplied(state, imageIndex(id))) return {};
   return trouble(id, 'drop')?.isDue === false ? {} : { action: { type: 'drop', id } };
 }
 

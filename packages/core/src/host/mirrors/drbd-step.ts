@@ -8,7 +8,7 @@ import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Mirror } from '../../model/mirror.ts';
 import type { DrbdSetup, MirrorWork, ObservedDrbd, ObservedMirror } from '../../ports/mirrors.ts';
-import { isFromLostFuture } from '../lost-future.ts';
+import { isLostOrUnapplied } from '../lost-future.ts';
 import { assignedEpoch, type MirrorStep, stepWhenOpen } from './step.ts';
 
 /** Failed promotions after which the former owner has had its time to become secondary. */
@@ -65,7 +65,7 @@ function stepOfPeer(state: ClusterState, { link, found, drbd }: Resource): Mirro
   if (found.isOpen) return { work: { type: 'close', isTakenOver: true } };
   if (drbd.link !== 'alone') return {};
   // After a recovery, the log may have forgotten that this host wrote the newest data.
-  const isForgotten = isFromLostFuture(state, found.epoch);
+  const isForgotten = isLostOrUnapplied(state, found.epoch);
   const work = { type: 'connect', discards: link.peer?.inSync === false && !isForgotten } as const;
   if (!isForgotten) return { work };
   return { work, problem: 'it has writes that the recovered cluster does not know: choose a side with drbdadm' };

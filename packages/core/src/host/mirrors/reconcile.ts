@@ -12,7 +12,7 @@ import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { MirrorAction, ObservedMirror } from '../../ports/mirrors.ts';
 import { volumeImageOn } from '../images/gate.ts';
-import { isFromLostFuture } from '../lost-future.ts';
+import { isLostOrUnapplied } from '../lost-future.ts';
 import { answerStep, drbdStep } from './drbd-step.ts';
 import { rbdStep } from './rbd-step.ts';
 import type { MirrorProposal, MirrorStep } from './step.ts';
@@ -68,7 +68,7 @@ function closeForgotten({ state, host, observed }: MirrorInput): MirrorAction[] 
   return [...observed.values()].flatMap(({ name, pool }) => {
     if (state.table('mirror').get(name) !== undefined || poolEngine(host, pool) !== 'rbd') return [];
     const index = Number(name.split('-').at(-1));
-    if (name !== mirrorName(state.cluster?.id ?? '', index) || isFromLostFuture(state, index)) return [];
+    if (name !== mirrorName(state.cluster?.id ?? '', index) || isLostOrUnapplied(state, index)) return [];
     return [{ type: 'close', isTakenOver: false, mirror: { name, engine: 'rbd', pool, sizeMib: 0 } }];
   });
 }

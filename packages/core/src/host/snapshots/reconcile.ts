@@ -16,7 +16,7 @@ import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { lineOf, type VmVolume } from '../../model/volume.ts';
 import { DISK_FULL, type ObservedSnapshot, type SnapshotAction } from '../../ports/snapshots.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
-import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
+import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { hostVolume } from '../volumes/copies.ts';
 import type { VolumeHold } from '../volumes/gate.ts';
 
@@ -52,7 +52,7 @@ export interface SnapshotSteps {
   readonly reports: SnapshotCommand<'snapshotTaken' | 'snapshotFailed' | 'snapshotFetched' | 'snapshotSeen'>[];
 }
 
-/** The room of a pool that a snapshot must leave to volumes. It may use the room of those that get their data from it. */
+/** The room of a pool that a snapshot must leave to volumes. Volumes that will be filled from it do not count. */
 function promised({ state, hostId }: SnapshotInput, { id, purpose, parts }: Snapshot, pool: string) {
   const host = state.host(hostId);
   const isFilled = (volume: VmVolume): boolean =>
@@ -76,7 +76,7 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
     const used = observed.get(id)?.used;
     steps.reports.push({ type: 'snapshotTaken', hostId, id, moment, ...(used && { used: [...used] }) });
   } else if (failed?.type === 'take') {
-    // Another attempt would be another moment. Whoever asked decides about that.
+    // A retry would capture a later point in time, so the requester decides about it.
     steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: failureText(failed.failure) });
   } else {
     const owned = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
@@ -144,53 +144,71 @@ function isWanted(state: ClusterState, hostId: number, id: string): boolean {
   return holderRecord(state, snapshot, hostId) !== undefined || snapshot.targets.some((one) => one.hostId === hostId);
 }
 
-/** Whether a snapshot may have followed its volume in the time that a recovery has lost, and left its known holders. */
+/** Whether a recovery may have lost the move of a snapshot to this host. Then its recorded holders no longer have it. */
 function mayBeLastCopy(state: ClusterState, snapshot: Snapshot | undefined): boolean {
   if (snapshot?.purpose !== 'user' && snapshot?.purpose !== 'schedule') return false;
   if (!isBeforeRecovery(state, snapshotIndex(snapshot.id))) return false;
   return isBeforeRecovery(state, snapshot.modifiedIndex) || holdersOf(state, snapshot).length === 0;
 }
 
+/** Deletes a snapshot that the log does not want here, unless it may be needed after a recovery. */
+function drop({ state, observed, running, trouble }: SnapshotInput, id: string, steps: SnapshotSteps): void {
+  const snapshot = state.table('snapshot').get(id);
+  const found = observed.get(id);
+  if (found?.isWhole === true && mayBeLastCopy(state, snapshot)) return;
+  const isHere = running.has(id) || found !== undefined;
+  const mayTry = trouble(id)?.type !== 'drop' || trouble(id)?.isDue === true;
+  if (isHere && mayTry && !isLostOrUnapplied(state, snapshotIndex(id))) steps.actions.push({ type: 'drop', id });
+}
+
+function linesOf(snapshot: Snapshot | undefined): string[] {
+  return snapshot?.parts.map(({ line }) => line) ?? [];
+}
+
+/** Begins to fetch a snapshot and adds its lines to `busyLines`, unless one of them is busy. */
+function beginFetch(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, steps: SnapshotSteps): void {
+  const lines = linesOf(snapshot);
+  if (input.running.has(snapshot.id) || lines.some((line) => busyLines.has(line))) return;
+  const action = fetchAction(input, snapshot);
+  if (action === undefined) return;
+  steps.actions.push(action);
+  for (const line of lines) busyLines.add(line);
+}
+
+/** Reports whether this host has a snapshot that was taken, and fetches it if this host is one of its targets. */
+function keep(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, steps: SnapshotSteps): void {
+  const { hostId, observed } = input;
+  const { id } = snapshot;
+  const found = observed.get(id);
+  const isThere = found?.isWhole === true;
+  const target = snapshot.targets.find((one) => one.hostId === hostId);
+  if (target === undefined) {
+    if (holds(snapshot, hostId) !== isThere) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere });
+  } else if (isThere) {
+    steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since });
+  } else {
+    const news = fetchNews(input, id, target);
+    if (news !== undefined) steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since, ...news });
+    beginFetch(input, snapshot, busyLines, steps);
+  }
+}
+
 /** Runs one reconciliation for one host. */
 export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
-  const { state, hostId, observed, running, trouble } = input;
+  const { state, hostId, observed, running } = input;
   const steps: SnapshotSteps = { actions: [], reports: [] };
   const table = state.table('snapshot');
   const ids = new Set([...state.indexes.snapshots.onHost(hostId), ...observed.keys(), ...running.keys()]);
   // Snapshots of one volume come one after the other, so that each is the base of the next.
-  const linesOf = (id: string): string[] => table.get(id)?.parts.map(({ line }) => line) ?? [];
-  const busyLines = new Set([...running].flatMap(([id, type]) => (type === 'fetch' ? linesOf(id) : [])));
+  const busyLines = new Set([...running].flatMap(([id, type]) => (type === 'fetch' ? linesOf(table.get(id)) : [])));
   const isUrgent = (id: string): number => Number(state.indexes.snapshots.usersOf(id).length > 0);
   for (const id of [...ids].sort((a, b) => isUrgent(b) - isUrgent(a))) {
     const snapshot = table.get(id);
-    const found = observed.get(id);
-    const action = running.get(id);
-    // What is being deleted must not be reported, even if the log wants it again.
-    if (action === 'drop') continue;
-    if (snapshot === undefined || !isWanted(state, hostId, id)) {
-      if (found?.isWhole === true && mayBeLastCopy(state, snapshot)) continue;
-      const isHere = action !== undefined || (found !== undefined && action === undefined);
-      const mayTry = trouble(id)?.type !== 'drop' || trouble(id)?.isDue === true;
-      if (isHere && mayTry && !isFromLostFuture(state, snapshotIndex(id))) steps.actions.push({ type: 'drop', id });
-      continue;
-    }
-    const isThere = found?.isWhole === true;
-    const target = snapshot.targets.find((one) => one.hostId === hostId);
-    if (isPending(snapshot)) {
-      take(input, snapshot, steps);
-    } else if (target === undefined) {
-      if (holds(snapshot, hostId) !== isThere) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere });
-    } else if (isThere) {
-      steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since });
-    } else {
-      const news = fetchNews(input, id, target);
-      if (news !== undefined) steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since, ...news });
-      const isFree = action === undefined && !linesOf(id).some((line) => busyLines.has(line));
-      const fetch = isFree ? fetchAction(input, snapshot) : undefined;
-      if (fetch === undefined) continue;
-      steps.actions.push(fetch);
-      for (const line of linesOf(id)) busyLines.add(line);
-    }
+    // A snapshot that is being deleted must not be reported, even if the log wants it again.
+    if (running.get(id) === 'drop') continue;
+    if (snapshot === undefined || !isWanted(state, hostId, id)) drop(input, id, steps);
+    else if (isPending(snapshot)) take(input, snapshot, steps);
+    else keep(input, snapshot, busyLines, steps);
   }
   return steps;
 }

@@ -88,9 +88,40 @@ function holdOf({ state, hostId }: StandbyInput, { vm, name, runner }: Missing):
   return { type: 'hold', name, runner, ...(mayBuild && { vm: own }) };
 }
 
+/** The runner of a VM that this host should copy; undefined when there is none. */
+function runnerToCopy({ hostId, held }: StandbyInput, vm: Vm): string | undefined {
+  const runner = wantedBuild(vm)?.runner;
+  // On its own host, the VM's build fetches the runner at full speed.
+  return runner === held.get(vm.name) || vm.assignment?.hostId === hostId ? undefined : runner;
+}
+
+/** A candidate for the next copy; undefined while the VM has an action in progress or waits for a retry. */
+function dueCopy({ nowMs, running, troubles }: StandbyInput, vm: Vm, runner: string): Missing | undefined {
+  const { name } = vm;
+  const trouble = troubles.get(name)?.runner === runner ? troubles.get(name) : undefined;
+  if (running.has(name) || nowMs < (trouble?.notBeforeMs ?? nowMs)) return undefined;
+  return { vm, name, runner, attempts: trouble?.attempts ?? 0, priority: vmPriority(vm) };
+}
+
+/** Releases the runners of VMs that this host no longer stands by for. */
+function releases(
+  { state, hostId, nowMs, held, running, troubles }: StandbyInput,
+  names: ReadonlySet<string>,
+): StandbyAction[] {
+  const actions: StandbyAction[] = [];
+  for (const name of held.keys()) {
+    if (running.size + actions.length >= RELEASES_MAX) break;
+    if (names.has(name) || running.has(name) || isArriving(state.vm(name), hostId)) continue;
+    const trouble = troubles.get(name);
+    if (trouble?.runner !== undefined || nowMs >= (trouble?.notBeforeMs ?? nowMs))
+      actions.push({ type: 'release', name });
+  }
+  return actions;
+}
+
 /** Runs one reconciliation. Its cost grows with the number of VMs that this host stands by for. */
 export function reconcileStandby(input: StandbyInput): StandbyWork {
-  const { state, hostId, nowMs, held, running, troubles } = input;
+  const { state, hostId, running } = input;
   const names = state.indexes.standbyOn(hostId);
   const reports: StandbyReport[] = [];
   const copy = [...running.values()].find((action) => action.type === 'hold');
@@ -102,23 +133,13 @@ export function reconcileStandby(input: StandbyInput): StandbyWork {
     if (vm === undefined || known === undefined) continue;
     const report = reports.length < STANDBY_BATCH ? reportOf(vm, known, input) : undefined;
     if (report !== undefined) reports.push(report);
-    const runner = wantedBuild(vm)?.runner;
-    // On its own host, the VM's build fetches the runner at full speed.
-    if (runner === undefined || runner === held.get(name) || vm.assignment?.hostId === hostId) continue;
-    if (copy?.name === name && copy.runner === runner) isCopyWanted = true;
-    const trouble = troubles.get(name)?.runner === runner ? troubles.get(name) : undefined;
-    if (running.has(name) || nowMs < (trouble?.notBeforeMs ?? nowMs)) continue;
-    const missing = { vm, name, runner, attempts: trouble?.attempts ?? 0, priority: vmPriority(vm) };
-    if (next === undefined || comesFirst(missing, next)) next = missing;
+    const runner = runnerToCopy(input, vm);
+    if (runner === undefined) continue;
+    isCopyWanted ||= copy?.name === name && copy.runner === runner;
+    const missing = dueCopy(input, vm, runner);
+    if (missing !== undefined && (next === undefined || comesFirst(missing, next))) next = missing;
   }
-  const actions: StandbyAction[] = [];
-  for (const name of held.keys()) {
-    if (running.size + actions.length >= RELEASES_MAX) break;
-    if (names.has(name) || running.has(name) || isArriving(state.vm(name), hostId)) continue;
-    const trouble = troubles.get(name);
-    if (trouble?.runner !== undefined || nowMs >= (trouble?.notBeforeMs ?? nowMs))
-      actions.push({ type: 'release', name });
-  }
+  const actions = releases(input, names);
   if (copy === undefined && next !== undefined) actions.push(holdOf(input, next));
   return { actions, reports, unwanted: isCopyWanted ? undefined : copy?.name };
 }

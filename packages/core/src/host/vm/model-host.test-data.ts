@@ -7,7 +7,8 @@ import type { Vm } from '../../model/vm.ts';
 import type { DriverAction } from '../../ports/driver.ts';
 import { Backoff } from './backoff.ts';
 import { ModelDriver } from './model-driver.test-data.ts';
-import { type Reconciliation, reconcile } from './reconcile.ts';
+import type { Reconciliation } from './pass.ts';
+import { reconcile } from './reconcile.ts';
 
 /** A host with the cluster's state, a model driver and its memory. */
 export class Host {

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import t from 'tap';
 import type { DriverAction } from '../../ports/driver.ts';
+import { ACTIONS_MAX } from './assigned.ts';
 import { Backoff } from './backoff.ts';
 import { Host } from './model-host.test-data.ts';
-import { ACTIONS_MAX } from './reconcile.ts';
 
 t.test('built, started, ready', (t) => {
   const host = new Host();

@@ -5,7 +5,8 @@ import type { Vm, VmSpecInput } from '../../model/vm.ts';
 import type { DriverAction } from '../../ports/driver.ts';
 import { Backoff } from './backoff.ts';
 import { ModelDriver } from './model-driver.test-data.ts';
-import { type Reconciliation, reconcile } from './reconcile.ts';
+import type { Reconciliation } from './pass.ts';
+import { reconcile } from './reconcile.ts';
 
 /** One host that has `web`, and carries out what is decided at once. */
 class Host {

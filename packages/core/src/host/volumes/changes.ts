@@ -32,47 +32,58 @@ function hasSmallerPending(state: ClusterState, volume: VmVolume): boolean {
 }
 
 /** The actions to offer, and the reports to propose. */
-export function reconcileChanges({ state, hostId, observed, failure }: ChangeInput): {
-  readonly actions: readonly VolumeAction[];
-  readonly reports: readonly ChangeCommand[];
-} {
-  const actions: VolumeAction[] = [];
-  const reports: ChangeCommand[] = [];
-  const newProblem = (uid: string, known: string | undefined): string | undefined => {
-    const failed = failure?.(uid);
-    return failed === undefined || failureText(failed) === known ? undefined : failureText(failed);
-  };
-  for (const uid of state.indexes.snapshots.restoringOn(hostId)) {
-    const volume = volumeOf(state, uid)?.volume;
-    if (observed.has(uid)) reports.push({ type: 'volumeRestored', hostId, uid });
-    if (observed.has(uid) || volume?.origin === undefined || volume.origin.type === 'outside') continue;
-    const problem = newProblem(uid, volume.problem);
-    if (problem !== undefined) reports.push({ type: 'volumeRestored', hostId, uid, problem });
-    if (volume.origin.type === 'empty') {
-      actions.push({ type: 'create', volume: hostVolume(volume) });
-      continue;
-    }
-    const { type: _, ...from } = volume.origin;
-    const snapshot = state.table('snapshot').get(from.snapshot);
-    if (snapshot !== undefined && holds(snapshot, hostId))
-      actions.push({ type: 'restore', volume: hostVolume(volume), from });
+export interface ChangeSteps {
+  readonly actions: VolumeAction[];
+  readonly reports: ChangeCommand[];
+}
+
+/** Runs one reconciliation for one host. */
+export function reconcileChanges(input: ChangeInput): ChangeSteps {
+  const { state, hostId, observed } = input;
+  const steps: ChangeSteps = { actions: [], reports: [] };
+  for (const uid of state.indexes.snapshots.restoringOn(hostId)) restore(input, steps, uid);
+  for (const found of observed.values()) grow(input, steps, found);
+  return steps;
+}
+
+/** Why the last action on a volume failed, unless the state has that problem already. */
+function newProblem({ failure }: ChangeInput, uid: string, known: string | undefined): string | undefined {
+  const failed = failure?.(uid);
+  return failed === undefined || failureText(failed) === known ? undefined : failureText(failed);
+}
+
+function restore(input: ChangeInput, { actions, reports }: ChangeSteps, uid: string): void {
+  const { state, hostId, observed } = input;
+  const volume = volumeOf(state, uid)?.volume;
+  if (observed.has(uid)) reports.push({ type: 'volumeRestored', hostId, uid });
+  if (observed.has(uid) || volume?.origin === undefined || volume.origin.type === 'outside') return;
+  const problem = newProblem(input, uid, volume.problem);
+  if (problem !== undefined) reports.push({ type: 'volumeRestored', hostId, uid, problem });
+  if (volume.origin.type === 'empty') {
+    actions.push({ type: 'create', volume: hostVolume(volume) });
+    return;
   }
-  for (const { uid, sizeMib: has } of observed.values()) {
-    const { volume, vm } = volumeOf(state, uid) ?? {};
-    if (has === undefined || volume?.place?.hostId !== hostId || volume.origin !== undefined) continue;
-    // An image must not change while another host copies it.
-    if (vm?.moving !== undefined || ('kind' in volume && (volume.moving ?? volume.deleting) !== undefined)) continue;
-    // It has grown in the time that a recovery has lost. A backup with the old size would lack its end.
-    if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, madeAt(uid))) {
-      if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
-      continue;
-    }
-    if (has < volume.sizeMib && hasSmallerPending(state, volume)) continue;
-    const { sizeMib, growing } = volume;
-    if (has < sizeMib) actions.push({ type: 'grow', volume: hostVolume(volume), ...(vm && { vm: vm.name }) });
-    const problem = has < sizeMib ? newProblem(uid, volume.problem) : undefined;
-    if (growing !== true || (has < sizeMib && problem === undefined)) continue;
-    reports.push({ type: 'volumeGrown', hostId, uid, sizeMib, ...(problem === undefined ? {} : { problem }) });
+  const { type: _, ...from } = volume.origin;
+  const snapshot = state.table('snapshot').get(from.snapshot);
+  if (snapshot !== undefined && holds(snapshot, hostId))
+    actions.push({ type: 'restore', volume: hostVolume(volume), from });
+}
+
+function grow(input: ChangeInput, { actions, reports }: ChangeSteps, { uid, sizeMib: has }: ObservedVolume): void {
+  const { state, hostId } = input;
+  const { volume, vm } = volumeOf(state, uid) ?? {};
+  if (has === undefined || volume?.place?.hostId !== hostId || volume.origin !== undefined) return;
+  // An image must not change while another host copies it.
+  if (vm?.moving !== undefined || ('kind' in volume && (volume.moving ?? volume.deleting) !== undefined)) return;
+  // A recovery has lost the entry that grew the volume. With the old size in the state, backups would be cut short.
+  if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, madeAt(uid))) {
+    if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
+    return;
   }
-  return { actions, reports };
+  if (has < volume.sizeMib && hasSmallerPending(state, volume)) return;
+  const { sizeMib, growing } = volume;
+  if (has < sizeMib) actions.push({ type: 'grow', volume: hostVolume(volume), ...(vm && { vm: vm.name }) });
+  const problem = has < sizeMib ? newProblem(input, uid, volume.problem) : undefined;
+  if (growing !== true || (has < sizeMib && problem === undefined)) return;
+  reports.push({ type: 'volumeGrown', hostId, uid, sizeMib, ...(problem === undefined ? {} : { problem }) });
 }

@@ -102,7 +102,7 @@ class Lab extends JudgedCluster {
       copies,
       isBusy: () => false,
       trouble: () => trouble,
-      mayTell: () => true,
+      mayReportProgress: () => true,
       mayReport: () => false,
     });
     for (const { command } of proposals) this.must(this.apply(command));

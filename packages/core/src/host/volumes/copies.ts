@@ -39,13 +39,13 @@ export interface CopyInput {
   readonly isBusy: (uid: string, action: VolumeAction) => boolean;
   readonly trouble: (uid: string, move: number) => CopyTrouble | undefined;
   /** Whether it is time to report progress again, by uid of the moving VM or volume. */
-  readonly mayTell: (uid: string) => boolean;
+  readonly mayReportProgress: (uid: string) => boolean;
 }
 
 /** Result of a reconciliation of copies. */
 export interface CopySteps {
-  readonly actions: readonly VolumeAction[];
-  readonly proposals: readonly { readonly key: string; readonly command: CopyCommand }[];
+  readonly actions: VolumeAction[];
+  readonly proposals: { readonly key: string; readonly command: CopyCommand }[];
 }
 
 /** Attempts without progress after which a move is cancelled. With the delays between them this takes a few minutes. */
@@ -75,7 +75,7 @@ interface Moved {
   /** Progress as last reported. */
   readonly copiedBytes: number;
   /** Whether this problem was already reported. */
-  readonly isTold: (problem: string) => boolean;
+  readonly isReported: (problem: string) => boolean;
 }
 
 /** News about a move. */
@@ -86,7 +86,7 @@ type News =
 
 /** The news to report about one move; undefined when there are none. */
 function newsOf(input: CopyInput, moved: Moved, wanted: readonly { readonly uid: string }[]): News | undefined {
-  const { copies, trouble, mayTell } = input;
+  const { copies, trouble, mayReportProgress } = input;
   const whole: { uid: string; epoch: number }[] = [];
   let copiedBytes = 0;
   let problem: string | undefined;
@@ -105,18 +105,18 @@ function newsOf(input: CopyInput, moved: Moved, wanted: readonly { readonly uid:
     if (!failed.retriable || failed.attempts >= COPY_ATTEMPTS) return { type: 'failed', failure: problem };
   }
   if (whole.length === wanted.length) return { type: 'whole', volumes: whole };
-  const isNew = copiedBytes !== moved.copiedBytes || (problem !== undefined && !moved.isTold(problem));
-  if (!isNew || !mayTell(moved.uid)) return undefined;
+  const isNew = copiedBytes !== moved.copiedBytes || (problem !== undefined && !moved.isReported(problem));
+  if (!isNew || !mayReportProgress(moved.uid)) return undefined;
   return { type: 'copying', copiedBytes, ...(problem === undefined ? {} : { problem }) };
 }
 
-function tellOfVm(input: CopyInput, vm: Vm, move: Move, wanted: readonly VmVolume[]): CopyCommand | undefined {
+function vmMoveReport(input: CopyInput, vm: Vm, move: Move, wanted: readonly VmVolume[]): CopyCommand | undefined {
   const { uid, name } = vm;
   const moved = {
     uid,
     index: move.index,
     copiedBytes: move.copiedBytes ?? 0,
-    isTold: (problem: string) => vm.status.message.includes(problem),
+    isReported: (problem: string) => vm.status.message.includes(problem),
   };
   const news = newsOf(input, moved, wanted);
   const base = { hostId: input.hostId, name, uid, index: move.index } as const;
@@ -134,13 +134,13 @@ function tellOfVm(input: CopyInput, vm: Vm, move: Move, wanted: readonly VmVolum
   }
 }
 
-function tellOfVolume(input: CopyInput, volume: StoredVolume, move: VolumeMove): CopyCommand | undefined {
+function volumeMoveReport(input: CopyInput, volume: StoredVolume, move: VolumeMove): CopyCommand | undefined {
   const { uid } = volume;
   const moved = {
     uid,
     index: move.index,
     copiedBytes: move.copiedBytes ?? 0,
-    isTold: (problem: string) => move.problem === problem,
+    isReported: (problem: string) => move.problem === problem,
   };
   const news = newsOf(input, moved, [volume]);
   const base = { hostId: input.hostId, uid, index: move.index } as const;
@@ -184,14 +184,22 @@ function copyAction({ state, hostId }: CopyInput, volume: VmVolume, move: number
   return { type: 'copy', volume: hostVolume(volume), move, sourceId, ...(base === undefined ? {} : { base }) };
 }
 
+/** Adds an action, unless its volume is busy. */
+export function offer({ isBusy }: CopyInput, { actions }: Pick<CopySteps, 'actions'>, action: VolumeAction): void {
+  if (!isBusy(action.volume.uid, action)) actions.push(action);
+}
+
 /** Reconciles the copies on one host. */
 export function reconcileCopies(input: CopyInput): CopySteps {
-  const { state, hostId, copies, isBusy } = input;
-  const actions: VolumeAction[] = [];
-  const proposals: { key: string; command: CopyCommand }[] = [];
-  const offer = (action: VolumeAction): void => {
-    if (!isBusy(action.volume.uid, action)) actions.push(action);
-  };
+  const steps: CopySteps = { actions: [], proposals: [] };
+  copyVmVolumes(input, steps);
+  copyDetachedVolumes(input, steps);
+  acceptOrDiscardCopies(input, steps);
+  return steps;
+}
+
+function copyVmVolumes(input: CopyInput, steps: CopySteps): void {
+  const { state, hostId, copies } = input;
   for (const vm of state.vmsMovingTo(hostId)) {
     const move = moveOf(vm);
     if (move?.step !== 'copy' || vm.deleting) continue;
@@ -199,33 +207,40 @@ export function reconcileCopies(input: CopyInput): CopySteps {
     for (const volume of wanted) {
       const copy = copies.get(volume.uid);
       if (volume.place === undefined || (copy?.move === move.index && copy.isWhole)) continue;
-      offer(copyAction(input, volume, move.index, volume.place.hostId));
+      offer(input, steps, copyAction(input, volume, move.index, volume.place.hostId));
     }
-    const command = tellOfVm(input, vm, move, wanted);
-    if (command !== undefined) proposals.push({ key: `${command.type}/${vm.uid}`, command });
+    const command = vmMoveReport(input, vm, move, wanted);
+    if (command !== undefined) steps.proposals.push({ key: `${command.type}/${vm.uid}`, command });
   }
+}
+
+function copyDetachedVolumes(input: CopyInput, steps: CopySteps): void {
+  const { state, hostId, copies } = input;
   for (const volume of state.table('volume').all()) {
     const { uid, moving, place } = volume;
     if (moving?.targetId !== hostId || place === undefined) continue;
     const copy = copies.get(uid);
     if (copy?.move !== moving.index || !copy.isWhole) {
-      offer(copyAction(input, volume, moving.index, place.hostId));
+      offer(input, steps, copyAction(input, volume, moving.index, place.hostId));
     }
-    const command = tellOfVolume(input, volume, moving);
-    if (command !== undefined) proposals.push({ key: `${command.type}/${uid}`, command });
+    const command = volumeMoveReport(input, volume, moving);
+    if (command !== undefined) steps.proposals.push({ key: `${command.type}/${uid}`, command });
   }
+}
+
+function acceptOrDiscardCopies(input: CopyInput, steps: CopySteps): void {
+  const { state, hostId, copies } = input;
   for (const copy of copies.values()) {
     const volume = volumeOf(state, copy.uid)?.volume;
     // The copy is deleted together with its volume.
     if (volume?.place?.hostId === hostId && 'deleting' in volume && volume.deleting === true) continue;
     if (volume !== undefined && copyToAccept(volume, hostId, copies) !== undefined) {
-      offer({ type: 'accept', volume: hostVolume(volume), move: copy.move });
+      offer(input, steps, { type: 'accept', volume: hostVolume(volume), move: copy.move });
     } else if (!isWanted(state, hostId, copy)) {
       const { uid, pool } = copy;
-      offer({ type: 'discard', volume: { uid, pool } });
+      offer(input, steps, { type: 'discard', volume: { uid, pool } });
     }
   }
-  return { actions, proposals };
 }
 
 /** Whether a VM has run with its volumes in their current place, so that the old copies may be deleted. */

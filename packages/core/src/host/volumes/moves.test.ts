@@ -78,7 +78,7 @@ class Lab extends JudgedCluster {
       copies: this.copies.get(hostId) ?? new Map(),
       isBusy: () => false,
       trouble: () => this.trouble,
-      mayTell: () => true,
+      mayReportProgress: () => true,
       mayReport: () => false,
     });
     for (const { command } of proposals) this.must(this.apply(command));

@@ -53,7 +53,7 @@ class Disks {
       observed: this.found,
       copies: this.copies,
       trouble: () => undefined,
-      mayTell: () => true,
+      mayReportProgress: () => true,
       isBusy: (uid) => this.busy.has(uid),
       mayReport: () => false,
     });

@@ -1,6 +1,6 @@
 /**
  * The reconciler of a host's volumes. It compares what the cluster wants with what is on the disks, and returns the
- * next actions and reports. Pure and level-triggered, like the reconciler of VMs in `reconcile.ts`.
+ * next actions and reports. Pure and level-triggered, like the reconciler of VMs.
  *
  * It deletes only data that nobody needs: volumes that the log marks as deleted; images that were never written and are
  * not wanted here; old copies, once a newer one was written elsewhere; and the source of a copy. The source is deleted
@@ -15,13 +15,21 @@ import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { isArriving } from '../../model/live.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { isLeaving, streamOf } from '../../model/move.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { type HostVolume, madeAt } from '../../model/volume.ts';
 import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { volumeImageOn } from '../images/gate.ts';
-import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
+import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
-import { type CopyCommand, type CopyInput, hasRunWithCopy, hostVolume, isWanted, reconcileCopies } from './copies.ts';
+import {
+  type CopyCommand,
+  type CopyInput,
+  hasRunWithCopy,
+  hostVolume,
+  isWanted,
+  offer,
+  reconcileCopies,
+} from './copies.ts';
 
 /** Commands from a reconciliation, each with a key that identifies the decision. */
 export interface VolumeProposal {
@@ -40,8 +48,8 @@ export interface VolumeInput extends CopyInput, ChangeInput, Pick<FoundVolumes, 
 
 /** Result of a reconciliation. */
 export interface VolumeReconciliation {
-  readonly actions: readonly VolumeAction[];
-  readonly proposals: readonly VolumeProposal[];
+  readonly actions: VolumeAction[];
+  readonly proposals: VolumeProposal[];
 }
 
 /** Most volumes in one report. */
@@ -53,7 +61,7 @@ type Report = Extract<Command, { type: 'volumeReport' }>['reports'][number];
 /** Whether nobody needs a volume that was found here. */
 function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume): boolean {
   const known = volumeOf(state, found.uid);
-  if (known === undefined) return found.epoch === 0 && !isFromLostFuture(state, madeAt(found.uid));
+  if (known === undefined) return found.epoch === 0 && !isLostOrUnapplied(state, madeAt(found.uid));
   const { volume } = known;
   if (volume.place?.hostId === hostId) return false;
   // The host that has the volume may be this one, with its former id.
@@ -61,7 +69,7 @@ function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume):
   if (volume.former?.hostId === hostId) return false;
   if (volume.place === undefined || found.epoch > volume.writer) return false;
   // The volume may have moved here in the time that a recovery has lost. Then no other host has this data.
-  if (isFromLostFuture(state, found.epoch)) return false;
+  if (isLostOrUnapplied(state, found.epoch)) return false;
   return found.epoch < volume.writer || !isBeforeRecovery(state, volume.place.since);
 }
 
@@ -82,64 +90,98 @@ function isReceived(state: ClusterState, hostId: number, uid: string): boolean {
 
 /** Runs one reconciliation for one host. */
 export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
-  const { state, hostId, observed, copies, failed = [], unreadable = [], isBusy } = input;
-  const steps = reconcileCopies(input);
-  const actions: VolumeAction[] = [...steps.actions];
-  const proposals: VolumeProposal[] = [...steps.proposals];
-  const offer = (action: VolumeAction): void => {
-    if (!isBusy(action.volume.uid, action)) actions.push(action);
-  };
-  // A removal also deletes the copy for a move to this host. That copy replaces the old image anyway.
-  const removeOld = (volume: Pick<HostVolume, 'uid' | 'pool'>): void => {
-    const copy = copies.get(volume.uid);
-    if (copy === undefined || !isWanted(state, hostId, copy)) offer({ type: 'remove', volume });
-  };
-  const isHere = (uid: string): boolean => observed.has(uid) || unreadable.includes(uid);
-  const reportRemoved = ({ uid, pool }: HostVolume): void => {
-    if (failed.some((one) => one.pool === pool)) return;
-    proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
-  };
-  for (const vm of state.vmsOnHost(hostId)) {
-    if (vm.assignment === null || vm.deleting || isLeaving(vm)) continue;
-    const { epoch } = vm.assignment;
-    const made: string[] = [];
-    for (const volume of vmVolumes(vm)) {
-      if (volume.created || volume.place?.hostId !== hostId) continue;
-      if (volume.mirror !== undefined || poolEngine(state.host(hostId), volume.pool) !== undefined) continue;
-      const image = volumeImageOn(state, vm, volume.name, hostId);
-      if (observed.has(volume.uid)) made.push(volume.uid);
-      else if (image !== undefined) offer({ type: 'create', volume: hostVolume(volume), ...(image && { image }) });
-    }
-    if (made.length === 0) continue;
-    const { name, uid } = vm;
-    const command = { type: 'volumesCreated', hostId, name, uid, epoch, volumes: made } as const;
-    proposals.push({ key: `volumesCreated/${uid}`, command });
+  const { state, hostId } = input;
+  const steps: VolumeReconciliation = reconcileCopies(input);
+  for (const vm of state.vmsOnHost(hostId)) createVolumes(input, steps, vm);
+  removeDeleted(input, steps);
+  removeCopySources(input, steps);
+  restoreAndGrow(input, steps);
+  steps.proposals.push(...usage(input));
+  removeLeftOvers(input, steps);
+  const actions = firstPerVolume(steps.actions).filter(({ volume }) => !isReceived(state, hostId, volume.uid));
+  return { actions, proposals: steps.proposals };
+}
+
+/** A volume gets one action at a time. A later reconciliation finds the others again if they are still needed. */
+function firstPerVolume(actions: readonly VolumeAction[]): VolumeAction[] {
+  const uids = new Set<string>();
+  return actions.filter(({ volume: { uid } }) => !uids.has(uid) && uids.add(uid));
+}
+
+/** Creates the missing volumes of a VM, and reports the new ones. */
+function createVolumes(input: VolumeInput, steps: VolumeReconciliation, vm: Vm): void {
+  const { state, hostId, observed } = input;
+  if (vm.assignment === null || vm.deleting || isLeaving(vm)) return;
+  const { epoch } = vm.assignment;
+  const made: string[] = [];
+  for (const volume of vmVolumes(vm)) {
+    if (volume.created || volume.place?.hostId !== hostId) continue;
+    if (volume.mirror !== undefined || poolEngine(state.host(hostId), volume.pool) !== undefined) continue;
+    const image = volumeImageOn(state, vm, volume.name, hostId);
+    if (observed.has(volume.uid)) made.push(volume.uid);
+    else if (image !== undefined)
+      offer(input, steps, { type: 'create', volume: hostVolume(volume), ...(image && { image }) });
   }
+  if (made.length === 0) return;
+  const { name, uid } = vm;
+  const command = { type: 'volumesCreated', hostId, name, uid, epoch, volumes: made } as const;
+  steps.proposals.push({ key: `volumesCreated/${uid}`, command });
+}
+
+function removeDeleted(input: VolumeInput, steps: VolumeReconciliation): void {
+  const { state, hostId, copies } = input;
   for (const volume of state.table('volume').all()) {
     if (volume.deleting !== true || volume.place?.hostId !== hostId) continue;
     const { uid } = volume;
-    if (isHere(uid) || copies.has(uid)) offer({ type: 'remove', volume: hostVolume(volume) });
-    else reportRemoved(volume);
+    if (isOnDisk(input, uid) || copies.has(uid)) offer(input, steps, { type: 'remove', volume: hostVolume(volume) });
+    else reportRemoved(input, steps, volume);
   }
+}
+
+/** Removes the originals of volumes that have moved to another host. */
+function removeCopySources(input: VolumeInput, steps: VolumeReconciliation): void {
+  const { state, hostId } = input;
   for (const uid of state.indexes.formerOn(hostId)) {
     const found = volumeOf(state, uid);
     if (found?.volume.former?.hostId !== hostId || isNewestKnown(found)) continue;
-    if (isHere(uid)) removeOld(hostVolume(found.volume));
-    else reportRemoved(found.volume);
+    if (isOnDisk(input, uid)) removeOld(input, steps, hostVolume(found.volume));
+    else reportRemoved(input, steps, found.volume);
   }
+}
+
+function restoreAndGrow(input: VolumeInput, steps: VolumeReconciliation): void {
   const changes = reconcileChanges(input);
-  for (const action of changes.actions) offer(action);
-  for (const command of changes.reports) proposals.push({ key: `${command.type}/${command.uid}`, command });
-  proposals.push(...usage(input));
+  for (const action of changes.actions) offer(input, steps, action);
+  for (const command of changes.reports) steps.proposals.push({ key: `${command.type}/${command.uid}`, command });
+}
+
+function removeLeftOvers(input: VolumeInput, steps: VolumeReconciliation): void {
+  const { state, hostId, observed } = input;
   for (const found of observed.values()) {
     if (!isLeftOver(state, hostId, found)) continue;
     const { uid, pool } = found;
-    removeOld({ uid, pool });
+    removeOld(input, steps, { uid, pool });
   }
-  // One action per volume. The first one wins, and later ones are found again if they are still needed.
-  const uids = new Set<string>();
-  const first = actions.filter(({ volume: { uid } }) => !uids.has(uid) && uids.add(uid));
-  return { actions: first.filter(({ volume }) => !isReceived(state, hostId, volume.uid)), proposals };
+}
+
+/** Removes an old image, unless the volume is moving back here: a removal would delete that copy, which replaces the image. */
+function removeOld(input: VolumeInput, steps: VolumeReconciliation, volume: Pick<HostVolume, 'uid' | 'pool'>): void {
+  const { state, hostId, copies } = input;
+  const copy = copies.get(volume.uid);
+  if (copy === undefined || !isWanted(state, hostId, copy)) offer(input, steps, { type: 'remove', volume });
+}
+
+function isOnDisk({ observed, unreadable = [] }: VolumeInput, uid: string): boolean {
+  return observed.has(uid) || unreadable.includes(uid);
+}
+
+function reportRemoved(
+  { hostId, failed = [] }: VolumeInput,
+  steps: VolumeReconciliation,
+  { uid, pool }: HostVolume,
+): void {
+  if (failed.some((one) => one.pool === pool)) return;
+  steps.proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
 }
 
 /** The reports about volumes on this host. */

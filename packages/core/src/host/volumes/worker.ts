@@ -29,7 +29,7 @@ const REPORT_PART = 1 / 64;
 const REPORT_LATE_MS = 600_000;
 
 /** Shortest time in ms between two progress reports of a copy. */
-const TELL_MS = 5_000;
+const PROGRESS_REPORT_MS = 5_000;
 
 /** A failure in one move says nothing about the next move. */
 function purposeOf(action: VolumeAction): string {
@@ -43,8 +43,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   readonly #successes = new Attempts<object>();
   readonly #reportedMs = new Map<string, number>();
   /** When progress was last reported, by uid of the moving VM or volume. */
-  readonly #toldMs = new Map<string, number>();
-  /** Everything on the disks, whoever left it; null before the first look. */
+  readonly #progressReportedMs = new Map<string, number>();
+  /** Everything on the disks, whoever left it; null before the first observation. */
   #found: FoundVolumes | null = null;
   /** The part that belongs to this host. */
   #observed: ReadonlyMap<string, ObservedVolume> | null = null;
@@ -57,7 +57,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     return this.#observed;
   }
 
-  /** Number of foreign volumes; null before the first look. */
+  /** Number of foreign volumes; null before the first observation. */
   get others(): number | null {
     return this.#others;
   }
@@ -139,7 +139,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
         [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs)),
       failure: (uid) => this.failure(uid),
       trouble: (uid, move) => this.#attempts.of(uid, `copy/${move}`),
-      mayTell: (uid) => nowMs - (this.#toldMs.get(uid) ?? Number.NEGATIVE_INFINITY) >= TELL_MS,
+      mayReportProgress: (uid) =>
+        nowMs - (this.#progressReportedMs.get(uid) ?? Number.NEGATIVE_INFINITY) >= PROGRESS_REPORT_MS,
       mayReport: (uid, change, sizeMib) => this.#mayReport(uid, change, sizeMib, nowMs),
     });
     for (const action of actions) {
@@ -148,8 +149,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     }
     for (const { key, command } of proposals) {
       if (command.type === 'volumeReport') for (const { uid } of command.reports) this.#reportedMs.set(uid, nowMs);
-      const tells = command.type === 'vmMoveCopying' || command.type === 'volumeMoveCopying';
-      if (tells) this.#toldMs.set(command.uid, nowMs);
+      const isProgress = command.type === 'vmMoveCopying' || command.type === 'volumeMoveCopying';
+      if (isProgress) this.#progressReportedMs.set(command.uid, nowMs);
       this.host.offer(key, command);
     }
     const busy = this.lanes(({ volume }) => volume.uid);
@@ -167,10 +168,11 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     const isGone = (uid: string): boolean => !this.#observed?.has(uid) && volumeOf(state, uid) === undefined;
     this.#attempts.forget(isGone);
     for (const uid of this.#reportedMs.keys()) if (isGone(uid)) this.#reportedMs.delete(uid);
-    if (this.#toldMs.size === 0) return;
+    if (this.#progressReportedMs.size === 0) return;
     const coming = new Set([...state.vmsMovingTo(this.host.id)].map((vm) => vm.uid));
-    for (const uid of this.#toldMs.keys()) {
-      if (!coming.has(uid) && state.table('volume').get(uid)?.moving === undefined) this.#toldMs.delete(uid);
+    for (const uid of this.#progressReportedMs.keys()) {
+      if (!coming.has(uid) && state.table('volume').get(uid)?.moving === undefined)
+        this.#progressReportedMs.delete(uid);
     }
   }
 }

@@ -23,7 +23,7 @@ import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
 import { emptying, giveUp, loadsWithout, staysPut, withMove } from './moving.ts';
 import { failingHosts, withStartOwed } from './starts.ts';
-import { beginStream, failLive, wayOf } from './stream.ts';
+import { beginStream, failLive, moveMode } from './stream.ts';
 
 const FOR: Readonly<Record<MoveCause, string>> = {
   drain: 'because its host is drained',
@@ -46,68 +46,115 @@ function drainRefusal(state: ClusterState, vm: Vm, host: Host, cause: MoveCause)
 }
 
 /**
- * A move that is one of several. `judge` checks it first without changing anything. It sees resource usage without the
- * VMs that leave, and with the others on their new host. Once all may go, each move is marked `judged`.
+ * A move that is one of several. With `judge`, it is only checked, against the resource usage that `judge` returns: without
+ * the VMs that leave, and with the others on their new host. Once all have passed, each one begins as `judged`.
  */
 export type Together = { readonly judge: (vm: Vm) => Loads } | 'judged';
 
+type MoveRequest = Omit<MoveCommand<'vmMove'>, 'type'>;
+
+/** The answer to a request for a VM that is moving already. A repeated request succeeds without a change. */
+function alreadyMoving(state: ClusterState, vm: Vm, command: MoveRequest): Verdict | undefined {
+  if (vm.moving === undefined) return undefined;
+  const { name, targetId } = command;
+  const { live } = moveOf(vm) ?? {};
+  const isSameMode = command.way === undefined || (command.way === 'live' ? live?.only === true : live === undefined);
+  if (live !== undefined && (command.mibPerSecond ?? live.mibPerSecond) !== live.mibPerSecond) {
+    return refused(vm, `moves already, with another bandwidth: end that with \`n3xctl vm migrate ${name} --cancel\``);
+  }
+  if (targetId !== undefined && moveTargetId(vm) === targetId && isSameMode) return unchanged({ hostId: targetId });
+  const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(state, moveTargetId(vm))}`;
+  const what = displacedBy(vm) === undefined ? moves : 'makes room';
+  const canCancel = inForce(state, 6) && vm.moving.cause === 'migrate';
+  return refused(vm, `${what} already: ${canCancel ? 'wait, or end that move with --cancel' : 'wait until it has'}`);
+}
+
+/** Why the VM cannot leave its host now. */
+function sourceRefusal(
+  state: ClusterState,
+  vm: Vm,
+  source: Host,
+  cause: MoveCause,
+  together?: Together,
+): Verdict | undefined {
+  const stays = staysPut(vm, cause);
+  if (stays !== undefined) return refused(vm, `stays on ${source.name}: it ${stays.message}`);
+  if (!source.reachable) {
+    return refused(vm, `cannot leave ${source.name} in good order: the host is not heard from. Bring it back first`);
+  }
+  // For a group, the caller checks the limits of drains and sets.
+  if (together !== undefined) return undefined;
+  const full = drainRefusal(state, vm, source, cause);
+  if (full !== undefined) return full;
+  const hold = sparesSets(cause) ? setHold(state, [vm]) : undefined;
+  return hold === undefined ? undefined : refused(vm, `waits: ${hold.message}`);
+}
+
+/** Why the move cannot do without a target. Only a stopped VM without volumes to copy needs none. */
+function noTargetRefusal(vm: Vm, targetId: number | undefined): Verdict | undefined {
+  if (targetId !== undefined) return notFound('host', String(targetId), 'it left while the move was planned');
+  if (vm.power === 'running') return refused(vm, 'runs: its move needs a target');
+  if (volumesToCopy(vm, 0).length > 0) return refused(vm, 'has volumes: its move needs a target that takes them');
+  return undefined;
+}
+
+/** Why the target cannot take the VM. */
+function targetRefusal(
+  state: ClusterState,
+  vm: Vm,
+  target: Host,
+  cause: MoveCause,
+  together?: Together,
+): Verdict | undefined {
+  const { name } = vm;
+  if (target.id === vm.assignment?.hostId) return refused(vm, `is on ${target.name} already`);
+  const failing = failingHosts(state, vm, cause).get(target.id);
+  if (failing !== undefined) return refused(vm, `waits: ${failing}`);
+  if (together === 'judged') return undefined;
+  const against = misfits(vm, target, together === undefined ? loadsWithout(state, vm) : together.judge(vm));
+  const isBound = cause === 'migrate' && against.some(({ rule }) => rule === 'near');
+  const along = isBound
+    ? `; with those that it is to be near it moves by \`n3xctl vm migrate ${name} --together\``
+    : '';
+  const hint = `\`n3xctl vm explain ${name}\` shows where it fits${along}`;
+  return unfit(vm, target, against, hint);
+}
+
 /** Starts one move, or returns the reason why it cannot start. */
-export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 'type'>, together?: Together): Verdict {
+export function beginMove(tx: Transaction, command: MoveRequest, together?: Together): Verdict {
+  const { state } = tx;
   const { name, uid, epoch, cause, targetId } = command;
-  const vm = tx.state.vm(name);
+  const vm = state.vm(name);
   if (vm === undefined || vm.uid !== uid) return notFound('VM', name, 'it went while its move was planned');
   const { assignment } = vm;
-  const source = assignment === null ? undefined : tx.state.host(assignment.hostId);
+  const source = assignment === null ? undefined : state.host(assignment.hostId);
   if (assignment === null || source === undefined || assignment.epoch !== epoch) {
     const where = source === undefined ? 'has no host now' : `is on ${source.name} since index ${assignment?.epoch}`;
     const message = `VM ${name} has moved on since its move was planned: it ${where}. Plan again`;
     return no(ERROR_CODES.conflict, message, { name, epoch: assignment?.epoch ?? 0 });
   }
   if (vm.deleting) return refused(vm, 'is being deleted: it moves nowhere');
-  if (vm.moving !== undefined) {
-    const { live } = moveOf(vm) ?? {};
-    const isSameWay = command.way === undefined || (command.way === 'live' ? live?.only === true : live === undefined);
-    if (live !== undefined && (command.mibPerSecond ?? live.mibPerSecond) !== live.mibPerSecond) {
-      return refused(vm, `moves already, with another bandwidth: end that with \`n3xctl vm migrate ${name} --cancel\``);
-    }
-    if (targetId !== undefined && moveTargetId(vm) === targetId && isSameWay) return unchanged({ hostId: targetId });
-    const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(tx.state, moveTargetId(vm))}`;
-    const what = displacedBy(vm) === undefined ? moves : 'makes room';
-    const canCancel = inForce(tx.state, 6) && vm.moving.cause === 'migrate';
-    return refused(vm, `${what} already: ${canCancel ? 'wait, or end that move with --cancel' : 'wait until it has'}`);
-  }
-  const stays = staysPut(vm, cause);
-  if (stays !== undefined) return refused(vm, `stays on ${source.name}: it ${stays.message}`);
-  if (!source.reachable) {
-    return refused(vm, `cannot leave ${source.name} in good order: the host is not heard from. Bring it back first`);
-  }
-  const full = together === undefined ? drainRefusal(tx.state, vm, source, cause) : undefined;
-  if (full !== undefined) return full;
-  const hold = together === undefined && sparesSets(cause) ? setHold(tx.state, [vm]) : undefined;
-  if (hold !== undefined) return refused(vm, `waits: ${hold.message}`);
-  const target = targetId === undefined ? undefined : tx.state.host(targetId);
-  if (target === undefined) {
-    if (targetId !== undefined) return notFound('host', String(targetId), 'it left while the move was planned');
-    if (vm.power === 'running') return refused(vm, 'runs: its move needs a target');
-    if (volumesToCopy(vm, 0).length > 0) return refused(vm, 'has volumes: its move needs a target that takes them');
-  } else {
-    if (target.id === source.id) return refused(vm, `is on ${source.name} already`);
-    const failing = failingHosts(tx.state, vm, cause).get(target.id);
-    if (failing !== undefined) return refused(vm, `waits: ${failing}`);
-    const isJudged = together === 'judged';
-    const loads = together === undefined || isJudged ? loadsWithout(tx.state, vm) : together.judge(vm);
-    const against = isJudged ? [] : misfits(vm, target, loads);
-    const isBound = cause === 'migrate' && against.some(({ rule }) => rule === 'near');
-    const along = isBound
-      ? `; with those that it is to be near it moves by \`n3xctl vm migrate ${name} --together\``
-      : '';
-    const hint = `\`n3xctl vm explain ${name}\` shows where it fits${along}`;
-    const misfit = unfit(vm, target, against, hint);
-    if (misfit !== undefined) return misfit;
-  }
-  const { only, ...way } = wayOf(tx.state, vm, [source, target], command);
-  if (only === true) return refused(vm, `cannot move live, because ${way.whyCold}`);
+  const target = targetId === undefined ? undefined : state.host(targetId);
+  const answer =
+    alreadyMoving(state, vm, command) ??
+    sourceRefusal(state, vm, source, cause, together) ??
+    (target === undefined ? noTargetRefusal(vm, targetId) : targetRefusal(state, vm, target, cause, together));
+  if (answer !== undefined) return answer;
+  const { only, ...mode } = moveMode(state, vm, [source, target], command);
+  if (only === true) return refused(vm, `cannot move live, because ${mode.whyCold}`);
   if (together !== undefined && together !== 'judged') return done();
+  return recordMove(tx, vm, source, command, mode);
+}
+
+/** Stores a move that has passed all checks. */
+function recordMove(
+  tx: Transaction,
+  vm: Vm,
+  source: Host,
+  command: MoveRequest,
+  mode: Pick<Move, 'live' | 'whyCold'>,
+): Verdict {
+  const { name, cause, targetId } = command;
   // A stopped VM needs no build, and an evacuation does not wait for one.
   const step = vm.power === 'running' && cause !== 'evacuate' ? 'prepare' : 'leave';
   const moving: Move = {
@@ -115,20 +162,20 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
     step,
     index: tx.index,
     sinceMs: tx.atMs,
-    ...way,
-    ...(target === undefined ? {} : { targetId: target.id }),
+    ...mode,
+    ...(targetId === undefined ? {} : { targetId }),
     ...(command.weighing === undefined ? {} : { weighing: command.weighing }),
   };
   const { moveFailure: _failure, ...rest } = vm;
   if (step === 'prepare') {
     tx.put({ ...rest, moving });
-    const how = way.live === undefined ? 'it runs on until that has built it' : 'it keeps running';
+    const how = mode.live === undefined ? 'it runs on until that has built it' : 'it keeps running';
     const message = `is to move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${FOR[cause]}; ${how}`;
     tx.event(aboutVm(name), 'MovePlanned', message);
   } else {
     leave(tx, { ...rest, moving }, moving);
   }
-  return done({ epoch: tx.index, ...(target === undefined ? {} : { hostId: target.id }) });
+  return done({ epoch: tx.index, ...(targetId === undefined ? {} : { hostId: targetId }) });
 }
 
 /** Tells the host to stop the VM and remove it. */
@@ -178,7 +225,8 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
     giveUp(tx, { ...vm, moveFailure }, message);
     return done();
   }
-  // Another member may have failed during the build. Members that are only being built elsewhere are asked in their turn.
+  // Another member may have failed during the build. Members whose targets still build count as available:
+  // this check runs for each of them later.
   const lacks = sparesSets(move.cause) ? setHold(tx.state, [vm], () => false) : undefined;
   const against = lacks?.message ?? failingHosts(tx.state, vm, move.cause).get(command.hostId);
   if (against !== undefined) {

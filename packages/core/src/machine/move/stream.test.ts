@@ -8,7 +8,7 @@ import type { Command } from '../command.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { bootStateOn } from './boot-state.ts';
 import { liveObstacle } from './obstacles.ts';
-import { wayOf } from './stream.ts';
+import { moveMode } from './stream.ts';
 import { LARGE, LiveCluster, RUNNER, SMALL } from './test-live.ts';
 
 t.test('one entry hands over the VM and its volumes, even disposable ones', async (t) => {
@@ -47,7 +47,7 @@ t.test('a lost target leaves its reason, and a drain still moves live', async (t
   lab.apply({ type: 'vmMoveCancel', name, uid, index, reason: 'n2 is not reachable' });
   t.match(lab.db.moveFailure?.message, 'n2 is not reachable');
   const source = lab.state.host(1);
-  t.same(source && wayOf(lab.state, lab.db, [source, lab.state.host(3)], { cause: 'drain' }), { live: {} });
+  t.same(source && moveMode(lab.state, lab.db, [source, lab.state.host(3)], { cause: 'drain' }), { live: {} });
 });
 
 t.test('a stream and a snapshot exclude each other', async (t) => {

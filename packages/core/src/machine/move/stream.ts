@@ -23,8 +23,8 @@ import { giveUp, loadsWithout, withMove } from './moving.ts';
 import { liveObstacle } from './obstacles.ts';
 import { withStartOwed, withStartSeen } from './starts.ts';
 
-/** How a move begins. With `only` and `whyCold`, it must not begin. */
-export function wayOf(
+/** Whether a move is live or cold. `only` beside `whyCold` means that it must be live but cannot, so it must not begin. */
+export function moveMode(
   state: ClusterState,
   vm: Vm,
   [source, target]: readonly [Host, Host | undefined],

@@ -212,13 +212,16 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found 
   return lacking.length === 0 ? found : and(found, { rule: 'features', missing: lacking });
 }
 
-/** Rules about where the VM's data is, and whether there is room for volumes that do not exist yet. */
-function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) => void): void {
+/** The room in MiB that a VM needs in each pool of a host: for its volumes, and for full copies of their snapshots. */
+type PoolNeeds = Map<string, { mib: number; copies: number }>;
+
+/** Rules about where the VM's data is. Adds the room for volumes that the host does not have yet to `needed`. */
+function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before: Found): Found {
+  let found = before;
   const mayLeave = mayLoseData(vm);
   if (vm.home !== undefined && vm.home.hostId !== host.id && !mayLeave) {
-    add({ rule: 'data', volume: '', on: vm.home.host });
+    found = and(found, { rule: 'data', volume: '', on: vm.home.host });
   }
-  const needed = new Map<string, { mib: number; copies: number }>();
   // A host that gets the replicas of a VM has reserved room for its volumes.
   const hasRoom = vm.replication?.hostIds.includes(host.id) === true;
   for (const volume of vmVolumes(vm)) {
@@ -227,31 +230,43 @@ function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) =
     // A VM that has a host can only be moved off it, and a move copies its volumes, unless they are mirrored.
     const isCopied = volume.mirror === undefined && place !== undefined && place.hostId === vm.assignment?.hostId;
     const comes = mayLeave || isCopied;
-    if (isElsewhere(volume, host.id) && !comes) add({ rule: 'data', volume: name, on: place?.host ?? 'no host' });
-    else if (!created || place?.hostId !== host.id) {
-      const sum = needed.get(pool) ?? { mib: 0, copies: 0 };
-      if (!created || !hasRoom) sum.mib += sizeMib;
-      if (created && !mayLeave) sum.copies += snapshotCopiesMib(loads, host, volume);
-      if (sum.mib + sum.copies > 0 || poolFailure(host, pool) !== undefined) needed.set(pool, sum);
+    if (isElsewhere(volume, host.id) && !comes) {
+      found = and(found, { rule: 'data', volume: name, on: place?.host ?? 'no host' });
+      continue;
     }
+    if (created && place?.hostId === host.id) continue;
+    const sum = needed.get(pool) ?? { mib: 0, copies: 0 };
+    if (!created || !hasRoom) sum.mib += sizeMib;
+    if (created && !mayLeave) sum.copies += snapshotCopiesMib(loads, host, volume);
+    if (sum.mib + sum.copies > 0 || poolFailure(host, pool) !== undefined) needed.set(pool, sum);
   }
-  if (vm.spec.maxLossSeconds !== undefined) {
-    // Data that is on the host already may run there: that is better than not running.
-    const coming = vmVolumes(vm).filter(({ created, place }) => !created || place?.hostId !== host.id);
-    const pool = coming.find((volume) => blocksReplicas(host, volume.pool))?.pool;
-    if (pool !== undefined) add({ rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
-  }
+  return found;
+}
+
+/** A VM with a limit for lost data needs pools in which it gets replicas. */
+function replicaMisfits(vm: Vm, host: Host, found: Found): Found {
+  // The VM may run with volumes that are on the host already: that is better than not running.
+  const coming = vmVolumes(vm).filter(({ created, place }) => !created || place?.hostId !== host.id);
+  const pool = coming.find((volume) => blocksReplicas(host, volume.pool))?.pool;
+  if (pool === undefined) return found;
+  return and(found, { rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
+}
+
+/** Rules about the pools of the host: each must exist, work, and have the needed room. */
+function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, before: Found): Found {
+  let found = before;
   for (const [pool, { mib, copies }] of needed) {
     const failure = poolFailure(host, pool)?.message;
     const capacity = poolCapacity(host, pool);
     if (capacity === undefined || failure !== undefined) {
-      add({ rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });
+      found = and(found, { rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });
       continue;
     }
     const free = capacity - assignedMib(loads, host, pool);
     if (mib + copies > free)
-      add({ rule: 'disk', pool, needed: mib + copies, free, capacity, ...(copies > 0 && { copies }) });
+      found = and(found, { rule: 'disk', pool, needed: mib + copies, free, capacity, ...(copies > 0 && { copies }) });
   }
+  return found;
 }
 
 /** Limits on the number of VMs with a label in one place: the VM's own limits, and the limits of VMs already there. */
@@ -337,9 +352,10 @@ export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupanc
     if (misfit !== undefined) found = and(found, misfit);
   }
   if (needs.hasData) {
-    volumeMisfits(vm, host, loads, (misfit) => {
-      found = and(found, misfit);
-    });
+    const needed: PoolNeeds = new Map();
+    found = dataMisfits(vm, host, loads, needed, found);
+    if (vm.spec.maxLossSeconds !== undefined) found = replicaMisfits(vm, host, found);
+    if (needed.size > 0) found = poolMisfits(needed, host, loads, found);
   }
   return neighbourMisfits(needs, host, loads, load, found) ?? NONE;
 }

@@ -25,11 +25,10 @@ function overLimit(owner: Vm, vm: Vm, place: readonly Vm[], per: 'host' | 'zone'
   return undefined;
 }
 
-/** Checks a VM that was just assigned to `host`. The cost grows with the number of VMs. */
-export function checkNeighbours(state: ClusterState, vm: Vm, host: Host, found: string[]): void {
-  const { placement } = vm.spec;
-  const project = projectOf(vm.name);
-  const wrong = (what: string): void => void found.push(`${vm.name} on ${host.name}: ${what}`);
+/** Records a broken rule. */
+type Wrong = (what: string) => void;
+
+function checkHostRequirements({ spec: { placement } }: Vm, host: Host, wrong: Wrong): void {
   if (placement.host !== undefined && placement.host !== host.name) wrong(`it may run on ${placement.host} only`);
   if (!offersSystem(placement, host.facts)) wrong(`it needs ${placement.system}`);
   const labels = hostLabels(host);
@@ -39,8 +38,11 @@ export function checkNeighbours(state: ClusterState, vm: Vm, host: Host, found: 
   for (const feature of placement.features ?? []) {
     if (host.facts?.features.includes(feature) !== true) wrong(`it needs the feature ${feature}`);
   }
-  const onHost = [...state.vmsOnHost(host.id)];
-  const others = onHost.filter(({ name }) => name !== vm.name);
+}
+
+function checkAntiAffinity(vm: Vm, others: readonly Vm[], wrong: Wrong): void {
+  const { placement } = vm.spec;
+  const project = projectOf(vm.name);
   for (const other of others) {
     for (const pair of placement.apart ?? []) {
       if (hasLabel(other, project, pair)) wrong(`${other.name} has ${pair}, which it has an anti-affinity to`);
@@ -49,8 +51,11 @@ export function checkNeighbours(state: ClusterState, vm: Vm, host: Host, found: 
       if (hasLabel(vm, projectOf(other.name), pair)) wrong(`${other.name} has an anti-affinity to ${pair}`);
     }
   }
-  // VMs that moved together arrive one after the other.
-  const beside = [...others, ...state.vmsMovingTo(host.id)];
+}
+
+function checkAffinity(state: ClusterState, vm: Vm, beside: readonly Vm[], wrong: Wrong): void {
+  const { placement } = vm.spec;
+  const project = projectOf(vm.name);
   for (const pair of placement.near ?? []) {
     if (beside.some((other) => hasLabel(other, project, pair))) continue;
     const first = hasPair(vm.spec.labels, pair);
@@ -59,6 +64,9 @@ export function checkNeighbours(state: ClusterState, vm: Vm, host: Host, found: 
     );
     if (!first || elsewhere) wrong(`no VM with ${pair} runs on the same host`);
   }
+}
+
+function checkLimits(state: ClusterState, vm: Vm, host: Host, onHost: readonly Vm[], wrong: Wrong): void {
   const limitsAreAsked = [...state.vms()].some(({ spec }) => spec.placement.limits !== undefined);
   if (!limitsAreAsked) return;
   const inZone: Vm[] = [];
@@ -72,4 +80,16 @@ export function checkNeighbours(state: ClusterState, vm: Vm, host: Host, found: 
       if (text !== undefined) wrong(text);
     }
   }
+}
+
+/** Checks a VM that was just assigned to `host`. The cost grows with the number of VMs. */
+export function checkNeighbours(state: ClusterState, vm: Vm, host: Host, found: string[]): void {
+  const wrong = (what: string): void => void found.push(`${vm.name} on ${host.name}: ${what}`);
+  const onHost = [...state.vmsOnHost(host.id)];
+  const others = onHost.filter(({ name }) => name !== vm.name);
+  checkHostRequirements(vm, host, wrong);
+  checkAntiAffinity(vm, others, wrong);
+  // VMs that moved together arrive one after the other.
+  checkAffinity(state, vm, [...others, ...state.vmsMovingTo(host.id)], wrong);
+  checkLimits(state, vm, host, onHost, wrong);
 }

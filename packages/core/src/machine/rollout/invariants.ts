@@ -5,7 +5,7 @@ import { type RolloutHost, rolloutStepSchema } from '../../model/rollout-host.ts
 import type { ClusterState } from '../state/state.ts';
 
 const AWAY = new Set(['draining', 'switching', 'keeping']);
-const THROUGH = new Set(['updated', 'unchanged', 'tried', 'returned', 'failed', 'skipped']);
+const FINISHED = new Set(['updated', 'unchanged', 'tried', 'returned', 'failed', 'skipped']);
 
 function limitOf({ spec, hosts }: Rollout): number {
   const { maxUnavailable } = spec;
@@ -26,6 +26,44 @@ function isIndexed(state: ClusterState, { name }: Rollout, hosts: readonly Rollo
   );
 }
 
+function isOver({ state }: Rollout): boolean {
+  return state === 'done' || state === 'aborted';
+}
+
+/** Checks that a rollout agrees with the records of its hosts. */
+function checkRollout(
+  state: ClusterState,
+  rollout: Rollout,
+  hosts: readonly RolloutHost[],
+  wrong: (what: string) => void,
+): void {
+  const ids = hosts.map(({ hostId }) => hostId).sort((a, b) => a - b);
+  if (ids.join() !== rollout.hosts.join()) wrong(`has hosts ${rollout.hosts.join()}, but records of ${ids.join()}`);
+  if (!isIndexed(state, rollout, hosts)) wrong('its index differs from its records');
+  const away = hosts.filter(({ step }) => AWAY.has(step));
+  if (away.length > limitOf(rollout)) wrong(`${away.length} hosts are away, and the limit is ${limitOf(rollout)}`);
+  if (isOver(rollout) !== (rollout.finishedAtMs !== undefined))
+    wrong(`is ${rollout.state}, but its end is ${rollout.finishedAtMs}`);
+  if (isOver(rollout) && !hosts.every(({ step }) => FINISHED.has(step)))
+    wrong('is over, but not all its hosts are through');
+}
+
+/** Checks the record of one host. `active` collects the rollout that each host takes part in. */
+function checkHost(
+  rollout: Rollout,
+  { hostId, step, token, drained }: RolloutHost,
+  active: Map<number, string>,
+  wrong: (what: string) => void,
+): void {
+  if ((step === 'switching' || step === 'keeping') && token === undefined) wrong(`host ${hostId} has no token`);
+  if (drained === true && !AWAY.has(step)) wrong(`host ${hostId} is still cordoned for it`);
+  const isAborted = rollout.state === 'stopping' || rollout.state === 'returning';
+  if (isOver(rollout) || (isAborted && FINISHED.has(step))) return;
+  const other = active.get(hostId);
+  if (other !== undefined) wrong(`host ${hostId} is also in rollout ${other}`);
+  active.set(hostId, rollout.name);
+}
+
 /** Checks all rollouts and the records of their hosts. */
 export function checkRollouts(state: ClusterState, found: string[]): void {
   const of = new Map<string, RolloutHost[]>();
@@ -36,24 +74,8 @@ export function checkRollouts(state: ClusterState, found: string[]): void {
     const wrong = (what: string): void => void found.push(`rollout ${rollout.name}: ${what}`);
     const hosts = of.get(rollout.name) ?? [];
     of.delete(rollout.name);
-    const ids = hosts.map(({ hostId }) => hostId).sort((a, b) => a - b);
-    if (ids.join() !== rollout.hosts.join()) wrong(`has hosts ${rollout.hosts.join()}, but records of ${ids.join()}`);
-    if (!isIndexed(state, rollout, hosts)) wrong('its index differs from its records');
-    const away = hosts.filter(({ step }) => AWAY.has(step));
-    if (away.length > limitOf(rollout)) wrong(`${away.length} hosts are away, and the limit is ${limitOf(rollout)}`);
-    const isOver = rollout.state === 'done' || rollout.state === 'aborted';
-    if (isOver !== (rollout.finishedAtMs !== undefined))
-      wrong(`is ${rollout.state}, but its end is ${rollout.finishedAtMs}`);
-    if (isOver && !hosts.every(({ step }) => THROUGH.has(step))) wrong('is over, but not all its hosts are through');
-    for (const { hostId, step, token, drained } of hosts) {
-      if ((step === 'switching' || step === 'keeping') && token === undefined) wrong(`host ${hostId} has no token`);
-      if (drained === true && !AWAY.has(step)) wrong(`host ${hostId} is still cordoned for it`);
-      const isAborted = rollout.state === 'stopping' || rollout.state === 'returning';
-      if (isOver || (isAborted && THROUGH.has(step))) continue;
-      const other = active.get(hostId);
-      if (other !== undefined) wrong(`host ${hostId} is also in rollout ${other}`);
-      active.set(hostId, rollout.name);
-    }
+    checkRollout(state, rollout, hosts, wrong);
+    for (const host of hosts) checkHost(rollout, host, active, wrong);
   }
   for (const name of of.keys()) found.push(`rollout ${name} does not exist, but has hosts`);
   checkSlots(state, found);
@@ -84,7 +106,7 @@ function begunBy({ object, index }: ObjectChange): { readonly hostId: number; re
   );
 }
 
-/** Checks that a voter is only taken while the others can lose one more, or all of them are well. */
+/** Checks that a voter is only taken while the others can lose one more, or all of them are healthy. */
 export function checkRolloutStep(state: ClusterState, changes: readonly ObjectChange[], found: string[]): void {
   const begun = changes.flatMap(begunBy);
   if (begun.length === 0) return;

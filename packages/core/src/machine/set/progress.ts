@@ -21,7 +21,7 @@ export interface Place {
   readonly taken: boolean;
   /** Whether its guest is ready as far as n3x knows, and no pending change will stop it. */
   readonly available: boolean;
-  /** Whether it is available, or was when its host was last heard. It may serve on there. */
+  /** Whether it is available, or was when its host was last heard. It may still be serving there. */
   readonly mayServe: boolean;
   /** Whether it was updated or restarted and its guest has not been ready since. */
   readonly unproven: boolean;
@@ -152,7 +152,7 @@ export function whyNotTouch(set: VmSet, progress: SetProgress, place: Place): st
   // Taking down a member that is already down does not make things worse.
   const down = others.filter((other) => !other.available);
   if (place.mayServe && down.length + 1 > maxUnavailable) {
-    return `${named(down)} ${down.length === 1 ? 'is' : 'are'} unavailable, and at most ${maxUnavailable} may be at once`;
+    return `${namedAre(down)} unavailable, and at most ${maxUnavailable} may be at once`;
   }
   return undefined;
 }
@@ -160,6 +160,11 @@ export function whyNotTouch(set: VmSet, progress: SetProgress, place: Place): st
 function named(places: readonly Place[]): string {
   const names = places.map(({ name }) => name);
   return firstFew(names, 3);
+}
+
+/** For example "web-0 is", or "web-0, web-1 are". */
+function namedAre(places: readonly Place[]): string {
+  return `${named(places)} ${places.length === 1 ? 'is' : 'are'}`;
 }
 
 /**
@@ -178,38 +183,50 @@ export function isProven(set: VmSet, progress: SetProgress): boolean {
 /** What the set is waiting for, in one line; empty when it is settled. */
 export function whatSetWaitsFor(set: VmSet, progress: SetProgress): string {
   const { places, excess } = progress;
-  if (set.deleting)
-    return excess.length === 0
-      ? 'is about to be deleted'
-      : `${named(excess)} ${excess.length === 1 ? 'is' : 'are'} being deleted`;
+  if (set.deleting) return excess.length === 0 ? 'is about to be deleted' : `${namedAre(excess)} being deleted`;
   const taken = places.find((place) => place.taken);
   if (taken !== undefined)
     return `VM ${taken.name} has the name of a member but does not belong to the set: delete it, and the set creates its own`;
   const outdated = places.filter((place) => !place.updated && place.vm !== undefined && !place.vm.deleting);
+  return (
+    failedRevisionText(set, progress, outdated) ??
+    blockedUpdateText(set, progress, outdated) ??
+    quotaText(set, progress) ??
+    remainingWorkText(set, progress, outdated)
+  );
+}
+
+function failedRevisionText(set: VmSet, { places }: SetProgress, outdated: readonly Place[]): string | undefined {
   const current = templateRevision(set, set.current);
-  if (current?.outcome === 'failed') {
-    const left = outdated.length === 0 ? '' : `; ${outdated.length} of ${places.length} keep their previous revision`;
-    const canGoBack = set.revisions.some(({ outcome, number }) => outcome === 'ready' && number !== set.current);
-    const orBack = canGoBack && set.onFailure !== 'keep' ? `, or \`n3xctl vm rollback ${set.name}\`` : '';
-    return `revision ${set.current} has failed (${current.message ?? 'a member did not get ready'})${left}: update the set again${orBack}`;
-  }
-  const next = nextToUpdate(set, progress);
-  if (outdated.length > 0 && next === undefined) {
-    const [first] = outdated;
-    const why = first === undefined ? undefined : whyNotUpdate(set, progress, first);
-    if (why !== undefined) return why;
-  }
+  if (current?.outcome !== 'failed') return undefined;
+  const left = outdated.length === 0 ? '' : `; ${outdated.length} of ${places.length} keep their previous revision`;
+  const canGoBack = set.revisions.some(({ outcome, number }) => outcome === 'ready' && number !== set.current);
+  const orBack = canGoBack && set.onFailure !== 'keep' ? `, or \`n3xctl vm rollback ${set.name}\`` : '';
+  return `revision ${set.current} has failed (${current.message ?? 'a member did not get ready'})${left}: update the set again${orBack}`;
+}
+
+function blockedUpdateText(set: VmSet, progress: SetProgress, [first]: readonly Place[]): string | undefined {
+  if (first === undefined || nextToUpdate(set, progress) !== undefined) return undefined;
+  return whyNotUpdate(set, progress, first);
+}
+
+function quotaText(set: VmSet, progress: SetProgress): string | undefined {
+  const { places } = progress;
   const empty = places.find(({ vm }) => vm === undefined);
   if (empty !== undefined && progress.noRoom !== undefined) return `${empty.name} ${progress.noRoom}`;
   const held = places.find(({ vm }) => vm?.overQuota !== undefined);
   if (held?.vm !== undefined && set.power !== 'stopped') return `${held.name} is held: ${held.vm.overQuota}`;
+  return undefined;
+}
+
+function remainingWorkText(set: VmSet, { places, excess }: SetProgress, outdated: readonly Place[]): string {
   const waiting = places.filter((place) => !place.asWanted);
   const what = set.power === 'stopped' ? 'not stopped' : 'not ready';
-  if (waiting.length > 0) return `${named(waiting)} ${waiting.length === 1 ? 'is' : 'are'} ${what}`;
+  if (waiting.length > 0) return `${namedAre(waiting)} ${what}`;
   if (outdated.length > 0) return `${outdated.length} of ${places.length} have yet to be updated`;
   const rest = places.filter((place) => !place.restarted);
   if (rest.length > 0) return `${rest.length} of ${places.length} have yet to be restarted`;
-  return excess.length === 0 ? '' : `${named(excess)} ${excess.length === 1 ? 'is' : 'are'} being removed`;
+  return excess.length === 0 ? '' : `${namedAre(excess)} being removed`;
 }
 
 /** The next member to restart, in the same order as for updates; undefined when none may be restarted now. */

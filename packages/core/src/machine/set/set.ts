@@ -28,8 +28,8 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { agentRefusal } from '../vm/agent-refusal.ts';
 import { cpuRefusal } from '../vm/cpu-refusal.ts';
+import { inPlaceRefusal } from '../vm/in-place.ts';
 import { setMacRefusal } from '../vm/macs.ts';
-import { inPlaceRefusal } from '../vm/update.ts';
 import { bootRefusal, keepingVolumes, keepsVolumes, removeVm, setPower } from '../vm/vm.ts';
 import type { VmSetCommand } from './commands.ts';
 

@@ -148,7 +148,7 @@ export class DataCluster extends JudgedCluster {
       copies: new Map(),
       isBusy: (_: string, { type }: VolumeAction) => type === 'copy',
       trouble: () => undefined,
-      mayTell: () => false,
+      mayReportProgress: () => false,
       mayReport: () => false,
     });
     for (const { type, volume } of actions) {

@@ -13,111 +13,126 @@ import { Occupancy, vmPorts } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import { checkAssignedVolumes, checkVmVolumes } from '../volume/invariants.ts';
 
+function checkMacs(vm: Vm, macs: Owners, found: string[]): void {
+  const { allocation, spec } = vm;
+  for (const [at, mac] of allocation.macs.entries()) {
+    macs.claim(mac, vm.name);
+    const chosen = spec.source.kind === 'inline' ? spec.source.interfaces[at]?.mac : undefined;
+    if (chosen !== undefined && chosen !== mac) found.push(`${vm.name}: requested MAC ${chosen} but has ${mac}`);
+    if (chosen !== undefined) continue;
+    if ((Number.parseInt(mac.slice(0, 2), 16) & 0b11) !== 0b10) found.push(`${vm.name}: ${mac} is not local unicast`);
+  }
+}
+
+function checkInterfaces(vm: Vm, names: Owners, found: string[]): void {
+  const { allocation, spec } = vm;
+  for (const name of allocation.interfaceNames) {
+    names.claim(name, vm.name);
+    if (name.length > 15) found.push(`${vm.name}: interface name ${name} is longer than 15`);
+  }
+  const interfaces = spec.source.kind === 'inline' ? spec.source.interfaces.length : 0;
+  if (allocation.macs.length !== interfaces) found.push(`${vm.name}: needs one MAC per interface`);
+  if (allocation.interfaceNames.length !== interfaces) found.push(`${vm.name}: needs one name per interface`);
+}
+
+function checkForwards(vm: Vm, autoPorts: Owners, found: string[]): void {
+  const { allocation, spec } = vm;
+  const forwards = spec.source.kind === 'inline' ? spec.source.forwards : [];
+  if (allocation.hostPorts.length !== forwards.length) found.push(`${vm.name}: needs one port per forward`);
+  forwards.forEach((forward, i) => {
+    const port = allocation.hostPorts[i];
+    if (forward.hostPort === undefined) autoPorts.claim(String(port), vm.name);
+    else if (forward.hostPort !== port) found.push(`${vm.name}: requested port ${forward.hostPort} but has ${port}`);
+  });
+}
+
 function checkAllocations(state: ClusterState, found: string[]): void {
   const cids = new Owners('vsock CID', found);
   const macs = new Owners('MAC', found);
   const names = new Owners('interface name', found);
   const autoPorts = new Owners('allocated port', found);
   for (const vm of state.vms()) {
-    const { allocation, spec } = vm;
-    cids.claim(String(allocation.cid), vm.name);
-    for (const [at, mac] of allocation.macs.entries()) {
-      macs.claim(mac, vm.name);
-      const chosen = spec.source.kind === 'inline' ? spec.source.interfaces[at]?.mac : undefined;
-      if (chosen !== undefined && chosen !== mac) found.push(`${vm.name}: requested MAC ${chosen} but has ${mac}`);
-      if (chosen !== undefined) continue;
-      if ((Number.parseInt(mac.slice(0, 2), 16) & 0b11) !== 0b10) found.push(`${vm.name}: ${mac} is not local unicast`);
-    }
-    for (const name of allocation.interfaceNames) {
-      names.claim(name, vm.name);
-      if (name.length > 15) found.push(`${vm.name}: interface name ${name} is longer than 15`);
-    }
-    const interfaces = spec.source.kind === 'inline' ? spec.source.interfaces.length : 0;
-    const forwards = spec.source.kind === 'inline' ? spec.source.forwards : [];
-    if (allocation.macs.length !== interfaces) found.push(`${vm.name}: needs one MAC per interface`);
-    if (allocation.interfaceNames.length !== interfaces) found.push(`${vm.name}: needs one name per interface`);
-    if (allocation.hostPorts.length !== forwards.length) found.push(`${vm.name}: needs one port per forward`);
-    forwards.forEach((forward, i) => {
-      const port = allocation.hostPorts[i];
-      if (forward.hostPort === undefined) autoPorts.claim(String(port), vm.name);
-      else if (forward.hostPort !== port) found.push(`${vm.name}: requested port ${forward.hostPort} but has ${port}`);
-    });
+    cids.claim(String(vm.allocation.cid), vm.name);
+    checkMacs(vm, macs, found);
+    checkInterfaces(vm, names, found);
+    checkForwards(vm, autoPorts, found);
   }
+}
+
+function checkUnassigned(state: ClusterState, vm: Vm, found: string[]): void {
+  if (vm.decision !== undefined && vm.decision.index > state.index)
+    found.push(`${vm.name} has a decision from a future index`);
+  if (vm.deleting) found.push(`${vm.name} is being deleted but has no host`);
+  if (vm.moving !== undefined) found.push(`${vm.name} is moving but has no host`);
+}
+
+function checkAssigned(
+  state: ClusterState,
+  vm: Vm,
+  assignment: NonNullable<Vm['assignment']>,
+  ports: Owners,
+  found: string[],
+): void {
+  const { decision } = vm;
+  // The decision may be absent, if an older build made it. But it must never be about another assignment.
+  if (decision !== undefined && (decision.index < assignment.epoch || decision.hostId !== assignment.hostId)) {
+    found.push(`${vm.name} has the decision for host ${decision.hostId} at ${decision.index}, not for its assignment`);
+  }
+  if (assignment.epoch > state.index) found.push(`${vm.name} has the future epoch ${assignment.epoch}`);
+  if (state.host(assignment.hostId) === undefined) found.push(`${vm.name} is on unknown host ${assignment.hostId}`);
+  for (const key of vmPorts(vm)) ports.claim(`${assignment.hostId}:${key}`, vm.name);
+  const targetId = moveTargetId(vm);
+  if (targetId === undefined) return;
+  if (targetId === assignment.hostId) found.push(`${vm.name} is moving to its own host`);
+  if (state.host(targetId) === undefined) found.push(`${vm.name} is moving to unknown host ${targetId}`);
+  for (const key of vmPorts(vm)) ports.claim(`${targetId}:${key}`, vm.name);
 }
 
 function checkAssignments(state: ClusterState, found: string[]): void {
   const ports = new Owners('port', found);
   for (const vm of state.vms()) {
-    const { assignment } = vm;
-    if (assignment === null) {
-      if (vm.decision !== undefined && vm.decision.index > state.index)
-        found.push(`${vm.name} has a decision from a future index`);
-      if (vm.deleting) found.push(`${vm.name} is being deleted but has no host`);
-      if (vm.moving !== undefined) found.push(`${vm.name} is moving but has no host`);
-      continue;
-    }
-    const { decision } = vm;
-    // The decision may be absent, if an older build made it. But it must never be about another assignment.
-    if (decision !== undefined && (decision.index < assignment.epoch || decision.hostId !== assignment.hostId)) {
-      found.push(
-        `${vm.name} has the decision for host ${decision.hostId} at ${decision.index}, not for its assignment`,
-      );
-    }
-    if (assignment.epoch > state.index) found.push(`${vm.name} has the future epoch ${assignment.epoch}`);
-    if (state.host(assignment.hostId) === undefined) found.push(`${vm.name} is on unknown host ${assignment.hostId}`);
-    for (const key of vmPorts(vm)) ports.claim(`${assignment.hostId}:${key}`, vm.name);
-    const targetId = moveTargetId(vm);
-    if (targetId === undefined) continue;
-    if (targetId === assignment.hostId) found.push(`${vm.name} is moving to its own host`);
-    if (state.host(targetId) === undefined) found.push(`${vm.name} is moving to unknown host ${targetId}`);
-    for (const key of vmPorts(vm)) ports.claim(`${targetId}:${key}`, vm.name);
+    if (vm.assignment === null) checkUnassigned(state, vm, found);
+    else checkAssigned(state, vm, vm.assignment, ports, found);
   }
 }
 
-function checkIndexes(state: ClusterState, found: string[]): void {
-  const perHost = new Map<number, Vm[]>();
-  const movingTo = new Map<number, Vm[]>();
-  let moving = 0;
-  const slots = new Set<number>();
-  const allPorts = new Set<number>();
-  let waiting = 0;
-  let before = '';
-  let count = 0;
-  for (const vm of state.vms()) {
-    count += 1;
-    if (vm.name <= before) found.push(`${vm.name} is listed after ${before}`);
-    before = vm.name;
-    slots.add(vmSlot(vm));
-    if (!state.indexes.slotTaken(vmSlot(vm))) found.push(`the slot of ${vm.name} is not indexed`);
-    if (waitsForHost(vm) !== state.waiting.has(vm.name)) found.push(`the index of pending VMs is wrong for ${vm.name}`);
-    if (waitsForHost(vm)) waiting += 1;
-    for (const port of vm.allocation.hostPorts) {
-      allPorts.add(port);
-      if (!state.indexes.portTaken(port)) found.push(`port ${port} of ${vm.name} is not indexed`);
-    }
-    if ((vm.moving !== undefined) !== state.indexes.moving.has(vm.name)) {
-      found.push(`the index of moving VMs is wrong for ${vm.name}`);
-    }
-    if ((vm.stoppedOn !== undefined) !== state.indexes.unstarted.has(vm.name)) {
-      found.push(`the index of VMs that have to start is wrong for ${vm.name}`);
-    }
-    if ((vm.protected === true) !== state.indexes.protectedVms.has(vm.name)) {
-      found.push(`the index of protected VMs is wrong for ${vm.name}`);
-    }
-    if (vm.moving !== undefined) moving += 1;
-    const targetId = moveTargetId(vm);
-    if (targetId !== undefined) movingTo.set(targetId, [...(movingTo.get(targetId) ?? []), vm]);
-    if (vm.assignment === null) continue;
-    const list = perHost.get(vm.assignment.hostId) ?? [];
-    list.push(vm);
-    perHost.set(vm.assignment.hostId, list);
+/** Checks that a VM is in exactly the indexes that it belongs in. */
+function checkIndexEntries(state: ClusterState, vm: Vm, found: string[]): void {
+  if (!state.indexes.slotTaken(vmSlot(vm))) found.push(`the slot of ${vm.name} is not indexed`);
+  if (waitsForHost(vm) !== state.waiting.has(vm.name)) found.push(`the index of pending VMs is wrong for ${vm.name}`);
+  for (const port of vm.allocation.hostPorts) {
+    if (!state.indexes.portTaken(port)) found.push(`port ${port} of ${vm.name} is not indexed`);
   }
+  if ((vm.moving !== undefined) !== state.indexes.moving.has(vm.name)) {
+    found.push(`the index of moving VMs is wrong for ${vm.name}`);
+  }
+  if ((vm.stoppedOn !== undefined) !== state.indexes.unstarted.has(vm.name)) {
+    found.push(`the index of VMs that have to start is wrong for ${vm.name}`);
+  }
+  if ((vm.protected === true) !== state.indexes.protectedVms.has(vm.name)) {
+    found.push(`the index of protected VMs is wrong for ${vm.name}`);
+  }
+}
+
+/** Checks that the indexes have no further entries. */
+function checkIndexSizes(state: ClusterState, vms: readonly Vm[], found: string[]): void {
+  const count = vms.length;
+  const waiting = vms.filter((vm) => waitsForHost(vm)).length;
+  const moving = vms.filter((vm) => vm.moving !== undefined).length;
+  const allPorts = new Set(vms.flatMap((vm) => vm.allocation.hostPorts));
+  const slots = new Set(vms.map((vm) => vmSlot(vm)));
   if (count !== state.vmCount) found.push(`${count} VMs are listed, but the table has ${state.vmCount}`);
   if (waiting !== state.waiting.size) found.push(`${waiting} VMs are pending, but ${state.waiting.size} are indexed`);
   if (moving !== state.indexes.moving.size)
     found.push(`${moving} VMs move, but ${state.indexes.moving.size} are indexed`);
   if (allPorts.size !== state.indexes.portCount) found.push(`${allPorts.size} ports are in use`);
   if (slots.size !== state.indexes.slotCount) found.push(`${slots.size} slots are in use`);
+}
+
+/** Checks the VMs and the resource usage that the indexes have for each host and zone. */
+function checkUsage(state: ClusterState, all: readonly Vm[], found: string[]): void {
+  const perHost = Map.groupBy(all, (vm) => vm.assignment?.hostId);
+  const movingTo = Map.groupBy(all, (vm) => moveTargetId(vm));
   const zones = new Map<string, Occupancy>();
   for (const host of state.hosts()) {
     const vms = perHost.get(host.id) ?? [];
@@ -145,6 +160,18 @@ function checkIndexes(state: ClusterState, found: string[]): void {
     const indexed = state.indexes.zone(name).summary();
     if (right !== indexed) found.push(`zone ${name}: usage is ${right}, but the index has ${indexed}`);
   }
+}
+
+function checkIndexes(state: ClusterState, found: string[]): void {
+  const vms = [...state.vms()];
+  let before = '';
+  for (const vm of vms) {
+    if (vm.name <= before) found.push(`${vm.name} is listed after ${before}`);
+    before = vm.name;
+    checkIndexEntries(state, vm, found);
+  }
+  checkIndexSizes(state, vms, found);
+  checkUsage(state, vms, found);
 }
 
 /** Checks all VMs. */

@@ -38,12 +38,12 @@ const REASON: Partial<Record<VmPhase, string>> = {
   failed: 'Failed',
 };
 
-/** Whether it is news that a VM was ended with its host's lease: it may have been starting before, and is again. */
+/** Whether a lost lease has just ended the VM. The phase may not show that: it can be `starting` before and after. */
 function hasLostLease(tx: Transaction, { status: before }: Vm, { reason }: VmStatus): boolean {
   return reason === LEASE_LOST && before.reason !== LEASE_LOST && inForce(tx.state, 3);
 }
 
-/** Tells once for each process what its host lacks. */
+/** Warns once for each process about slower I/O that its host has fallen back to. */
 function fallbackEvents(tx: Transaction, vm: Vm, { io }: VmStatus): void {
   for (const fallback of io?.fallbacks ?? []) {
     if (!vm.status.io?.fallbacks.includes(fallback)) tx.event(aboutVm(vm.name), 'SlowerIo', fallback, 'warning');
@@ -72,21 +72,22 @@ function judgeBuild(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['gate']>
   return true;
 }
 
-/** Applies one report; false when it is void or contains nothing new. */
-function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean {
-  const vm = tx.state.vm(report.name);
-  if (vm === undefined || vm.uid !== report.uid || vm.assignment === null) return false;
-  if (vm.assignment.hostId !== hostId || vm.assignment.epoch !== report.epoch) return false;
-  if (NOT_REPORTED.has(report.status.phase)) return false;
+/** Whether a report is about this VM and its current assignment. */
+function isCurrent({ uid, assignment }: Vm, hostId: number, report: VmReport): boolean {
+  return uid === report.uid && assignment?.hostId === hostId && assignment.epoch === report.epoch;
+}
+
+/** The status to store: the reported one, with the parts that a report does not replace. */
+function mergedStatus(tx: Transaction, vm: Vm, hostId: number, report: VmReport): VmStatus {
   const isOld = report.status.observedGeneration < vm.generation;
-  const told = asRecorded(tx.state, vm, hostId, report.status);
-  const { sinceMs, evaluated, ...rest } = isOld ? withoutOldDiskCount(tx.state, vm, told) : told;
-  const moved = report.status.phase !== vm.status.phase;
+  const recorded = asRecorded(tx.state, vm, hostId, report.status);
+  const { sinceMs, evaluated, ...rest } = isOld ? withoutOldDiskCount(tx.state, vm, recorded) : recorded;
+  const isNewPhase = report.status.phase !== vm.status.phase;
   // A report without evaluated resources does not erase the known ones.
   const known = evaluated ?? vm.status.evaluated;
   const status = {
     ...rest,
-    sinceMs: moved ? sinceMs : vm.status.sinceMs,
+    sinceMs: isNewPhase ? sinceMs : vm.status.sinceMs,
     ...(known === undefined ? {} : { evaluated: known }),
   };
   // While the VM is leaving, its status keeps showing why.
@@ -94,36 +95,52 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
     status.reason = vm.status.reason;
     status.message = vm.status.message;
   }
-  let changed = false;
-  let next = vm;
-  if (!same(vm.status, status)) {
-    const { stateVersion, machineType } = status.built ?? {};
-    const kept = {
-      ...(stateVersion && { stateVersion }),
-      ...(machineType && { identity: { ...vm.identity, machineType } }),
-    };
-    const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
-    const seen = isLeaving(vm) ? vm : withStartSeen(vm, status);
-    const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(seen) : seen;
-    const grown = heldToQuota(tx, vm, withoutUsedLookup({ ...base, status, ...kept }));
-    const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
-    const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
-    // The previous build still fits and keeps running.
-    if (lack !== undefined && canGoBack(vm))
-      return judgeBuild(tx, vm, { generation: vm.revision?.generation ?? 1, outcome: 'failed', message: lack });
-    next = host === undefined || lack === undefined ? tx.put(grown) : storeOutgrown(tx, grown, host, lack);
-    if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
-      tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
-    }
-    fallbackEvents(tx, vm, status);
-    // Giving up deserves an event, even if the VM had already failed before.
-    const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
-    // A guest that hangs is often unhealthy before its watchdog expires.
-    const hasStalled = status.runState !== undefined && status.runState !== vm.status.runState;
-    if (moved || halted || hasStalled || hasLostLease(tx, vm, status)) phaseEvent(tx, next);
-    changed = true;
+  return status;
+}
+
+/** The VM with a new status, and with the other fields that follow from it. */
+function withStatus(vm: Vm, status: VmStatus): Vm {
+  const { stateVersion, machineType } = status.built ?? {};
+  const kept = {
+    ...(stateVersion && { stateVersion }),
+    ...(machineType && { identity: { ...vm.identity, machineType } }),
+  };
+  const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
+  const seen = isLeaving(vm) ? vm : withStartSeen(vm, status);
+  const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(seen) : seen;
+  return withoutUsedLookup({ ...base, status, ...kept });
+}
+
+/** Records the events for the change of `vm` to `status`. `stored` is the VM after that change. */
+function statusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): void {
+  if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
+    tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
   }
-  return report.gate === undefined || vm.deleting ? changed : judgeBuild(tx, next, report.gate) || changed;
+  fallbackEvents(tx, vm, status);
+  // Giving up deserves an event, even if the VM had already failed before.
+  const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
+  // A guest that hangs is often unhealthy before its watchdog expires.
+  const hasStalled = status.runState !== undefined && status.runState !== vm.status.runState;
+  if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status)) phaseEvent(tx, stored);
+}
+
+/** Applies one report; false when it is void or contains nothing new. */
+function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean {
+  const vm = tx.state.vm(report.name);
+  if (vm === undefined || !isCurrent(vm, hostId, report) || NOT_REPORTED.has(report.status.phase)) return false;
+  const gate = vm.deleting ? undefined : report.gate;
+  const status = mergedStatus(tx, vm, hostId, report);
+  if (same(vm.status, status)) return gate !== undefined && judgeBuild(tx, vm, gate);
+  const grown = heldToQuota(tx, vm, withStatus(vm, status));
+  const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
+  const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
+  // The previous build still fits and keeps running.
+  if (lack !== undefined && canGoBack(vm))
+    return judgeBuild(tx, vm, { generation: vm.revision?.generation ?? 1, outcome: 'failed', message: lack });
+  const stored = host === undefined || lack === undefined ? tx.put(grown) : storeOutgrown(tx, grown, host, lack);
+  statusEvents(tx, vm, status, stored);
+  if (gate !== undefined) judgeBuild(tx, stored, gate);
+  return true;
 }
 
 /**

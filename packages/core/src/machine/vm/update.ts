@@ -1,28 +1,17 @@
 /** Updates and rollbacks of existing VMs. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { usedDevices } from '../../model/device-uses.ts';
 import { hostZone } from '../../model/host.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
-import { formatSizeMib } from '../../model/quantity.ts';
-import {
-  isFenced,
-  type PastRevision,
-  type Vm,
-  type VmSpec,
-  type Volume,
-  vmFailover,
-  vmResources,
-} from '../../model/vm.ts';
+import { isFenced, type PastRevision, type Vm, type VmSpec, vmFailover, vmResources } from '../../model/vm.ts';
 import { aboutVm } from '../about.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
-import { unknownNetworkHint } from '../network/address-allocation.ts';
-import { assignedAddresses, withSeen } from '../network/bridged.ts';
+import { withSeen } from '../network/bridged.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { describeMisfit, explainMisfit, isHeldByStopped, remedy } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
@@ -32,11 +21,11 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import { volumeSpecs } from '../volume/volumes.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
+import { inPlaceRefusal } from './in-place.ts';
 import { macChangeRefusal } from './macs.ts';
 import { lastReady, type NextBuild, withSpec } from './revisions.ts';
 import { needsBuild } from './spec-changes.ts';
@@ -47,93 +36,8 @@ function refused(vm: Vm, message: string): Verdict {
   return no(ERROR_CODES.refused, message, { name: vm.name });
 }
 
-/** The command of n3xctl that gives a VM this volume. */
-function addingCommand(
-  vm: string,
-  { name, sizeMib, mountPoint, fsType, from, pool, image, bus, keep }: Volume,
-): string {
-  if (from !== undefined)
-    return `n3xctl volume attach ${from} ${vm} --name ${name}${mountPoint ? ` --mount ${mountPoint}` : ''}`;
-  const fs = fsType === 'ext4' || image !== undefined ? undefined : fsType;
-  const fields = { name, size: formatSizeMib(sizeMib), mount: mountPoint, fs, pool, image, bus };
-  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
-  const long = [...given.map((pair) => pair.join('=')), ...(keep ? ['keep'] : [])].join();
-  return `n3xctl volume create ${vm} ${(fs ?? pool ?? image ?? bus ?? keep) ? long : given.map(([, value]) => value).join(':')}`;
-}
-
-/** Why an existing VM cannot change to this spec in place. */
-export function inPlaceRefusal(
-  state: ClusterState,
-  { name, spec: before, assignment, volumes }: Pick<Vm, 'name' | 'spec' | 'assignment' | 'volumes'>,
-  spec: VmSpec,
-  goesBack = false,
-): Verdict | undefined {
-  const refuse = (message: string): Verdict => no(ERROR_CODES.refused, message, { name });
-  if (before.source.kind === 'inline' && spec.source.kind === 'inline') {
-    const problem = bootChangeProblem(name, before.source, spec.source);
-    if (problem !== undefined) return refuse(problem);
-  }
-  const disks = (of: VmSpec) =>
-    volumeSpecs(of).map((volume) => `${volume.name} ${volume.pool ?? ''} ${volume.from ?? ''}`);
-  if (!same(disks(before), disks(spec))) {
-    const added = volumeSpecs(spec).find((one) => !volumeSpecs(before).some((old) => old.name === one.name));
-    if (added !== undefined && !goesBack && inForce(state, 6) && state.vm(name) !== undefined) {
-      return refuse(`an update does not add volume ${added.name} to ${name}: run \`${addingCommand(name, added)}\``);
-    }
-    return refuse(
-      `the volumes of ${name} are not changed with its spec, so that none is ever let go by a line that was left out: attach, detach or create them by name, \`n3xctl volume attach|detach|create\``,
-    );
-  }
-  if (assignment !== null && isFenced(before) !== isFenced(spec)) {
-    const now = vmFailover(before);
-    return refuse(
-      `${name} was started under failover ${now}, which cannot change while it has a host: say --failover ${now}, or make it anew`,
-    );
-  }
-  if (!same(assignedAddresses(state, before), assignedAddresses(state, spec))) {
-    const unknown = assignedAddresses(state, spec).find(({ network }) => !state.table('network').get(network));
-    if (unknown !== undefined && inForce(state, 6))
-      return refuse(`network ${unknown.network} does not exist: ${unknownNetworkHint(state, unknown.network)}`);
-    return refuse(`the networks of ${name} and its addresses on them cannot change in place: make it anew`);
-  }
-  if (before.source.kind !== 'inline' || spec.source.kind !== 'inline') return undefined;
-  for (const volume of spec.source.volumes) {
-    const there = before.source.volumes.find((one) => one.name === volume.name);
-    if (there === undefined) continue;
-    if (volume.image !== undefined && volume.image !== there.image && !goesBack) {
-      return refuse(
-        `volume ${volume.name} of ${name} cannot change to the image ${volume.image}: create a new VM from it`,
-      );
-    }
-    for (const field of ['sizeMib', 'fsType'] as const) {
-      if (there[field] === volume[field]) continue;
-      const has = volumes?.find((one) => one.name === volume.name);
-      if (field === 'sizeMib' && has !== undefined && inForce(state, 5)) {
-        // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
-        if (volume.sizeMib === has.sizeMib || (goesBack && volume.sizeMib < has.sizeMib)) continue;
-        if (!has.created && spec.source.boot !== undefined)
-          return refuse(
-            `volume ${volume.name} of ${name} does not exist yet: create the VM anew, or start it before the volume grows`,
-          );
-        const grow = `grow it first, \`n3xctl volume grow ${has.uid} ${formatSizeMib(volume.sizeMib)}\``;
-        const wayOut = volume.sizeMib > has.sizeMib ? grow : 'volumes never shrink';
-        return refuse(`volume ${volume.name} of ${name} has ${formatSizeMib(has.sizeMib)}: ${wayOut}`);
-      }
-      const [old, wanted] = [there[field], volume[field]].map((value) =>
-        typeof value === 'number' ? formatSizeMib(value) : value,
-      );
-      return refuse(
-        inForce(state, 3)
-          ? `volume ${volume.name} of ${name} has ${old}, which cannot change: for ${wanted}, add a volume with another name (\`n3xctl volume create\`) and copy the data in the guest`
-          : `volume ${volume.name} of ${name} is there with ${field} ${there[field]}, and its disk is not made anew: give another volume ${volume[field]}`,
-      );
-    }
-  }
-  return undefined;
-}
-
 /** Rules about VMs that come to a host. They do not apply to a VM that is already there. */
-const ABOUT_COMING: ReadonlySet<Misfit['rule']> = new Set([
+const ARRIVAL_RULES: ReadonlySet<Misfit['rule']> = new Set([
   'joining',
   'leaving',
   'unreachable',
@@ -150,7 +54,7 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
   const needs = vmResources(after);
   const newRules = !same(before.spec.placement, after.spec.placement) || !same(before.spec.labels, after.spec.labels);
   const against = misfits(after, host, loads).filter(({ rule }) => {
-    if (ABOUT_COMING.has(rule)) return false;
+    if (ARRIVAL_RULES.has(rule)) return false;
     if (rule === 'vcpu') return needs.vcpu > had.vcpu;
     if (rule === 'memory') return needs.memoryMib > had.memoryMib;
     if (rule === 'network' && !misfits(before, host, loads).some((one) => one.rule === rule)) return true;
@@ -213,13 +117,13 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
     specRefusal(tx.state, vm.name, next.spec, vm.memberOf?.set) ??
     cpuRefusal(tx.state, vm.name, next.spec, vm.spec) ??
     agentRefusal({ ...vm, spec: next.spec }) ??
-    // n3x itself changes specs too, in a rollback or for a set. It must learn of the refusal, and not try again.
+    // Rollbacks and sets change specs too. They get this refusal here, so that they do not retry.
     protectedSpecRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
     (next.restores === undefined ? macChangeRefusal(vm, next.spec) : undefined) ??
     (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
   if (refusal !== undefined) return { refusal };
-  // A rollback must work without its images, and a set has checked those of its VMs.
+  // A rollback must work without its images, and a set has checked the images of its members.
   const isAsked = next.restores === undefined && vm.memberOf === undefined;
   const images = isAsked ? newUses(neededImages(vm), neededImages({ ...vm, spec: next.spec })) : [];
   const unusable = imageRefusal(tx.state, vm.name, images);
@@ -241,7 +145,7 @@ export function update(tx: Transaction, vm: Vm, next: NextBuild, event: { reason
   return done({ generation: draft.vm.generation });
 }
 
-function ofSet(vm: Vm): Verdict | undefined {
+function memberRefusal(vm: Vm): Verdict | undefined {
   if (vm.memberOf === undefined) return undefined;
   const { set } = vm.memberOf;
   return refused(
@@ -263,7 +167,7 @@ function target(
     const message = `VM ${vm.name} has changed: it is at generation ${vm.generation}, the request was made for ${ifGeneration}. Read it again`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name, generation: vm.generation, ifGeneration }) };
   }
-  const refusal = ofSet(vm);
+  const refusal = memberRefusal(vm);
   return refusal === undefined ? { vm } : { refusal };
 }
 

@@ -1,0 +1,145 @@
+import { inForce } from '../../machine/in-force.ts';
+import { same } from '../../machine/state/difference.ts';
+import { asRecorded } from '../../machine/vm/vouching.ts';
+import { isLeaving, moveOf } from '../../model/move.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import { withCdroms } from './cdroms.ts';
+import { withLack } from './devices.ts';
+import { withKeys } from './keys.ts';
+import { withLateVolumes } from './late-volumes.ts';
+import { mayThaw, SEEN_FROZEN } from './lease-lost.ts';
+import { liveStep } from './live.ts';
+import { clearOrphan, isLeftOver, LEFT_OVER } from './orphans.ts';
+import { addAction, addLiveStep, type Pass, reportStatus } from './pass.ts';
+import { portsInUse } from './ports-in-use.ts';
+import { renamingStatus } from './renamed.ts';
+import { seenWhile } from './status.ts';
+import { stopSecondsOf } from './stop-limit.ts';
+import { stepFor, stepToGone } from './want.ts';
+
+type Assignment = NonNullable<Vm['assignment']>;
+
+/** Actions that change no phase. */
+const QUIET: ReadonlySet<DriverAction['type']> = new Set(['insert', 'keys', 'plug', 'send', 'resume']);
+
+/** With this many actions in progress, new VMs wait for their first build: even a queued build has files to poll. */
+export const ACTIONS_MAX = 256;
+/** The same for VMs from flakes, which would only queue for Nix. It is the highest `nix.max_builds`. */
+const FLAKE_ACTIONS_MAX = 64;
+
+/** Adds the next step of an assigned VM. The first case that applies decides. */
+export function reconcileAssigned(pass: Pass, vm: Vm): void {
+  const { input, result } = pass;
+  const { assignment } = vm;
+  if (assignment === null) return;
+  const found = pass.observed.get(vm.name);
+  const isNameTaken = found?.managed !== undefined && found.managed.uid !== vm.uid;
+  const former = pass.misnamed.get(vm.uid);
+  if (former !== undefined) {
+    // Nothing starts, and nothing counts as stopped or removed, while the VM is here under another name.
+    if (isNameTaken) clearOrphan(pass, found);
+    reportRenaming(pass, vm, assignment, former);
+    return;
+  }
+  const inProgress = input.inFlight.get(vm.name);
+  if (found === undefined && inProgress === undefined && isThrottled(pass, vm)) return;
+  if (found !== undefined && mayThaw(vm, found, input.lease)) result.thaw.push(vm.name);
+
+  const isFrozen = found?.frozen === true && !isNameTaken && found.managed?.epoch === assignment.epoch;
+  if (isFrozen && input.lease.problem === null) {
+    // A frozen guest cannot shut down, so all work waits for the thaw. With a broken dead-man's switch, none would come.
+    reportStatus(pass, vm, SEEN_FROZEN);
+  } else if (inProgress !== undefined) {
+    reportProgress(pass, vm, inProgress, found);
+  } else if (input.backoff.stale(vm.name)) {
+    // The observation is older than the end of the VM's last action. Wait for the next one.
+  } else if (isNameTaken) {
+    clearOrphan(pass, found);
+    if (isLeftOver(input.state, found)) reportStatus(pass, vm, LEFT_OVER);
+  } else {
+    advance(pass, vm, assignment, found);
+  }
+}
+
+/** Takes a VM that nothing blocks one step towards what the cluster wants. */
+function advance(pass: Pass, vm: Vm, assignment: Assignment, found: ObservedVm | undefined): void {
+  const live = liveStep(pass.input, vm, found);
+  if (live !== undefined) {
+    addLiveStep(pass, vm, live);
+  } else if (vm.releasing === true) {
+    confirmRelease(pass, vm, assignment, found);
+  } else if (vm.deleting || isLeaving(vm)) {
+    stopAndRemove(pass, vm, assignment, found);
+  } else {
+    convergeOnSpec(pass, vm, assignment, found);
+  }
+}
+
+/** Whether a new VM must wait for its first build, because the host has too many actions. */
+function isThrottled({ input, result }: Pass, vm: Vm): boolean {
+  const limit = vm.spec.source.kind === 'flake' ? FLAKE_ACTIONS_MAX : ACTIONS_MAX;
+  return input.inFlight.size + result.actions.length >= limit && isUntouched(vm);
+}
+
+/** Whether a VM should run, and no host has done anything for it yet. */
+function isUntouched({ power, deleting, moving, status }: Vm): boolean {
+  return status.observedGeneration === 0 && power === 'running' && !deleting && moving === undefined;
+}
+
+function reportRenaming({ input, result }: Pass, vm: Vm, { epoch }: Assignment, former: ObservedVm): void {
+  const status = renamingStatus(vm, former, input);
+  if (same(vm.status, asRecorded(input.state, vm, input.hostId, status))) return;
+  result.reports.push({ name: vm.name, uid: vm.uid, epoch, status });
+}
+
+function reportProgress(pass: Pass, vm: Vm, action: DriverAction, found: ObservedVm | undefined): void {
+  const uid = action.type === 'build' || action.type === 'start' ? action.vm.uid : action.uid;
+  // An action on an earlier VM with this name says nothing about this one.
+  if (uid === vm.uid && !QUIET.has(action.type)) reportStatus(pass, vm, seenWhile(vm, action, found, pass.input));
+}
+
+/** A released VM keeps running. The shell removes its marks, and then it counts as removed. */
+function confirmRelease({ input, result }: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
+  if (found?.managed !== undefined) return;
+  result.removed.push({ type: 'vmRemoved', hostId: input.hostId, name: vm.name, uid: vm.uid, epoch });
+}
+
+/** Stops a VM that is deleted or leaves this host, removes its files, and reports when nothing is left. */
+function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
+  const { input, result } = pass;
+  const { state, hostId, backoff, nowMs } = input;
+  const step = stepToGone(found, stopSecondsOf(vm, found), backoff, nowMs);
+  if (step === undefined) {
+    const move = vm.deleting ? undefined : moveOf(vm);
+    // The removal was reported before. Now the target copies the volumes.
+    if (move?.step === 'copy') return;
+    const removal = { type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch } as const;
+    result.removed.push(move === undefined ? removal : { ...removal, moveIndex: move.index });
+    return;
+  }
+  reportStatus(pass, vm, step.seen);
+  // Only the VM's files record a kill, so they stay until the state has it.
+  const isKillUnreported = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
+  if (step.action === undefined || (isKillUnreported && step.action.type === 'remove')) return;
+  result.actions.push(step.action);
+}
+
+/** Builds, starts, stops or changes a VM that stays on this host. */
+function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: ObservedVm | undefined): void {
+  const { input, result } = pass;
+  const { state, backoff } = input;
+  let step = stepFor(vm, assignment.epoch, found, backoff, input, pass.startHold);
+  // The status of a stalled guest says why it does not execute, and these steps could replace that.
+  if (found?.runState === undefined) {
+    step = withCdroms(input, vm, found, step);
+    step = withLateVolumes(input, vm, found, step);
+    step = withLack(found, step);
+    step = withKeys(input, vm, found, step);
+  }
+  const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
+  if (inUse !== undefined) result.ports.push(inUse);
+  // The VM will start with other ports, so do not report a failure to the user.
+  reportStatus(pass, vm, inUse === undefined ? step.seen : { ...step.seen, phase: 'starting' }, step.gate);
+  if (step.action !== undefined) addAction(pass, vm, step.action);
+}

@@ -1,0 +1,40 @@
+import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
+import { type Move, moveOf } from '../../model/move.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { ObservedVm } from '../../ports/driver.ts';
+import { receiverHold, targetStep } from './live.ts';
+import { clearOrphan, isLeftOver, LEFT_OVER } from './orphans.ts';
+import { addAction, addLiveStep, type Pass } from './pass.ts';
+import { cannotPrepare, stepToPrepared } from './prepare.ts';
+
+/** Adds the next step of a VM that is moving here. */
+export function reconcileIncoming(pass: Pass, vm: Vm): void {
+  const { input, result } = pass;
+  const { state, hostId, inFlight, backoff } = input;
+  const move = moveOf(vm);
+  if (move === undefined || inFlight.has(vm.name) || backoff.stale(vm.name)) return;
+  const found = pass.observed.get(vm.name);
+  const isNameTaken = found?.managed !== undefined && found.managed.uid !== vm.uid;
+  if (isNameTaken) {
+    clearOrphan(pass, found);
+    if (isLeftOver(state, found)) result.built.push(cannotPrepare(hostId, vm, move, LEFT_OVER.message));
+  } else if (move.step === 'stream') {
+    addLiveStep(pass, vm, targetStep(input, vm, move, found));
+  } else {
+    prepare(pass, vm, move, found);
+  }
+}
+
+/** Builds the VM, and reports the build once this host is ready to take over. */
+function prepare(pass: Pass, vm: Vm, move: Move, found: ObservedVm | undefined): void {
+  const { input, result } = pass;
+  const { state, hostId, backoff } = input;
+  const { action, built } = stepToPrepared(hostId, vm, move, found, backoff);
+  if (action !== undefined) addAction(pass, vm, action);
+  if (built === undefined) return;
+  // The report stops the VM on its old host, so it waits until most of the data is here.
+  const waitsForData = built.failure === undefined && moveSnapshotStep(state, vm) !== 'over';
+  const hold = built.runner === undefined ? undefined : receiverHold(input, vm);
+  if (hold?.phase === 'failed') result.built.push(cannotPrepare(hostId, vm, move, hold.message));
+  if (!waitsForData && hold === undefined) result.built.push(built);
+}

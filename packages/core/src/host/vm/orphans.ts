@@ -1,0 +1,82 @@
+import { inForce } from '../../machine/in-force.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { isBackHome } from '../../machine/volume/volumes.ts';
+import { isLostIndex } from '../../model/cluster.ts';
+import { moveTargetId } from '../../model/move.ts';
+import { isFenced, type Vm } from '../../model/vm.ts';
+import type { ObservedVm } from '../../ports/driver.ts';
+import { awaitsReturn } from './lease-lost.ts';
+import type { Pass } from './pass.ts';
+import { ownerOf } from './renamed.ts';
+import type { Seen } from './seen.ts';
+import { stopSecondsOf } from './stop-limit.ts';
+import { stepToGone } from './want.ts';
+
+/** Seconds that a VM gets to stop when the cluster no longer says how long it may take. */
+const ORPHAN_STOP_SECONDS = 60;
+
+/** The status of a VM whose name is taken by an orphan that {@link isLeftOver}. */
+export const LEFT_OVER: Seen = {
+  phase: 'failed',
+  reason: 'LeftOver',
+  message:
+    'another VM with this name is on this host, created after the point that the cluster was recovered to: stop it and move its files away, then this one starts',
+};
+
+/** Whether a recovery of the cluster has lost the log entry that assigned this VM. */
+export function isLeftOver(state: ClusterState, { managed }: ObservedVm): boolean {
+  return managed !== undefined && isLostIndex(state.cluster, managed.epoch);
+}
+
+/** Clears an observed VM unless a VM with its name is assigned or moving here. Reports files that a VM without a host has here. */
+export function reconcileObserved(pass: Pass, found: ObservedVm): void {
+  const { state, hostId } = pass.input;
+  const vm = state.vm(found.name);
+  const isExpected = vm !== undefined && (vm.assignment?.hostId === hostId || moveTargetId(vm) === hostId);
+  if (!isExpected) clearOrphan(pass, found);
+  if (vm === undefined || vm.uid !== found.managed?.uid || !inForce(state, 3)) return;
+  const host = state.host(hostId);
+  if (host !== undefined && isBackHome(state, vm, host)) {
+    pass.result.back.push({ type: 'vmDataFound', hostId, name: vm.name, uid: vm.uid });
+  }
+}
+
+/** Stops an orphan and removes its files, unless they may still be needed. */
+export function clearOrphan(pass: Pass, found: ObservedVm): void {
+  const { state, hostId, inFlight, backoff, nowMs } = pass.input;
+  if (found.managed === undefined || inFlight.has(found.name) || backoff.stale(found.name)) return;
+  // While the log is being replayed, the state may not have the VM's assignment yet.
+  if (found.managed.epoch > state.index || awaitsReturn(state, hostId, found)) return;
+  if (isLeftOver(state, found)) {
+    keepLeftOver(pass, found);
+    return;
+  }
+  const owner = ownerOf(state, found);
+  const action = stepToGone(found, orphanStopSeconds(owner, found, hostId), backoff, nowMs)?.action;
+  // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
+  const keepsFiles = owner?.assignment === null;
+  if (action === undefined || (keepsFiles && action.type === 'remove')) return;
+  pass.result.actions.push(action);
+}
+
+/** Seconds that an orphan gets to shut down. `owner` is its VM in the state. */
+function orphanStopSeconds(owner: Vm | undefined, found: ObservedVm, hostId: number): number {
+  if (owner === undefined) return ORPHAN_STOP_SECONDS;
+  if (owner.assignment === null) return isFenced(owner.spec) ? ORPHAN_STOP_SECONDS : stopSecondsOf(owner, found);
+  const isRenamed = owner.assignment.hostId === hostId;
+  if (isRenamed) return stopSecondsOf(owner, found);
+  // It may run on its new host already, if an operator has wrongly declared this host dead.
+  return isFenced(owner.spec) ? 0 : ORPHAN_STOP_SECONDS;
+}
+
+/**
+ * A left-over VM may have the only copy of some data, so its files stay. It keeps running too, unless the state has the
+ * same VM, which may then start on another host.
+ */
+function keepLeftOver({ input, result }: Pass, found: ObservedVm): void {
+  const { state, backoff, nowMs } = input;
+  // A frozen one is stopped, because no lease will ever thaw it.
+  if (found.process === undefined || (ownerOf(state, found) === undefined && found.frozen !== true)) return;
+  const step = stepToGone(found, ORPHAN_STOP_SECONDS, backoff, nowMs);
+  if (step?.action?.type === 'stop') result.actions.push(step.action);
+}

@@ -1,0 +1,148 @@
+/** One pass of the reconciler of VMs: its input, its result, and the functions that add to the result. */
+import type { Command } from '../../machine/command.ts';
+import { same } from '../../machine/state/difference.ts';
+import type { VmReport } from '../../machine/vm/commands.ts';
+import { asRecorded } from '../../machine/vm/vouching.ts';
+import { isLostIndex } from '../../model/cluster.ts';
+import { isLeaving } from '../../model/move.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import type { ObservedMirror } from '../../ports/mirrors.ts';
+import type { ObservedNetwork } from '../../ports/networks.ts';
+import { imageHold } from '../images/gate.ts';
+import { mirrorHold } from '../mirrors/gate.ts';
+import { networkHold } from '../networks/host-networks.ts';
+import { snapshotHold } from '../snapshots/reconcile.ts';
+import { type VolumeHold, type VolumeView, volumeHold } from '../volumes/gate.ts';
+import { deviceHold, withDevices } from './devices.ts';
+import type { Gate } from './gate.ts';
+import { type CpuHost, cpuHold, withCpu } from './guest-cpu.ts';
+import type { LiveReport, LiveStep } from './live.ts';
+import type { VmPortsInUse } from './ports-in-use.ts';
+import type { VmMoveBuilt } from './prepare.ts';
+import { secretHold } from './secret-gate.ts';
+import type { Seen } from './seen.ts';
+import { type Builder, type SourcesCommand, withSources } from './sources.ts';
+import { statusIn, statusOf } from './status.ts';
+import type { Clocks } from './want.ts';
+
+/** `vmRemoved`. */
+export type VmRemoved = Extract<Command, { type: 'vmRemoved' }>;
+
+/** Input of a reconciliation. */
+export interface ReconcileInput extends Clocks, Builder, CpuHost {
+  /** Everything that the driver has found. Do not pass an empty list before the first observation. */
+  readonly observed: readonly ObservedVm[];
+  /** Actions in progress, by VM name. */
+  readonly inFlight: ReadonlyMap<string, DriverAction>;
+  readonly volumes: VolumeView;
+  /** The mirrors of this host, by name. Absent before their first observation. */
+  readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;
+  /** The networks of this host, by name. */
+  readonly networks: ReadonlyMap<string, ObservedNetwork>;
+}
+
+/** `vmDataFound`. */
+export type VmDataFound = Extract<Command, { type: 'vmDataFound' }>;
+
+/** Result of a reconciliation. */
+export interface Reconciliation {
+  /** VMs without a host whose files are here, on their former host. */
+  readonly back: readonly VmDataFound[];
+  readonly actions: readonly DriverAction[];
+  /** Frozen VMs that may be thawed, by name. They may have an action in progress. */
+  readonly thaw: readonly string[];
+  /** Statuses that differ from the state. */
+  readonly reports: readonly VmReport[];
+  /** Deleted VMs of which nothing is left here. */
+  readonly removed: readonly VmRemoved[];
+  /** VMs that are moving here and are built, or cannot be built. */
+  readonly built: readonly VmMoveBuilt[];
+  /** Reports about live moves. */
+  readonly live: readonly LiveReport[];
+  /** VMs that need other host ports, because other programs use theirs. */
+  readonly ports: readonly VmPortsInUse[];
+  /** Sources that the log must name before a build begins. */
+  readonly sources: readonly SourcesCommand[];
+  /** VMs whose current build must be cancelled, because nobody needs it any more. */
+  readonly unwanted: readonly string[];
+}
+
+/** What the steps of a reconciliation share. */
+export interface Pass {
+  readonly input: ReconcileInput;
+  /** The VMs on this host, by name. */
+  readonly observed: ReadonlyMap<string, ObservedVm>;
+  /** The VMs whose name on this host is not their name in the state, by uid. */
+  readonly misnamed: ReadonlyMap<string, ObservedVm>;
+  /** Why a VM must not start here yet; undefined when it may. */
+  readonly startHold: (vm: Vm) => VolumeHold | undefined;
+  /** The steps append to these lists. */
+  readonly result: { readonly [List in keyof Reconciliation]: Reconciliation[List][number][] };
+}
+
+/** Indexes the observation, and begins with an empty result. */
+export function beginPass(input: ReconcileInput): Pass {
+  const { state, hostId } = input;
+  const observed = new Map<string, ObservedVm>();
+  const misnamed = new Map<string, ObservedVm>();
+  for (const found of input.observed) {
+    const { name, managed, process } = found;
+    observed.set(name, found);
+    if (managed === undefined || state.vm(name)?.uid === managed.uid) continue;
+    if (process !== undefined || !isLostIndex(state.cluster, managed.epoch)) misnamed.set(managed.uid, found);
+  }
+  const startHold = (vm: Vm) =>
+    imageHold(state, vm, hostId) ??
+    mirrorHold(state, vm, hostId, input.mirrors) ??
+    volumeHold(state, vm, hostId, input.volumes) ??
+    snapshotHold(state, vm, hostId) ??
+    networkHold(state, vm, input.networks) ??
+    deviceHold(state, vm, hostId) ??
+    secretHold(state, vm, hostId) ??
+    cpuHold(input, vm);
+
+  const result = {
+    actions: [],
+    thaw: [],
+    reports: [],
+    removed: [],
+    built: [],
+    live: [],
+    back: [],
+    ports: [],
+    sources: [],
+    unwanted: [],
+  };
+  return { input, observed, misnamed, startHold, result };
+}
+
+/** Adds an action with its sources, devices and CPU. If the log must name the sources first, adds that command instead. */
+export function addAction({ input, result }: Pass, vm: Vm, action: DriverAction): void {
+  const next = withSources(input, vm, action);
+  if (next?.type === 'vmSourcesFound' || next?.type === 'vmSourcesAsk') result.sources.push(next);
+  else if (next !== undefined) result.actions.push(withCpu(input, vm, withDevices(input, next)));
+}
+
+/** Reports the status of an assigned VM if it differs from the state, or if `gate` has the outcome of a new build. */
+export function reportStatus({ input, observed, result }: Pass, vm: Vm, seen: Seen, gate?: Gate): void {
+  const { state, hostId } = input;
+  // The state keeps the reason of a leaving VM. A report of another reason would have no effect and be repeated forever.
+  const reported =
+    isLeaving(vm) && !vm.deleting ? { ...seen, reason: vm.status.reason, message: vm.status.message } : seen;
+  const status = statusOf(vm, reported, observed.get(vm.name), input);
+  const report = { name: vm.name, uid: vm.uid, epoch: vm.assignment?.epoch ?? 0, status };
+  if (gate !== undefined) {
+    result.reports.push({ ...report, gate });
+  } else if (!same(vm.status, asRecorded(state, vm, hostId, statusIn(state, hostId, report)))) {
+    result.reports.push(report);
+  }
+}
+
+/** Adds a step of either side of a live move. */
+export function addLiveStep(pass: Pass, vm: Vm, step: LiveStep): void {
+  const { input, result } = pass;
+  if (step.action !== undefined) result.actions.push(withCpu(input, vm, step.action));
+  if (step.report !== undefined) result.live.push(step.report);
+  if (step.seen !== undefined) reportStatus(pass, vm, step.seen);
+}

@@ -1,0 +1,86 @@
+import { writtenIn } from '../../machine/fields-since.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { VmReport } from '../../machine/vm/commands.ts';
+import { restartOf } from '../../model/care.ts';
+import { buildGeneration, isHalted, type Vm, type VmStatus } from '../../model/vm.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import type { BackoffView } from './backoff.ts';
+import { recentRestarts } from './ended.ts';
+import { seenUpdating } from './gate.ts';
+import { type CpuHost, reportedBootState } from './guest-cpu.ts';
+import type { Seen } from './seen.ts';
+import { stopLimitOf } from './stop-limit.ts';
+import { type Clocks, seenDuring, seenHeld, seenRunning } from './want.ts';
+
+/** The whole status of a VM, from its phase in `seen` and the driver's observation. */
+export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, input: Clocks & CpuHost): VmStatus {
+  const { bootMs, wallMs } = input;
+  const own = observed?.managed?.uid === vm.uid ? observed : undefined;
+  // The resources that an earlier build evaluated to do not apply to the wanted build.
+  const isWanted = (own?.managed?.builtGeneration ?? 0) >= buildGeneration(vm);
+  const evaluated = (isWanted ? own?.evaluated : undefined) ?? vm.status.evaluated;
+  // A halted VM stays halted until a user wants it to run again, whatever else is reported.
+  const halt = seen.halt ?? (own?.process === undefined && isHalted(vm) ? vm.status.halt : undefined);
+  const built = builtOf(vm, own);
+  const startedAgain = own === undefined ? 0 : recentRestarts(own, restartOf(vm.spec), bootMs);
+  const status: { -readonly [Field in keyof VmStatus]: VmStatus[Field] } = {
+    phase: seen.phase,
+    reason: seen.reason.slice(0, 64),
+    message: seen.message.slice(0, 1024),
+    sinceMs: seen.phase === vm.status.phase ? vm.status.sinceMs : wallMs,
+    observedGeneration: vm.generation,
+    observedRestarts: own?.managed?.restarts ?? 0,
+  };
+  // Every run does this for every VM, and spreads would take several times as long.
+  if (own?.process !== undefined) status.pid = own.process.pid;
+  if (own?.currentRunner !== undefined) status.currentRunner = own.currentRunner;
+  if (own?.bootedRunner !== undefined) status.bootedRunner = own.bootedRunner;
+  if (evaluated !== undefined) status.evaluated = evaluated;
+  if (built !== undefined) status.built = built;
+  if (startedAgain !== 0) status.startedAgain = startedAgain;
+  if (halt !== undefined) status.halt = halt;
+  if (own?.runState !== undefined) status.runState = own.runState;
+  if (own?.killed !== undefined) status.killed = own.killed;
+  if (own?.io !== undefined) status.io = own.io;
+  if (own?.bootState !== undefined) status.bootState = reportedBootState(input, own.bootState);
+  if (own?.emulated === true) status.emulated = true;
+  if (own?.clockNotSet === true) status.clockNotSet = true;
+  return status;
+}
+
+/** Inputs of the VM's build, as found on the host or as known before. */
+function builtOf(vm: Vm, own: ObservedVm | undefined): VmStatus['built'] {
+  const generation = buildGeneration(vm);
+  if (own?.built === undefined || (own.managed?.builtGeneration ?? 0) < generation) return vm.status.built;
+  // A build for a move counts once the driver has compared it with the old host's.
+  if (own.managed?.epoch !== vm.assignment?.epoch) return vm.status.built;
+  // The driver can only guess the state version of a user's own flake.
+  const { stateVersion: _guessed, ...ofFlake } = own.built;
+  const built = vm.spec.source.kind === 'inline' ? own.built : ofFlake;
+  return { ...built, generation, rebuilds: vm.revision?.rebuilds ?? 0 };
+}
+
+/** The status as written in the format in force, so that fields which it leaves out make no difference. */
+export function statusIn(state: ClusterState, hostId: number, report: VmReport): VmStatus {
+  const format = state.cluster?.commandFormat ?? 0;
+  const written = writtenIn(format, { type: 'vmReport', hostId, reports: [report] });
+  return written.reports[0]?.status ?? report.status;
+}
+
+/** The status of a VM with an action in progress. The previous build may keep running during a build. */
+export function seenWhile(
+  vm: Vm,
+  action: DriverAction,
+  found: ObservedVm | undefined,
+  { backoff, bootMs }: Clocks & { readonly backoff: BackoffView },
+): Seen {
+  if (action.type === 'stop' && stopLimitOf(vm, found) === 'held') return seenHeld(vm);
+  const usual = seenDuring(action, vm.name, backoff);
+  const waits = usual.phase === 'building' ? found?.buildWaits : undefined;
+  const seen: Seen = waits === undefined ? usual : { phase: 'building', reason: 'WaitsForMemory', message: waits };
+  const { phase, reason, message } = vm.status;
+  const keepsRunning =
+    action.type === 'build' && found?.process !== undefined && found.managed?.epoch === vm.assignment?.epoch;
+  if (keepsRunning && (found.runState ?? vm.status.runState) !== undefined) return seenRunning(vm, found, bootMs);
+  return keepsRunning ? seenUpdating({ phase, reason, message }, seen) : seen;
+}

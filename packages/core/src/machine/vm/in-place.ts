@@ -1,0 +1,135 @@
+/** The parts of a spec that an update cannot change: how the VM boots, its volumes, its failover and its networks. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { bootChangeProblem } from '../../model/boot-rules.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
+import { isFenced, type Vm, type VmSpec, type Volume, vmFailover } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
+import { unknownNetworkHint } from '../network/address-allocation.ts';
+import { assignedAddresses } from '../network/bridged.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import { no, type Verdict } from '../verdict.ts';
+import { volumeSpecs } from '../volume/volumes.ts';
+
+type Existing = Pick<Vm, 'name' | 'spec' | 'assignment' | 'volumes'>;
+
+/** Why an existing VM cannot change to this spec in place. */
+export function inPlaceRefusal(
+  state: ClusterState,
+  vm: Existing,
+  spec: VmSpec,
+  isRollback = false,
+): Verdict | undefined {
+  const problem =
+    bootProblem(vm, spec) ??
+    volumeListProblem(state, vm, spec, isRollback) ??
+    failoverProblem(vm, spec) ??
+    networkProblem(state, vm, spec) ??
+    volumeFieldProblem(state, vm, spec, isRollback);
+  return problem === undefined ? undefined : no(ERROR_CODES.refused, problem, { name: vm.name });
+}
+
+function bootProblem({ name, spec: before }: Existing, spec: VmSpec): string | undefined {
+  if (before.source.kind !== 'inline' || spec.source.kind !== 'inline') return undefined;
+  return bootChangeProblem(name, before.source, spec.source);
+}
+
+/** An update neither adds nor removes a volume, and leaves each in its pool. */
+function volumeListProblem(
+  state: ClusterState,
+  { name, spec: before }: Existing,
+  spec: VmSpec,
+  isRollback: boolean,
+): string | undefined {
+  const disks = (of: VmSpec) =>
+    volumeSpecs(of).map((volume) => `${volume.name} ${volume.pool ?? ''} ${volume.from ?? ''}`);
+  if (same(disks(before), disks(spec))) return undefined;
+  const added = volumeSpecs(spec).find((one) => !volumeSpecs(before).some((old) => old.name === one.name));
+  if (added !== undefined && !isRollback && inForce(state, 6) && state.vm(name) !== undefined) {
+    return `an update does not add volume ${added.name} to ${name}: run \`${addingCommand(name, added)}\``;
+  }
+  return `the volumes of ${name} are not changed with its spec, so that none is ever let go by a line that was left out: attach, detach or create them by name, \`n3xctl volume attach|detach|create\``;
+}
+
+/** The command of n3xctl that gives a VM this volume. */
+function addingCommand(
+  vm: string,
+  { name, sizeMib, mountPoint, fsType, from, pool, image, bus, keep }: Volume,
+): string {
+  if (from !== undefined)
+    return `n3xctl volume attach ${from} ${vm} --name ${name}${mountPoint ? ` --mount ${mountPoint}` : ''}`;
+  const fs = fsType === 'ext4' || image !== undefined ? undefined : fsType;
+  const fields = { name, size: formatSizeMib(sizeMib), mount: mountPoint, fs, pool, image, bus };
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  const long = [...given.map((pair) => pair.join('=')), ...(keep ? ['keep'] : [])].join();
+  return `n3xctl volume create ${vm} ${(fs ?? pool ?? image ?? bus ?? keep) ? long : given.map(([, value]) => value).join(':')}`;
+}
+
+function failoverProblem({ name, spec: before, assignment }: Existing, spec: VmSpec): string | undefined {
+  if (assignment === null || isFenced(before) === isFenced(spec)) return undefined;
+  const now = vmFailover(before);
+  return `${name} was started under failover ${now}, which cannot change while it has a host: say --failover ${now}, or make it anew`;
+}
+
+function networkProblem(state: ClusterState, { name, spec: before }: Existing, spec: VmSpec): string | undefined {
+  if (same(assignedAddresses(state, before), assignedAddresses(state, spec))) return undefined;
+  const unknown = assignedAddresses(state, spec).find(({ network }) => !state.table('network').get(network));
+  if (unknown !== undefined && inForce(state, 6))
+    return `network ${unknown.network} does not exist: ${unknownNetworkHint(state, unknown.network)}`;
+  return `the networks of ${name} and its addresses on them cannot change in place: make it anew`;
+}
+
+/** Checks the image, the size and the file system of each volume. */
+function volumeFieldProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRollback: boolean): string | undefined {
+  const { name, spec: before } = vm;
+  if (before.source.kind !== 'inline' || spec.source.kind !== 'inline') return undefined;
+  for (const volume of spec.source.volumes) {
+    const old = before.source.volumes.find((one) => one.name === volume.name);
+    if (old === undefined) continue;
+    const change = { old, volume, isRollback, bootsOwnSystem: spec.source.boot !== undefined };
+    const problem =
+      imageProblem(name, change) ?? sizeProblem(state, vm, change) ?? fixedFieldProblem(state, name, change, 'fsType');
+    if (problem !== undefined) return problem;
+  }
+  return undefined;
+}
+
+/** One volume in the old spec and in the new one. */
+interface VolumeChange {
+  readonly old: Volume;
+  readonly volume: Volume;
+  readonly isRollback: boolean;
+  readonly bootsOwnSystem: boolean;
+}
+
+function imageProblem(name: string, { old, volume, isRollback }: VolumeChange): string | undefined {
+  if (volume.image === undefined || volume.image === old.image || isRollback) return undefined;
+  return `volume ${volume.name} of ${name} cannot change to the image ${volume.image}: create a new VM from it`;
+}
+
+function sizeProblem(state: ClusterState, { name, volumes }: Existing, change: VolumeChange): string | undefined {
+  const { old, volume, isRollback, bootsOwnSystem } = change;
+  if (old.sizeMib === volume.sizeMib) return undefined;
+  const actual = volumes?.find((one) => one.name === volume.name);
+  if (actual === undefined || !inForce(state, 5)) return fixedFieldProblem(state, name, change, 'sizeMib');
+  // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
+  if (volume.sizeMib === actual.sizeMib || (isRollback && volume.sizeMib < actual.sizeMib)) return undefined;
+  if (!actual.created && bootsOwnSystem)
+    return `volume ${volume.name} of ${name} does not exist yet: create the VM anew, or start it before the volume grows`;
+  const grow = `grow it first, \`n3xctl volume grow ${actual.uid} ${formatSizeMib(volume.sizeMib)}\``;
+  const wayOut = volume.sizeMib > actual.sizeMib ? grow : 'volumes never shrink';
+  return `volume ${volume.name} of ${name} has ${formatSizeMib(actual.sizeMib)}: ${wayOut}`;
+}
+
+function fixedFieldProblem(
+  state: ClusterState,
+  name: string,
+  { old, volume }: VolumeChange,
+  field: 'sizeMib' | 'fsType',
+): string | undefined {
+  if (old[field] === volume[field]) return undefined;
+  const text = (of: Volume) => (field === 'sizeMib' ? formatSizeMib(of.sizeMib) : of.fsType);
+  return inForce(state, 3)
+    ? `volume ${volume.name} of ${name} has ${text(old)}, which cannot change: for ${text(volume)}, add a volume with another name (\`n3xctl volume create\`) and copy the data in the guest`
+    : `volume ${volume.name} of ${name} is there with ${field} ${old[field]}, and its disk is not made anew: give another volume ${volume[field]}`;
+}
