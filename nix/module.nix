@@ -445,6 +445,15 @@ in
       ];
     })
 
+    # The host module gives this directory to the VMs' user, who could then replace the scripts that root runs.
+    (mkIf (hasHostModule && cfg.settings.microvm.state_dir == config.microvm.stateDir) {
+      systemd.tmpfiles.settings."10-microvm".${config.microvm.stateDir}.d = {
+        user = lib.mkForce "root";
+        group = mkDefault "kvm";
+        mode = lib.mkForce "0755";
+      };
+    })
+
     # Requirements of microvm.nix's runners that its host module would provide.
     (mkIf (!hasHostModule) {
       users.users.microvm = {
@@ -456,9 +465,9 @@ in
         "vhost_net"
       ];
       systemd.tmpfiles.settings."10-n3x".${cfg.settings.microvm.state_dir}.d = {
-        user = "microvm";
+        user = "root";
         group = "kvm";
-        mode = "0775";
+        mode = "0755";
       };
       security.wrappers.qemu-bridge-helper = mkIf (!config.virtualisation.libvirtd.enable) {
         source = "${pkgs.qemu-utils}/libexec/qemu-bridge-helper";

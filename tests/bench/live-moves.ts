@@ -32,7 +32,9 @@ interface Times {
 }
 
 async function watchIn(directory: string): Promise<Qmp> {
-  return await until('QEMU listens', SLOW_MS, () => Qmp.open(join(directory, 'watch.sock'), SLOW_MS));
+  return await until('QEMU listens', SLOW_MS, () =>
+    Qmp.open({ path: join(directory, 'watch.sock'), pid: process.pid }, SLOW_MS),
+  );
 }
 
 /** From the start of the first mirror until the guest goes on, by the events of both QEMUs. */

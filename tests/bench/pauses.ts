@@ -41,7 +41,7 @@ export async function benchPauses(): Promise<Figure[]> {
     // The guest does not mount this volume.
     const bulk = (await items<{ uid: string; name: string }>(host, 'volume list')).find(({ name }) => name === 'bulk');
     await writeFile(join(disk.path, bulk?.uid ?? '', 'volume.img'), randomBytes(DATA_MIB * 1_048_576), { flag: 'r+' });
-    watch = await Qmp.open(join(host.stateDirectory, 'db/watch.sock'), SLOW_MS);
+    watch = await Qmp.open({ path: join(host.stateDirectory, 'db/watch.sock'), pid: process.pid }, SLOW_MS);
     const pauses: number[] = [];
     for (let turn = 0; turn < ROUNDS; turn += 1) {
       await ok(host, 'backup create db');

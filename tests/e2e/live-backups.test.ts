@@ -81,7 +81,7 @@ t.test('a quiesced copy needs no replay of the journal', async (t) => {
 });
 
 t.test('a killed n3xd leaves no job, and the next one takes the snapshot', async (t) => {
-  const watch = await Qmp.open(join(host.stateDirectory, 'db/watch.sock'), SLOW_MS);
+  const watch = await Qmp.open({ path: join(host.stateDirectory, 'db/watch.sock'), pid: process.pid }, SLOW_MS);
   t.teardown(() => watch.close());
   const jobs = async () => JSON.stringify(await watch.execute('query-block-jobs'));
   let name = '';

@@ -122,7 +122,7 @@ t.test('a quiesced snapshot needs no replay of the journal', async (t) => {
 });
 
 t.test('the guest continues when n3xd is killed during the pause', async (t) => {
-  const watch = await Qmp.open(join(host.stateDirectory, 'db/watch.sock'), WAIT_MS);
+  const watch = await Qmp.open({ path: join(host.stateDirectory, 'db/watch.sock'), pid: process.pid }, WAIT_MS);
   t.teardown(() => watch.close());
   const isPaused = async () => (await watch.runState()) === 'paused';
   let name = '';

@@ -37,7 +37,7 @@ async function outerPid(host: Host, unit: string): Promise<number> {
 /** False also for a process that has ended, or does not answer. */
 async function executes(pid: number): Promise<boolean> {
   const monitor = await controlSocket(pid)
-    .then((path) => Qmp.open(path ?? ''))
+    .then((socket) => socket && Qmp.open(socket))
     .catch(() => undefined);
   const status = await monitor?.runState().catch(() => '');
   monitor?.close();

@@ -53,7 +53,7 @@ await t.test('in a machine', { timeout: 2 * LIMIT_MS }, async (t) => {
       else t.pass(`${++steps}: ${step}`);
       const command = /please: (.*)/.exec(text)?.[1];
       if (command === undefined) continue;
-      const monitor = await Qmp.open(join(cwd, 'qmp.sock'));
+      const monitor = await Qmp.open({ path: join(cwd, 'qmp.sock'), pid: process.pid });
       t.equal(await monitor.human(command), '');
       monitor.close();
     }

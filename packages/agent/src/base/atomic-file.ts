@@ -1,27 +1,51 @@
-/** Files that are replaced whole: after a crash there is the old content or the new. */
-import { constants } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { open, rename } from './disk.ts';
+import { type FileHandle, open, unlink } from './disk.ts';
+import { unlessCode, unlessMissing } from './files.ts';
+import { putInPlace, randomSibling, trustedEntry } from './guarded-files.ts';
 
-/** Flags for temporary files. A link in its place, made by another owner of the directory, must not lead elsewhere. */
-export const TEMPORARY = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW;
+/** A new file next to `path`. Its name is fixed, so that crashes leave only one behind, unless that name is taken. */
+async function createTemporary(path: string, mode: number): Promise<{ temporary: string; file: FileHandle }> {
+  const usual = join(dirname(path), `.${basename(path)}.tmp`);
+  const file = await unlessCode(open(usual, 'wx', mode), 'EEXIST');
+  if (file !== undefined) return { temporary: usual, file };
+  if ((await trustedEntry(usual)) !== undefined) await unlessMissing(unlink(usual));
+  const temporary = randomSibling(path);
+  return { temporary, file: await open(temporary, 'wx', mode) };
+}
+
+/** Replaces `path` by a new file, which `fill` writes. Follows no link. Not durable. */
+export async function replaceFile(
+  path: string,
+  mode: number,
+  fill: (file: FileHandle) => Promise<void>,
+): Promise<void> {
+  const { temporary, file } = await createTemporary(path, mode);
+  try {
+    try {
+      // The umask must not decide who can read it.
+      await file.chmod(mode);
+      await fill(file);
+    } finally {
+      await file.close();
+    }
+    await putInPlace(temporary, path);
+  } catch (error) {
+    // The first error says more.
+    await unlink(temporary).catch(() => undefined);
+    throw error;
+  }
+}
 
 /**
  * Writes `content` to `path` by way of a temporary file beside it. Durable when it resolves.
  * Rejects with the error of the file system; `path` then has its old content.
  */
 export async function writeFileAtomically(path: string, content: string, mode: number): Promise<void> {
-  const directory = dirname(path);
-  const temporary = join(directory, `.${basename(path)}.tmp`);
-  {
-    await using file = await open(temporary, TEMPORARY, mode);
-    // An existing temporary file keeps the mode it was made with.
-    await file.chmod(mode);
+  await replaceFile(path, mode, async (file) => {
     await file.writeFile(content);
     await file.sync();
-  }
-  await rename(temporary, path);
-  await syncDirectory(directory);
+  });
+  await syncDirectory(dirname(path));
 }
 
 /** Makes the names in a directory durable. */

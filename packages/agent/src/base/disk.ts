@@ -9,6 +9,9 @@ import { Slots } from './slots.ts';
 
 export { constants, type FileHandle } from 'node:fs/promises';
 
+/** Opens any kind of file without using it (open(2)). Node has no name for it. */
+export const O_PATH = 0o10000000;
+
 /** Node's threads for files. `bin/threads.mjs` asks for more than the usual four. */
 const THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 /** All separate disks together leave a quarter of them free. */
@@ -114,13 +117,47 @@ export async function open(...args: Parameters<typeof fs.open>): Promise<FileHan
   return file;
 }
 
-/** Node's `rm`. On a separate disk it empties a directory entry by entry, because Node would use all threads for that. */
-export async function rm(path: string, options?: Parameters<typeof fs.rm>[1]): Promise<void> {
+/** Levels of directories that `rm` enters. Each holds a descriptor. */
+const DEPTH_MAX = 512;
+
+/**
+ * Node's `rm`. It empties a directory entry by entry, because Node would use all threads for that. Node would also follow
+ * a link that replaces a directory meanwhile.
+ */
+export async function rm(path: string, options: { recursive?: boolean; force?: boolean } = {}): Promise<void> {
   const disk = diskOf(path);
-  if (disk !== undefined && options?.recursive === true) {
-    const entries = lstat(path).then((found) => (found.isDirectory() ? readdir(path) : []));
-    // The last call meets the same error, and knows whether it matters.
-    for (const name of await entries.catch(() => [])) await rm(join(path, name), { ...options, force: true });
+  try {
+    const found = await lstat(path);
+    if (found.isDirectory() && options.recursive === true) await removeTree(disk, Buffer.from(path), DEPTH_MAX);
+    else await unlink(path);
+  } catch (error) {
+    if (options.force !== true || !isGone(error)) throw error;
   }
-  await onDisk(disk, () => fs.rm(path, options));
+}
+
+function isGone(error: unknown): boolean {
+  return error instanceof Error && 'code' in error && error.code === 'ENOENT';
+}
+
+/** Paths are bytes, because a name need not be UTF-8. */
+async function removeTree(disk: Disk | undefined, path: Buffer, levels: number): Promise<void> {
+  const directory = await onDisk(disk, () => fs.open(path, fs.constants.O_DIRECTORY | fs.constants.O_NOFOLLOW));
+  try {
+    const inside = Buffer.from(`/proc/self/fd/${directory.fd}/`);
+    for (const name of await onDisk(disk, () => fs.readdir(inside, 'buffer'))) {
+      const entry = Buffer.concat([inside, name]);
+      try {
+        if (levels > 0 && (await onDisk(disk, () => fs.lstat(entry))).isDirectory())
+          await removeTree(disk, entry, levels - 1);
+        else await onDisk(disk, () => fs.unlink(entry));
+      } catch (error) {
+        if (isGone(error)) continue;
+        if (error instanceof Error) error.message = error.message.replace(String(inside), () => `${path}/`);
+        throw error;
+      }
+    }
+  } finally {
+    await onDisk(disk, () => directory.close());
+  }
+  await onDisk(disk, () => fs.rmdir(path));
 }

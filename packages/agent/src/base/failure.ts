@@ -1,5 +1,6 @@
 /** Failures of driver actions that the cluster reports to users. */
 
+import { N3xError } from '@n3x/core/base/errors';
 import { type CANCELLED, type DriverOutcome, type NO_LEASE, PORT_IN_USE } from '@n3x/core/ports/driver';
 import type { DISK_FULL } from '@n3x/core/ports/snapshots';
 import { errorCode } from './files.ts';
@@ -49,6 +50,7 @@ export type FailureReason =
   | 'NotCopied'
   | 'CopyRefused'
   | 'CopyBroken'
+  | 'FileRefused'
   | 'HostError';
 
 /** A failed action that a user can do something about. `message` is one line. */
@@ -80,6 +82,14 @@ export class PortsInUse extends DriverFailure {
   }
 }
 
+/** n3xd does not use a file, because the user of a VM may have replaced it. Actions fail with the reason `FileRefused`. */
+export class FileRefused extends N3xError {
+  constructor(path: string, problem: string, wayOut = 'remove it, and restart its VM') {
+    const message = `${path} ${problem}, so n3xd does not use it: find out who put it there, ${wayOut}`;
+    super('N3X_REFUSED', message, { details: { path, reason: 'FileRefused' } });
+  }
+}
+
 /** Longest message of an outcome, in characters. */
 const MESSAGE_LIMIT = 900;
 
@@ -92,6 +102,7 @@ export function failedOutcome(error: unknown): DriverOutcome {
   }
   const code = errorCode(error);
   const message = oneLine(error instanceof Error ? error.message : String(error));
+  if (error instanceof FileRefused) return { ok: false, reason: 'FileRefused', message, retriable: true };
   if (code === 'ENOSPC' || code === 'EDQUOT') {
     return { ok: false, reason: 'DiskFull', message: `the host's disk is full: ${message}`, retriable: true };
   }

@@ -51,9 +51,9 @@ export function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
   return unlessCode(work, 'ENOENT', 'ESRCH', 'EACCES', 'EPERM');
 }
 
-/** Whether a path exists, even as a dangling link. */
+/** Whether a path exists, even as a dangling link. A path from another user's link may be endless. */
 export async function exists(path: string): Promise<boolean> {
-  return (await unlessMissing(lstat(path))) !== undefined;
+  return (await unlessMissing(lstat(path), 'ELOOP', 'ENAMETOOLONG')) !== undefined;
 }
 
 /** The text of a file. Undefined when it does not exist. */

@@ -1,49 +1,64 @@
 /** Log files, bounded by copy and truncate because their writers keep them open. */
 
-import { copyFile, open, rename, rm, stat, truncate } from './disk.ts';
-import { isFull, isMissing, unlessMissing } from './files.ts';
+import { replaceFile } from './atomic-file.ts';
+import { constants, lstat } from './disk.ts';
+import { FileRefused } from './failure.ts';
+import { isFull, unlessCode, unlessMissing } from './files.ts';
+import { openRegular, type RegularFile, readPart, unlessRefused } from './guarded-files.ts';
 import { pause } from './waiting.ts';
 
 /** Size in bytes above which a console log is truncated. One older file of about this size is kept. */
 export const CONSOLE_LOG_LIMIT = 4 * 1_048_576;
 
+/** Most bytes that a rotation copies. A sparse file can have any size. */
+const COPY_BYTES_MAX = 4 * CONSOLE_LOG_LIMIT;
+
+/** Undefined when it is missing. Rejects with `FileRefused` for a link of either kind, a FIFO and the like. */
+async function openLog(path: string, flags?: number): Promise<RegularFile | undefined> {
+  const log = await unlessMissing(openRegular(path, flags));
+  if (log === undefined || log.stats.nlink <= 1) return log;
+  await log.file.close();
+  throw new FileRefused(path, 'is a hard link');
+}
+
+/** Rejects with `FileRefused` if a log cannot be shown. Readers check again, but their answer has begun by then. */
+export async function checkLog(path: string): Promise<void> {
+  await (await openLog(path))?.file.close();
+}
+
 /** Size of a file; zero when it is missing. */
 export async function fileSize(path: string): Promise<number> {
-  return (await unlessMissing(stat(path)))?.size ?? 0;
+  return (await unlessMissing(lstat(path)))?.size ?? 0;
 }
 
 /**
- * Truncates a log that has grown past `limit`. Keeps its content as `<path>.1` if the disk has room for a copy. Returns
- * whether it was truncated.
+ * Truncates a log that has grown past `limit`. Keeps its end as `<path>.1` if the disk has room for a copy. Returns
+ * whether it was truncated. Leaves a refused file alone.
  */
 export async function rotateInPlace(path: string, limit: number): Promise<boolean> {
   if ((await fileSize(path)) <= limit) return false;
-  let copied = true;
+  await using log = await unlessRefused(openLog(path, constants.O_RDWR));
+  if (log === undefined) return false;
+  const { size, mode, uid, gid } = log.stats;
+  const end = await readPart(log, Math.max(0, size - COPY_BYTES_MAX), COPY_BYTES_MAX);
   try {
-    await copyFile(path, `${path}.1.tmp`);
+    await replaceFile(`${path}.1`, mode & 0o666, async (copy) => {
+      await copy.writeFile(end);
+      // The writer of the log must be able to replace the copy.
+      await unlessCode(copy.chown(uid, gid), 'EPERM');
+    });
   } catch (error) {
-    if (!isFull(error)) throw error;
-    copied = false;
-    await rm(`${path}.1.tmp`, { force: true });
+    if (!isFull(error) && !(error instanceof FileRefused)) throw error;
   }
   // Text written between the copy and this line is lost, as in any log that is truncated under its writer.
-  await truncate(path, 0);
-  if (copied) await rename(`${path}.1.tmp`, `${path}.1`);
+  await log.file.truncate(0);
   return true;
 }
 
-/** Up to `length` bytes of a file from `offset` on. Empty when the file is missing or shorter. */
+/** Up to `length` bytes of a log from `offset` on. Empty when it is missing or shorter. May reject with `FileRefused`. */
 export async function readRange(path: string, offset: number, length: number): Promise<Uint8Array> {
-  try {
-    await using file = await open(path, 'r');
-    const { size } = await file.stat();
-    const buffer = new Uint8Array(Math.max(0, Math.min(length, size - offset)));
-    const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
-    return buffer.subarray(0, bytesRead);
-  } catch (error) {
-    if (isMissing(error)) return new Uint8Array();
-    throw error;
-  }
+  await using log = await openLog(path);
+  return log === undefined ? new Uint8Array() : await readPart(log, offset, length);
 }
 
 /** How a log is read. */
@@ -59,7 +74,8 @@ export interface TailOptions {
 export async function* tailLogs(path: string, options: TailOptions): AsyncGenerator<Uint8Array> {
   const size = await fileSize(path);
   const lines = size > LOOK_BACK_BYTES ? options.lines : options.lines - countLines(await readRange(path, 0, size));
-  if (lines > 0) yield* tailFile(`${path}.1`, { ...options, lines, follow: false });
+  const hasEarlier = lines > 0 && (await unlessRefused(checkLog(`${path}.1`).then(() => true)));
+  if (hasEarlier) yield* tailFile(`${path}.1`, { ...options, lines, follow: false });
   yield* tailFile(path, options);
 }
 

@@ -9,7 +9,7 @@ import { nameSchema } from '@n3x/core/model/names';
 import type { Mark } from '@n3x/core/ports/mark';
 import { z } from 'zod';
 import { writeFileAtomically } from './atomic-file.ts';
-import { readJsonFile } from './files.ts';
+import { readTrusted } from './guarded-files.ts';
 
 /** Name of the file in a directory that n3x created. */
 export const HOST_MARK_FILE = 'n3x-host.json';
@@ -21,7 +21,8 @@ export type MemberView = () => { readonly state: ClusterState; readonly hostId: 
 
 /** Who created a directory. Undefined when it has no mark. Throws when the mark cannot be read or parsed. */
 export async function readMark(directory: string): Promise<Mark | undefined> {
-  const mark = await readJsonFile(join(directory, HOST_MARK_FILE), markSchema);
+  const text = await readTrusted(join(directory, HOST_MARK_FILE));
+  const mark = text === undefined ? undefined : markSchema.parse(JSON.parse(text));
   return mark && { cluster: mark.cluster, host: mark.host };
 }
 

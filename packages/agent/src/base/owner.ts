@@ -1,7 +1,7 @@
 /** The user that VMs run as. */
 import { readFile } from './disk.ts';
 
-/** Owner of the state directories: microvm.nix's `microvm:kvm`, if that user and group exist. */
+/** The user that VMs run as: microvm.nix's `microvm:kvm`, if that user and group exist. */
 export interface Owner {
   readonly uid: number;
   readonly gid: number;
@@ -19,4 +19,10 @@ export async function findOwner(): Promise<Owner | undefined> {
   const uid = await field('/etc/passwd', 'microvm');
   const gid = await field('/etc/group', 'kvm');
   return uid === undefined || gid === undefined ? undefined : { uid, gid };
+}
+
+/** The real user and group of a process. The owner of `/proc/PID` would not do: a process can make that root. */
+export async function userOf(pid: number): Promise<Owner> {
+  const status = await readFile(`/proc/${pid}/status`, 'utf8');
+  return { uid: Number(/^Uid:\t(\d+)/m.exec(status)?.[1]), gid: Number(/^Gid:\t(\d+)/m.exec(status)?.[1]) };
 }

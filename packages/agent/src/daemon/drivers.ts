@@ -105,6 +105,7 @@ export async function createDrivers(
     marks,
     member,
     journal,
+    owner,
     own: async (path) => {
       if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
     },

@@ -1,8 +1,9 @@
 /** The log of a VM's last build, limited in size, and the previous one. */
-import { createWriteStream, type WriteStream } from 'node:fs';
+import type { WriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
-import { rename, stat } from '../base/disk.ts';
+import { constants, lstat } from '../base/disk.ts';
 import { unlessMissing } from '../base/files.ts';
+import { discard, isPlanted, openRegular, putInPlace, trustedEntry } from '../base/guarded-files.ts';
 
 /** Name of the log in the VM's state directory. */
 export const BUILD_LOG = 'build.log';
@@ -34,14 +35,18 @@ export class BuildLog {
 
   /** Makes the existing log `<path>.1`. */
   static async rotate(path: string): Promise<void> {
-    await unlessMissing(rename(path, `${path}.1`));
+    if ((await trustedEntry(path))?.isFile()) await unlessMissing(putInPlace(path, `${path}.1`));
+    else await discard(path);
   }
 
   /** Continues a log, for a build with several steps. */
   static async append(path: string, limit = BUILD_LOG_LIMIT): Promise<BuildLog> {
-    const found = await unlessMissing(stat(path));
-    const log = new BuildLog(createWriteStream(path, { mode: 0o644, flags: 'a' }), limit);
-    log.#bytes = found?.size ?? 0;
+    const found = await unlessMissing(lstat(path));
+    if (found !== undefined && (!found.isFile() || found.nlink > 1 || (await isPlanted(path, found))))
+      await discard(path);
+    const { file, stats } = await openRegular(path, constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT);
+    const log = new BuildLog(file.createWriteStream(), limit);
+    log.#bytes = stats.size;
     log.#cut = log.#bytes > limit;
     return log;
   }

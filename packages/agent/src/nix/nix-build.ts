@@ -6,10 +6,11 @@ import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
 import type { Pin } from '@n3x/core/model/built';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { z } from 'zod';
-import { lchown, lstat, mkdir, mkdtemp, readlink, rm, writeFile } from '../base/disk.ts';
+import { lchown, mkdir, mkdtemp, readlink, rm, writeFile } from '../base/disk.ts';
 import { type Exec, exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { exists, readIfThere } from '../base/files.ts';
+import { makeOwnDirectory } from '../base/guarded-files.ts';
 import { BUILD_LOG, BuildLog } from './build-log.ts';
 import { lockedInputs, parameter, readInput, readMetadata, storedSource, withoutTime } from './flake-lock.ts';
 import { foreignRepository } from './git-owner.ts';
@@ -172,16 +173,7 @@ export class Nix {
   async #root(directory: string, link: string): Promise<string> {
     const user = await findNixUser(this.#options.user);
     const place = join(directory, ROOTS);
-    // The user of the VM may write to its directory, and could have left a link there.
-    if (
-      !(await lstat(place).then(
-        (found) => found.isDirectory(),
-        () => false,
-      ))
-    ) {
-      await rm(place, { force: true });
-      await mkdir(place);
-    }
+    await makeOwnDirectory(place, user?.uid);
     if (user !== undefined) await lchown(place, user.uid, user.gid);
     return join(place, link);
   }

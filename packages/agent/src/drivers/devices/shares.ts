@@ -1,9 +1,9 @@
 /** The virtiofsd of each shared folder of a VM. It runs as root, confines itself to the folder, and ends with QEMU. */
 import { createHash } from 'node:crypto';
-import { open, rm } from '../../base/disk.ts';
+import { open } from '../../base/disk.ts';
 import { childEnvironment, type Exec, execDetached } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists } from '../../base/files.ts';
+import { discard } from '../../base/guarded-files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE, readProcess } from '../../base/process-identity.ts';
 import { pause } from '../../base/waiting.ts';
 import { onPath } from '../host/qemu.ts';
@@ -58,7 +58,9 @@ export async function startShare(
   const socket = `${mark}.sock`;
   const log = layout.path(vm, `virtiofsd-${at}.log`);
   const path = layout.path(vm, socket);
-  for (const old of [path, `${path}.pid`, log]) await rm(old, { force: true });
+  for (const old of [path, log]) await discard(old);
+  // virtiofsd writes this file as root, and would follow a link.
+  await layout.writeFile(vm, `${socket}.pid`, '');
   const program = await findVirtiofsd(name);
   const argv = [program, `--socket-path=${socket}`, ...(await optionsOf(exec, program, folder))] as const;
   const fail = (why: string) =>
@@ -87,7 +89,7 @@ export async function startShare(
       stdio: [input.fd, output.fd, output.fd],
     });
   }
-  for (const deadline = performance.now() + START_MS; !(await exists(path)); ) {
+  for (const deadline = performance.now() + START_MS; !(await layout.has(vm, socket)); ) {
     if (performance.now() >= deadline) throw fail(`see ${hasUnits ? 'journalctl -t virtiofsd' : log} on ${name}`);
     await pause(POLL_MS, new AbortController().signal);
   }

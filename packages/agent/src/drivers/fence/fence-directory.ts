@@ -7,6 +7,7 @@
 
 import { createHash } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
+import { replaceFile } from '../../base/atomic-file.ts';
 import { bootId, bootMs } from '../../base/boot-clock.ts';
 import {
   appendFile,
@@ -22,6 +23,7 @@ import {
 } from '../../base/disk.ts';
 import { childEnvironment, exec } from '../../base/exec.ts';
 import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
+import { discard } from '../../base/guarded-files.ts';
 import { inlineScript } from '../../base/inline-script.ts';
 import { hundredths } from './switch.ts';
 
@@ -308,7 +310,7 @@ export class FenceDirectory {
   async unlistProcess(name: string): Promise<void> {
     await this.keepFreezing(name, undefined);
     await this.#unlist('processes', name);
-    await rm(this.#noteOf(name), { force: true });
+    await discard(this.#noteOf(name));
   }
 
   /**
@@ -355,7 +357,7 @@ export class FenceDirectory {
   /** Whether it was the switch that stopped this process of a VM, and not a user. */
   async hasFrozen(name: string, pid: number): Promise<boolean> {
     if ((await this.read(join(FROZEN, name))) === String(pid)) return true;
-    return (await unlessMissing(readlink(join(this.#places.state, name, FROZEN_LINK)))) === String(pid);
+    return (await unlessMissing(readlink(join(this.#places.state, name, FROZEN_LINK)), 'EINVAL')) === String(pid);
   }
 
   /**
@@ -398,9 +400,7 @@ export class FenceDirectory {
     // Without an id, it applies to every dead-man's switch, as before memberships had their own.
     const whose = this.id.includes('_') ? ` ${this.id}` : '';
     const lines = processes.map(({ pid, startTicks }) => `${what} ${pid} ${startTicks} ${boot}${whose}\n`);
-    const path = this.#noteOf(name);
-    await writeFile(`${path}.tmp`, lines.join(''));
-    await rename(`${path}.tmp`, path);
+    await replaceFile(this.#noteOf(name), 0o644, (file) => file.writeFile(lines.join('')));
   }
 
   #noteOf(name: string): string {

@@ -108,11 +108,14 @@ listed() {
 
 # Prints the processes that are noted for `kill` or `spare`, as `listed` does.
 noted() {
+  self=
   read -r boot </proc/sys/kernel/random/boot_id
   for file in "$state"/*/switch; do
-    { while read -r what pid ticks since whose; do
+    # The VMs' user can make a file of this name, or a link or FIFO. `stat` follows no link, and `dd` does not wait.
+    [ -O "$file" ] && [ "$(stat -c %u "$file" 2>/dev/null)" = "${self:=$(id -u)}" ] || continue
+    { dd if="$file" iflag=nofollow,nonblock bs=4096 count=1 | while read -r what pid ticks since whose; do
       [ "$what" = "$1" ] && [ "$since" = "$boot" ] && [ "${whose:-${mark#*=}}" = "${mark#*=}" ] && listed "$pid" "$ticks"
-    done <"$file"; } 2>/dev/null
+    done; } 2>/dev/null
   done
 }
 

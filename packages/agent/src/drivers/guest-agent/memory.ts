@@ -18,9 +18,9 @@ const statsSchema = z.object({
 
 /** Needs no agent. Rejects if QEMU is busy or has no balloon. */
 export async function memoryByBalloon(pid: number): Promise<GuestReport['memory']> {
-  const path = await controlSocket(pid);
-  if (path === undefined) return undefined;
-  using qmp = await Qmp.open(path, QEMU_MS);
+  const socket = await controlSocket(pid);
+  if (socket === undefined) return undefined;
+  using qmp = await Qmp.open(socket, QEMU_MS);
   const said = await qmp.execute('qom-get', { path: '/machine/peripheral/balloon', property: 'guest-stats' });
   const found = statsSchema.safeParse(said).data;
   if (found === undefined || Date.now() / 1000 - found['last-update'] > FRESH_SECONDS) return undefined;

@@ -1,7 +1,7 @@
 /** The serial port of a guest's agent. It serves one client, so all users in n3xd take turns here. */
 import { AGENT_PORT } from '@n3x/core/guest/volume-care';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
-import { connectOwned } from '../microvm/owned-socket.ts';
+import { connectOwned } from '../../base/owned-socket.ts';
 import { controlSocket, pathOf, valuesOf } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { AgentFailure, GuestAgent } from './client.ts';
@@ -40,9 +40,9 @@ function optionOf(option: string | undefined, key: string): string | undefined {
 }
 
 async function askQemu(pid: number, chardev: string): Promise<'NoAgent' | 'Paused' | undefined> {
-  const path = await controlSocket(pid);
-  if (path === undefined) return undefined;
-  using qmp = await Qmp.open(path, QEMU_MS);
+  const socket = await controlSocket(pid);
+  if (socket === undefined) return undefined;
+  using qmp = await Qmp.open(socket, QEMU_MS);
   const port = (await qmp.execute('query-chardev')).find(({ label }) => label === chardev);
   if (port?.['frontend-open'] === false) return 'NoAgent';
   return (await qmp.execute('query-status')).running ? undefined : 'Paused';
@@ -63,13 +63,13 @@ export async function findOpenPort(pid: number): Promise<string> {
 }
 
 /** Runs `work` in its turn. An abort ends the turn immediately, even during a wait. */
-async function take<T>({ name, pid }: GuestProcess, turn: Turn, greetMs: number, work: Work<T>): Promise<T> {
+async function take<T>({ pid }: GuestProcess, turn: Turn, greetMs: number, work: Work<T>): Promise<T> {
   const { signal } = turn.abort;
   const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
   const use = async (): Promise<T> => {
     signal.throwIfAborted();
     const path = await findOpenPort(pid);
-    const socket = await connectOwned(name, path, pid).catch((cause: unknown) => {
+    const socket = await connectOwned({ path, pid }).catch((cause: unknown) => {
       throw new AgentFailure('NoAnswer', cause);
     });
     try {

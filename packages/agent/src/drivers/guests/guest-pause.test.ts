@@ -34,7 +34,7 @@ t.test('QEMU', async (t) => {
   ]);
   // This also waits for the sockets, as for a guest that has just started.
   t.ok((await whilePaused(guest, async () => undefined)) > 0);
-  const watch = await Qmp.open(join(directory, 'watch'), WAIT_MS);
+  const watch = await Qmp.open({ path: join(directory, 'watch'), pid: process.pid }, WAIT_MS);
   t.teardown(() => watch.close());
   const runs = async () => (await watch.runState()) === 'running';
 

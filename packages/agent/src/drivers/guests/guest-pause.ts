@@ -5,10 +5,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
-import { DriverFailure } from '../../base/failure.ts';
+import { DriverFailure, FileRefused } from '../../base/failure.ts';
+import type { ProcessSocket } from '../../base/owned-socket.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { LineSocket } from '../qmp/line-socket.ts';
-import { controlSocket, pathOf, valuesOf } from '../qmp/process-arguments.ts';
+import { controlSocket, socketOf, valuesOf } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { commandText } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
@@ -35,7 +36,7 @@ interface Connection {
 
 /** How one hypervisor is paused. */
 interface Control<Ready extends Connection = Connection> {
-  socket(pid: number): Promise<string | undefined>;
+  socket(pid: number): Promise<ProcessSocket | undefined>;
   /** Makes a new connection ready, or closes it and rejects. */
   greet(lines: LineSocket, timeoutMs: number): Promise<Ready>;
   readonly undo: Undo;
@@ -79,7 +80,7 @@ function overHttp(flag: string, pause: string, resume: string): Control {
   return {
     async socket(pid) {
       const [value] = await valuesOf(pid, flag);
-      return value === undefined ? undefined : pathOf(pid, value.replace(/^path=/, ''));
+      return value === undefined ? undefined : socketOf(pid, value.replace(/^path=/, ''));
     },
     greet: async (lines) => ({
       lines,
@@ -120,10 +121,11 @@ async function connect<Ready extends Connection>(
   const deadline = performance.now() + CONNECT_MS;
   for (;;) {
     try {
-      const path = await control.socket(guest.pid);
-      if (path === undefined) throw new Error('its runner has none, so set microvm.socket');
-      return await control.greet(await LineSocket.open(path), deadline - performance.now());
+      const socket = await control.socket(guest.pid);
+      if (socket === undefined) throw new Error('its runner has none, so set microvm.socket');
+      return await control.greet(await LineSocket.open(socket), deadline - performance.now());
     } catch (error) {
+      if (error instanceof FileRefused) throw new DriverFailure('FileRefused', error.message, true);
       const hasEnded = (await readProcess(guest.pid)) === undefined;
       if (hasEnded) throw new DriverFailure('HostError', `${guest.name} has just ended: try again`, true);
       if (performance.now() + RETRY_MS >= deadline) {

@@ -3,9 +3,8 @@
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { isUnderWay } from '@n3x/core/ports/live';
-import { rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists } from '../../base/files.ts';
+import { discard } from '../../base/guarded-files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
@@ -81,11 +80,11 @@ export class RunningGuests implements Guests {
     const recoverOne = async (name: string): Promise<void> => {
       // A paused guest cannot thaw.
       for (const what of ['paused', 'frozen'] as const) {
-        if (!(await exists(this.#layout.path(name, noteFile(what))))) continue;
+        if (!(await this.#layout.has(name, noteFile(what)))) continue;
         await this.hold(name, async (guest) => {
           if (guest !== undefined) await undo[what](guest).catch(failed);
           if (guest !== undefined) this.#agents.notePause(guest, false);
-          await rm(this.#layout.path(name, noteFile(what)), { force: true });
+          await discard(this.#layout.path(name, noteFile(what)));
         });
       }
     };
@@ -101,9 +100,9 @@ export class RunningGuests implements Guests {
     const found: RunningGuest[] = [];
     for (const name of await this.#layout.names()) {
       const note = this.#layout.path(name, noteFile('copying'));
-      if (!(await exists(note))) continue;
+      if (!(await this.#layout.has(name, noteFile('copying')))) continue;
       const pid = await this.#pid(name);
-      if (pid === undefined) await rm(note, { force: true });
+      if (pid === undefined) await discard(note);
       else found.push(await this.#guest(name, pid));
     }
     return found;
@@ -123,7 +122,7 @@ export class RunningGuests implements Guests {
     const note = async (what: Held, isSo: boolean): Promise<void> => {
       if (what === 'paused') this.#agents.notePause({ name, pid }, isSo);
       if (isSo) await layout.writeFile(name, noteFile(what), '');
-      else await rm(layout.path(name, noteFile(what)), { force: true });
+      else await discard(layout.path(name, noteFile(what)));
     };
     return { name, pid, hypervisor, note };
   }

@@ -8,9 +8,10 @@ import { dirname, join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
-import { access, constants, mkdir, readdir, readFile } from '../../base/disk.ts';
+import { access, constants, lstat, mkdir, readdir, readFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 import { unlessMissing } from '../../base/files.ts';
+import { isGuarded, isOwnFile } from '../../base/guarded-files.ts';
 import { readBootId } from '../../base/process-identity.ts';
 
 /** Whether this host can run guests with KVM, and why. */
@@ -133,10 +134,17 @@ function qemuCommand(qemu: string, kernel: string): [string, ...string[]] {
   ];
 }
 
+/** The start script of a VM. Empty if the VMs' user could have chosen it, because root runs the QEMU that it names. */
+async function trustedScript(directory: string): Promise<string> {
+  const current = join(directory, 'current');
+  const isTrusted = isGuarded(await lstat(directory)) && isOwnFile(await lstat(current));
+  return isTrusted ? await readFile(join(current, 'bin/microvm-run'), 'utf8') : '';
+}
+
 /** The QEMU that a runner of this host starts, by its path in the Nix store. */
 async function findRunnersQemu(stateDir: string): Promise<string | undefined> {
   for (const name of await readdir(stateDir).catch(() => [])) {
-    const script = await readFile(join(stateDir, name, 'current/bin/microvm-run'), 'utf8').catch(() => '');
+    const script = await trustedScript(join(stateDir, name)).catch(() => '');
     const found = /\/nix\/store\/[^\s'"/]+\/bin\/qemu-system-\w+/.exec(script)?.[0];
     if (found?.endsWith(QEMU) === true) return found;
   }

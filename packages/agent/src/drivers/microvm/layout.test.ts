@@ -59,7 +59,7 @@ t.test('links, their roots, and the runner before', async (t) => {
 t.test('markers are changed one after the other', async (t) => {
   const { layout } = await setUp(t);
   await layout.create('web', MARKER);
-  t.equal((await stat(layout.directory('web'))).mode & 0o777, 0o775 & ~process.umask());
+  t.equal((await stat(layout.directory('web'))).mode & 0o7777, 0o1770 | (0o005 & ~process.umask()));
   const add = () => layout.updateMarker('web', (marker) => ({ ...marker, restarts: marker.restarts + 1 }));
   await Promise.all(Array.from({ length: 10 }, add));
   t.match(await layout.claim('web'), { marker: { restarts: 10 } });

@@ -12,23 +12,38 @@
  * `toplevel` marks a VM that belongs to the host's own NixOS configuration. n3x adds `n3x.json`, `build.log`,
  * `console.log` and `console.in`. Links point straight into the store (microvm.nix reads one level)
  * and are replaced by rename, so that there is always one.
+ *
+ * Unlike there, root owns the directories and these entries (docs/decisions/guarded-directories.md).
  */
 
-import { dirname, join } from 'node:path';
+import type { Stats } from 'node:fs';
+import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { isOwnVm, ownMarks } from '@n3x/core/host/marks';
 import type { Mark } from '@n3x/core/ports/mark';
-import { TEMPORARY } from '../../base/atomic-file.ts';
+import { replaceFile } from '../../base/atomic-file.ts';
 import { bootMs } from '../../base/boot-clock.ts';
 import { bootedAtMs } from '../../base/boot-wall.ts';
 import { closeToOthers } from '../../base/close-file.ts';
-import { lchown, mkdir, readdir, readlink, rename, rm, symlink, writeFile } from '../../base/disk.ts';
+import { lchown, lstat, mkdir, readdir, readlink, rename, rm, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists, isFull, readIfThere, unlessMissing } from '../../base/files.ts';
+import { isFull, unlessMissing } from '../../base/files.ts';
+import {
+  closeDirectory,
+  discard,
+  isGuarded,
+  isPlanted,
+  makeOwnDirectory,
+  readTrusted,
+  replaceLink,
+  trustedEntry,
+  unlessRefused,
+} from '../../base/guarded-files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { type MemberView, readMark, writeMark } from '../../base/mark.ts';
 import type { Owner } from '../../base/owner.ts';
-import { type Marker, readMarker, writeMarker } from './marker.ts';
+import { guardDirectory } from './guard-directory.ts';
+import { MARKER_FILE, type Marker, readMarker, writeMarker } from './marker.ts';
 
 /** The links of a VM into the store. */
 export type LinkName = 'current' | 'booted' | 'old' | 'source';
@@ -44,6 +59,8 @@ export interface LayoutOptions {
   readonly member?: MemberView;
   /** Wall time of the boot, the base of the times in markers. Default: computed from the current clock. */
   readonly bootedAtMs?: number;
+  /** Is told once of each directory that cannot be taken from the VMs' user, as on a read-only disk. */
+  readonly onUnguarded?: (directory: string, error: unknown) => void;
 }
 
 /** A marker of n3x for a VM that others left, and who left it. */
@@ -71,6 +88,7 @@ export class Layout {
   /** Writes a marker. Tests substitute a full disk. */
   readonly write = writeMarker;
   readonly #bootedAtMs: number;
+  readonly #unguarded = new Set<string>();
 
   constructor(options: LayoutOptions) {
     this.#options = options;
@@ -87,7 +105,7 @@ export class Layout {
     return markerMs - this.#bootedAtMs;
   }
 
-  /** Owner of the state directories. */
+  /** The user that VMs run as. */
   get owner(): Owner | undefined {
     return this.#options.owner;
   }
@@ -105,27 +123,79 @@ export class Layout {
 
   /** Names of all VMs on the host, managed by n3x or not. Empty when there is no state directory yet. */
   async names(): Promise<string[]> {
-    const entries = (await unlessMissing(readdir(this.#options.stateDir, { withFileTypes: true }))) ?? [];
+    const { stateDir, owner } = this.#options;
+    // The rules of microvm.nix for systemd-tmpfiles give it back at every boot and switch.
+    await this.#tryGuard(stateDir, closeDirectory(stateDir, owner));
+    const entries = (await unlessMissing(readdir(stateDir, { withFileTypes: true }))) ?? [];
     return entries
       .filter((entry) => entry.isDirectory() && VM_NAME.test(entry.name))
       .map((entry) => entry.name)
       .sort();
   }
 
-  /** Who owns the VM. A VM of the host's own configuration, or with a marker that n3x cannot read, is foreign. */
+  /**
+   * Who owns the VM. A VM of the host's own configuration, or with a marker that n3x cannot read, is foreign. Guards a
+   * directory with a marker, if that is still to do.
+   */
   async claim(name: string): Promise<Claim> {
     const directory = this.directory(name);
-    if (!(await exists(directory))) return { kind: 'free' };
-    if (await exists(join(directory, 'toplevel'))) return { kind: 'foreign' };
+    const found = await unlessMissing(lstat(directory));
+    if (found === undefined) return { kind: 'free' };
+    if (found.isSymbolicLink() && found.uid === this.owner?.uid) return { kind: 'foreign' };
+    if (await this.has(name, 'toplevel')) return { kind: 'foreign' };
     try {
-      const marker = await this.#readMarker(name);
+      const isOpen = await this.#isOpen(directory, found);
+      // The VMs' user could write a marker for a foreign VM. But after a `chown -R`, it also owns the true ones.
+      const marker = await this.#readMarker(name, isOpen && !this.#isAssigned(name));
       if (marker === undefined) return { kind: 'foreign' };
+      if (isOpen) await this.#tryGuard(directory, this.guard(name));
       const left = { marker, mark: await readMark(directory) };
       return this.#isOwn(name, left) ? { kind: 'managed', ...left } : { kind: 'foreign', left };
     } catch {
       // Touching such a VM could do harm, whoever wrote the marker.
       return { kind: 'foreign' };
     }
+  }
+
+  /** Whether the VMs' user can replace entries of a VM's directory. */
+  async #isOpen(directory: string, entry: Stats): Promise<boolean> {
+    return this.owner !== undefined && !isGuarded(entry.isSymbolicLink() ? await stat(directory) : entry);
+  }
+
+  #isAssigned(name: string): boolean {
+    const member = this.#options.member?.();
+    return member !== undefined && member.state.vm(name)?.assignment?.hostId === member.hostId;
+  }
+
+  /** A failure must not keep VMs from being observed or stopped. Builds and starts try again, and fail. */
+  async #tryGuard(directory: string, guarding: Promise<void>): Promise<void> {
+    try {
+      await guarding;
+      this.#unguarded.delete(directory);
+    } catch (error) {
+      if (!this.#unguarded.has(directory)) this.#options.onUnguarded?.(directory, error);
+      this.#unguarded.add(directory);
+    }
+  }
+
+  /** Ensures that the VMs' user can replace neither the directory of a VM, nor root's entries in it. */
+  async guard(name: string): Promise<void> {
+    const { stateDir, owner } = this.#options;
+    if (owner === undefined) return;
+    await closeDirectory(stateDir, owner);
+    const directory = this.directory(name);
+    if (!isGuarded(await stat(directory))) await guardDirectory(directory, owner);
+  }
+
+  /** The same for a foreign VM. From now on root trusts its links and its flake, whoever has made them. */
+  async takeOver(name: string): Promise<void> {
+    await this.guard(name);
+    if (this.owner !== undefined) await guardDirectory(this.directory(name), this.owner);
+  }
+
+  /** Lets the units of microvm.nix replace `booted` again, which they do as the VMs' user. */
+  async handBack(name: string): Promise<void> {
+    await unlessMissing(this.own(this.path(name, 'booted')));
   }
 
   /** Whether this host created the directory `path` for a VM of this name, according to its mark. */
@@ -171,11 +241,12 @@ export class Layout {
   async create(name: string, marker: Marker): Promise<void> {
     const temporary = join(this.#options.stateDir, `.${name}.new`);
     await mkdir(this.#options.stateDir, { recursive: true });
+    await closeDirectory(this.#options.stateDir, this.owner);
     await rm(temporary, { recursive: true, force: true });
-    await mkdir(temporary, { mode: 0o775 });
+    await mkdir(temporary, { mode: 0o755 });
     await this.sign(temporary);
     await writeMarker(temporary, marker);
-    await this.own(temporary);
+    if (this.owner !== undefined) await guardDirectory(temporary, this.owner);
     await rename(temporary, this.directory(name));
   }
 
@@ -192,8 +263,8 @@ export class Layout {
     return this.#change(name, change, true);
   }
 
-  async #readMarker(name: string): Promise<Marker | undefined> {
-    return this.#unwritten.get(name) ?? (await readMarker(this.directory(name)));
+  async #readMarker(name: string, mustBeOwn = false): Promise<Marker | undefined> {
+    return this.#unwritten.get(name) ?? (await readMarker(this.directory(name), mustBeOwn));
   }
 
   #change(name: string, change: (marker: Marker) => Marker, mayWait: boolean): Promise<Marker> {
@@ -214,24 +285,35 @@ export class Layout {
     });
   }
 
-  /** Replaces one of the VM's files. */
+  /** Replaces one of the VM's files. The VM can read it, but not change it. */
   async writeFile(name: string, entry: string, text: string): Promise<void> {
-    const path = this.path(name, entry);
-    await mkdir(dirname(path), { recursive: true });
-    const temporary = `${path}.tmp`;
-    await writeFile(temporary, text, { flag: TEMPORARY });
-    await this.own(temporary);
-    await rename(temporary, path);
+    let directory = this.directory(name);
+    await mkdir(directory, { recursive: true });
+    for (const part of entry.split('/').slice(0, -1)) {
+      directory = join(directory, part);
+      await makeOwnDirectory(directory);
+    }
+    await replaceFile(this.path(name, entry), 0o644, (file) => file.writeFile(text));
   }
 
-  /** Text of one of the VM's files. Undefined when it is missing. */
+  /** Text of one of the VM's files. Undefined when it is missing, planted, or no regular file. */
   async readFile(name: string, entry: string): Promise<string | undefined> {
-    return await readIfThere(this.path(name, entry));
+    return await unlessRefused(readTrusted(this.path(name, entry)));
   }
 
-  /** Target of one of the VM's links, one level deep. */
+  /** Whether the VM has this entry. A planted one does not count. */
+  async has(name: string, entry: string): Promise<boolean> {
+    return (await trustedEntry(this.path(name, entry))) !== undefined;
+  }
+
+  /** Target of one of the VM's links, one level deep. Undefined when it is missing or planted. */
   async readLink(name: string, link: LinkName): Promise<string | undefined> {
-    return await unlessMissing(readlink(this.path(name, link)), 'EINVAL');
+    const path = this.path(name, link);
+    const found = await unlessMissing(lstat(path));
+    if (found === undefined) return undefined;
+    // After a release, the VMs' user makes `booted` again. n3xd runs no script of a foreign VM.
+    if ((await isPlanted(path, found)) && (await this.has(name, MARKER_FILE))) return undefined;
+    return await unlessMissing(readlink(path), 'EINVAL');
   }
 
   /** Points a link at a store path and roots it. The root comes first, so that the path is never without one. */
@@ -240,7 +322,6 @@ export class Layout {
     const path = this.path(name, link);
     await replaceLink(this.rootPath(name, link), path);
     await replaceLink(path, storePath);
-    await this.own(path);
   }
 
   /** Makes `storePath` the runner for the next start. The previous one becomes `old`. */
@@ -260,7 +341,7 @@ export class Layout {
 
   /** Removes a link and its root. */
   async removeLink(name: string, link: LinkName): Promise<void> {
-    await rm(this.path(name, link), { force: true });
+    await discard(this.path(name, link));
     await rm(this.rootPath(name, link), { force: true });
   }
 
@@ -268,13 +349,14 @@ export class Layout {
   async remove(name: string): Promise<void> {
     const trash = join(this.#options.stateDir, `.${name}.removed`);
     this.#unwritten.delete(name);
-    await rm(trash, { recursive: true, force: true });
+    // An earlier VM of this name may have left more than can be removed. That was reported then.
+    await rm(trash, { recursive: true, force: true }).catch(() => discard(trash));
     await unlessMissing(rename(this.directory(name), trash));
     for (const link of LINKS) await rm(this.rootPath(name, link), { force: true });
     await rm(trash, { recursive: true, force: true });
   }
 
-  /** Gives a file or link to the owner of the state directories. */
+  /** Gives a file or link to the user that VMs run as. */
   async own(path: string): Promise<void> {
     const { owner } = this.#options;
     if (owner === undefined) return;
@@ -287,14 +369,6 @@ export class Layout {
     const prefix = link === 'current' ? '' : link === 'source' ? '.source-' : `${link}-`;
     return join(this.#options.gcrootsDir, `${prefix}${name}`);
   }
-}
-
-/** Creates or replaces a symbolic link atomically. */
-async function replaceLink(path: string, target: string): Promise<void> {
-  const temporary = `${path}.new`;
-  await rm(temporary, { force: true });
-  await symlink(target, temporary);
-  await rename(temporary, path);
 }
 
 /** Images and console logs in the state directory of a VM. */

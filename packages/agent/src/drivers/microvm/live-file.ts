@@ -7,8 +7,9 @@ import type { ObservedVm } from '@n3x/core/ports/driver';
 import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
-import { readFile, rm } from '../../base/disk.ts';
+import { readFile } from '../../base/disk.ts';
 import { unlessGone } from '../../base/files.ts';
+import { discard } from '../../base/guarded-files.ts';
 import type { Layout } from './layout.ts';
 
 /** Name of the file that records a live move. */
@@ -37,7 +38,7 @@ export async function readLive(layout: Layout, name: string): Promise<LiveNote> 
 /** Changes the record. Durable when it resolves. An empty one needs no room on the disk. */
 export async function noteLive(layout: Layout, name: string, change: LiveNote): Promise<void> {
   const text = JSON.stringify({ ...(await readLive(layout, name)), ...change });
-  if (text === '{}') await rm(layout.path(name, LIVE_FILE), { force: true });
+  if (text === '{}') await discard(layout.path(name, LIVE_FILE));
   else await writeFileAtomically(layout.path(name, LIVE_FILE), `${text}\n`, 0o644);
 }
 

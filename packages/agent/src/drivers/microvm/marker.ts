@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { AGAIN_KEPT } from '@n3x/core/ports/driver';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
-import { readJsonFile } from '../../base/files.ts';
+import { readTrusted } from '../../base/guarded-files.ts';
 
 /** Name of the file in the VM's state directory. */
 export const MARKER_FILE = 'n3x.json';
@@ -107,9 +107,10 @@ export function withoutStart(marker: Marker, before: Marker): Marker {
   };
 }
 
-/** Reads a VM's marker. Undefined when it does not exist. Throws when it cannot be read or parsed. */
-export async function readMarker(directory: string): Promise<Marker | undefined> {
-  return await readJsonFile(join(directory, MARKER_FILE), markerSchema);
+/** Reads a VM's marker, like {@link readTrusted}. Throws when it cannot be read or parsed. */
+export async function readMarker(directory: string, mustBeOwn = false): Promise<Marker | undefined> {
+  const text = await readTrusted(join(directory, MARKER_FILE), mustBeOwn);
+  return text === undefined ? undefined : markerSchema.parse(JSON.parse(text));
 }
 
 /** Writes a VM's marker. Durable when it resolves. */

@@ -7,7 +7,8 @@ import type { NixSystem } from '@n3x/core/model/names';
 import type { Forward } from '@n3x/core/model/vm';
 import { open, readFile, readlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
+import { exists, isMissing, unlessMissing } from '../../base/files.ts';
+import { readStored } from '../../base/guarded-files.ts';
 import { findForeignProcesses } from './foreign-process.ts';
 import type { Layout } from './layout.ts';
 
@@ -24,7 +25,7 @@ export interface RunnerFacts {
 /** Reads a runner's facts. Missing files count as empty. */
 export async function readRunner(runner: string): Promise<RunnerFacts> {
   const lines = async (file: string): Promise<string[]> => {
-    const text = (await readIfThere(join(runner, 'share/microvm', file))) ?? '';
+    const text = await readStored(join(runner, 'share/microvm', file));
     return text.split('\n').filter((line) => line !== '');
   };
   const [hypervisor] = await lines('hypervisor');
@@ -85,7 +86,7 @@ const HOSTFWD = /\bhostfwd=(tcp|udp)?:([^:,' ]*):(\d+)-[^:,' ]*:(\d+)/g;
 
 /** The ports that a runner forwards, from its start script. Only QEMU forwards ports. */
 export async function readForwards(runner: string): Promise<RunnerForward[]> {
-  const script = (await readIfThere(join(runner, 'bin/microvm-run'))) ?? '';
+  const script = await readStored(join(runner, 'bin/microvm-run'));
   return [...script.matchAll(HOSTFWD)].map(([, protocol, address, hostPort, guestPort]) => ({
     protocol: protocol === 'udp' ? 'udp' : 'tcp',
     // QEMU listens on all addresses of IPv4 if none is given.

@@ -4,9 +4,9 @@ import { describeError } from '@n3x/core/base/errors';
 import { SECRETS_DISK } from '@n3x/core/guest/secrets';
 import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-gate';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { rm, symlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
+import { discard, replaceLink } from '../../base/guarded-files.ts';
 import type { Layout } from './layout.ts';
 
 /** Gives the disks of this host; undefined while it belongs to no cluster. */
@@ -23,7 +23,7 @@ interface Context {
 export async function detachSecrets({ layout, secrets }: Context, name: string): Promise<void> {
   const link = layout.path(name, SECRETS_DISK);
   if (await exists(link)) await (await secrets?.())?.removeDisk(name);
-  await rm(link, { force: true });
+  await discard(link);
 }
 
 /** Prepares the disk for a start, if the VM has secrets. Rejects with a `DriverFailure`. */
@@ -35,5 +35,5 @@ export async function attachSecrets(context: Context, vm: DriverVm): Promise<voi
   const disk = await disks.writeDisk(vm).catch((error: unknown) => {
     throw new DriverFailure(SECRET_NOT_READY, describeError(error), true);
   });
-  await symlink(disk, context.layout.path(vm.name, SECRETS_DISK));
+  await replaceLink(context.layout.path(vm.name, SECRETS_DISK), disk);
 }

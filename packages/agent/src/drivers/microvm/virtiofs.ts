@@ -1,10 +1,11 @@
 /** The daemons behind a VM's virtiofs shares, when n3xd supervises the runner itself. */
 import { constants as fsConstants } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { open, readdir, readFile, rm } from '../../base/disk.ts';
+import { open, readdir } from '../../base/disk.ts';
 import { childEnvironment, execDetached, signalGroup } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, isMissing } from '../../base/files.ts';
+import { discard, readStored } from '../../base/guarded-files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../base/process-identity.ts';
 import { pause } from '../../base/waiting.ts';
 import type { Layout } from './layout.ts';
@@ -29,7 +30,8 @@ export async function startVirtiofs(
   await stopVirtiofs(runId);
   const sockets = (await readSockets(runner)).map((socket) => resolve(layout.directory(name), socket));
   // virtiofsd leaves its sockets behind. An old socket would be mistaken for a new one.
-  for (const socket of sockets) await rm(socket, { force: true });
+  for (const socket of sockets) await discard(socket);
+  await layout.writeFile(name, 'virtiofsd.log', '');
   {
     await using input = await open('/dev/null', fsConstants.O_RDONLY);
     await using output = await open(layout.path(name, 'virtiofsd.log'), 'w', 0o644);
@@ -48,6 +50,19 @@ export async function startVirtiofs(
       }
       await pause(POLL_MS, new AbortController().signal);
     }
+  }
+}
+
+/**
+ * microvm.nix runs supervisord and virtiofsd as root in the VM's directory, where they would follow links. So root takes
+ * the names of their files before a start.
+ */
+export async function reserveVirtiofsFiles(layout: Layout, name: string, runner: string): Promise<void> {
+  const sockets = await readSockets(runner);
+  if (layout.owner === undefined || sockets.length === 0) return;
+  const locks = sockets.filter((socket) => !socket.includes('/')).map((socket) => `${socket}.pid`);
+  for (const file of ['supervisord.log', 'supervisord.pid', ...locks]) {
+    if (!(await layout.has(name, file))) await layout.writeFile(name, file, '');
   }
 }
 
@@ -70,8 +85,8 @@ export async function readSockets(runner: string): Promise<string[]> {
   const directory = join(runner, 'share/microvm/virtiofs');
   try {
     const tags = await readdir(directory);
-    const texts = await Promise.all(tags.map((tag) => readFile(join(directory, tag, 'socket'), 'utf8')));
-    return texts.map((text) => text.trim());
+    const texts = await Promise.all(tags.map((tag) => readStored(join(directory, tag, 'socket'))));
+    return texts.map((text) => text.trim()).filter((text) => text !== '');
   } catch (error) {
     if (isMissing(error)) return [];
     throw error;

@@ -1,5 +1,6 @@
 /** Lines on a Unix socket of a hypervisor or a guest agent. Their length and every wait have a limit. */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import { connectOwned, type ProcessSocket } from '../../base/owned-socket.ts';
 
 /** Most unread characters. More end the connection: a guest writes some of these lines, so they are not trusted. */
 const UNREAD_MAX = 1_048_576;
@@ -26,13 +27,9 @@ export class LineSocket {
     socket.on('close', () => this.#wake());
   }
 
-  /** Connects. The signal ends the connection. Rejects with the system's error. */
-  static open(path: string, signal?: AbortSignal): Promise<LineSocket> {
-    return new Promise((resolve, reject) => {
-      const socket = connect({ path, signal });
-      socket.once('error', reject);
-      socket.once('connect', () => resolve(new LineSocket(socket)));
-    });
+  /** Connects like {@link connectOwned}. */
+  static async open(socket: ProcessSocket, signal?: AbortSignal): Promise<LineSocket> {
+    return new LineSocket(await connectOwned(socket, signal));
   }
 
   send(text: string): void {

@@ -1,6 +1,7 @@
 /** Finds the sockets and files of a hypervisor through the arguments of its process. */
 
 import { readFile } from '../../base/disk.ts';
+import type { ProcessSocket } from '../../base/owned-socket.ts';
 
 /** The values of a flag in the arguments of a process. */
 export async function valuesOf(pid: number, flag: string): Promise<string[]> {
@@ -8,14 +9,19 @@ export async function valuesOf(pid: number, flag: string): Promise<string[]> {
   return words.flatMap((word, at) => (word === flag ? (words[at + 1] ?? []) : []));
 }
 
-/** Path of the control socket of a process. Undefined when it has none. */
-export async function controlSocket(pid: number): Promise<string | undefined> {
+/** The control socket of a process. Undefined when it has none. */
+export async function controlSocket(pid: number): Promise<ProcessSocket | undefined> {
   const qmp = (await valuesOf(pid, '-qmp')).find((value) => value.startsWith('unix:'));
   const path = qmp?.slice('unix:'.length).split(',')[0];
-  return path === undefined || path === '' ? undefined : pathOf(pid, path);
+  return path === undefined || path === '' ? undefined : socketOf(pid, path);
 }
 
-/** A path in the arguments of a process, for use by this one. The result is short enough for a socket address. */
+/** A socket in the arguments of a process. */
+export function socketOf(pid: number, path: string): ProcessSocket {
+  return { path: pathOf(pid, path), pid };
+}
+
+/** A path in the arguments of a process, for use by this one. The process decides where it leads. */
 export function pathOf(pid: number, path: string): string {
   return path.startsWith('/') ? path : `/proc/${pid}/cwd/${path}`;
 }

@@ -13,8 +13,9 @@ const WAIT_MS = 60_000;
 t.test('with QEMU', { timeout: 120_000 }, async (t) => {
   const guest = await diskGuest([]);
   t.teardown(() => guest.end());
-  const path = (await controlSocket(guest.pid)) ?? '';
-  using qmp = await Qmp.open(path, WAIT_MS);
+  const socket = await controlSocket(guest.pid);
+  if (socket === undefined) throw new Error('no control socket');
+  using qmp = await Qmp.open(socket, WAIT_MS);
   const [known, state] = await Promise.all([qmp.execute('query-commands'), qmp.runState()]);
   t.equal(state, 'running', 'calls take turns');
   const unknown = Object.keys(COMMANDS).filter((command) => !known.some(({ name }) => name === command));
@@ -29,7 +30,7 @@ t.test('with QEMU', { timeout: 120_000 }, async (t) => {
   await guest.ask('stop');
   await guest.ask('cont');
   t.equal((await qmp.event('RESUME')).event, 'RESUME');
-  await t.rejects(Qmp.open(path, 200), /does not answer/, 'a second client gives up');
+  await t.rejects(Qmp.open(socket, 200), /does not answer/, 'a second client gives up');
 });
 
 /** A client of a server that greets, and then answers with `reply`. */
@@ -44,7 +45,7 @@ async function answeredBy(t: Test, reply: (id: string) => string): Promise<Qmp> 
   }).listen(path);
   t.teardown(() => void server.close());
   await once(server, 'listening');
-  return await Qmp.open(path, WAIT_MS);
+  return await Qmp.open({ path, pid: process.pid }, WAIT_MS);
 }
 
 t.test('wrong answers', async (t) => {

@@ -1,6 +1,7 @@
 /** The client for QEMU's control sockets. Each socket serves one client at a time, so hold it briefly. */
 import { describeError } from '@n3x/core/base/errors';
 import { z } from 'zod';
+import type { ProcessSocket } from '../../base/owned-socket.ts';
 import { COMMANDS, type CommandName, type Given, type Result } from './commands.ts';
 import { LineSocket } from './line-socket.ts';
 import { request } from './request.ts';
@@ -28,9 +29,9 @@ export class Qmp {
     this.#answerMs = answerMs;
   }
 
-  /** Connects. `answerMs` limits each answer. Rejects with the system's error, or when QEMU serves another client. */
-  static async open(path: string, answerMs = ANSWER_MS): Promise<Qmp> {
-    return await Qmp.greet(await LineSocket.open(path), answerMs);
+  /** Connects. `answerMs` limits each answer. Rejects like `connectOwned`, or when QEMU serves another client. */
+  static async open(socket: ProcessSocket, answerMs = ANSWER_MS): Promise<Qmp> {
+    return await Qmp.greet(await LineSocket.open(socket), answerMs);
   }
 
   /** Takes over a new connection, and waits `turnMs` for its turn. Closes it before a rejection. */

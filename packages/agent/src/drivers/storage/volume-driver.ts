@@ -14,6 +14,7 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../base/failure.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import type { MemberView } from '../../base/mark.ts';
+import type { Owner } from '../../base/owner.ts';
 import { Slots } from '../../base/slots.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { announceSize } from '../guests/guest-disks.ts';
@@ -45,6 +46,8 @@ export interface VolumeDriverOptions {
   /** Name of this host, for messages. */
   readonly hostName: string;
   readonly journal: JournalPort;
+  /** The user that the runners run as. */
+  readonly owner?: Owner | undefined;
   readonly own: (path: string) => Promise<void>;
   readonly onDone: (token: number, outcome: VolumeOutcome) => void;
   /** Called with the complete content of the pools when it changed. */
@@ -98,6 +101,7 @@ export class VolumeDriver implements VolumePort {
       pools,
       exec: options.exec ?? exec,
       own,
+      owner: options.owner,
       ...(marks === undefined ? {} : { marks }),
       ...(member === undefined ? {} : { member }),
       ...(reads === undefined ? {} : { reads }),

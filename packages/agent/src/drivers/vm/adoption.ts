@@ -7,9 +7,10 @@ import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
 import { START_ARGUMENTS } from '@n3x/core/model/live';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { readdir, rm } from '../../base/disk.ts';
+import { readdir } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
+import { discard } from '../../base/guarded-files.ts';
 import { HOST_MARK_FILE, writeMark } from '../../base/mark.ts';
 import { closeVmFiles, type Layout, type Left } from '../microvm/layout.ts';
 import { LIVE_FILE } from '../microvm/live-file.ts';
@@ -100,34 +101,36 @@ export class Adoption {
         false,
       );
     }
-    for (const link of ['current', 'booted'] as const) {
-      const target = await layout.readLink(name, link);
-      // n3x roots the runner itself, so that it is not garbage-collected while in use.
-      if (target !== undefined) await layout.setLink(name, link, target);
-    }
     const images = (await readdir(layout.directory(name))).filter((file) => file.endsWith('.img')).sort();
     const directory = layout.directory(name);
-    // Write the new uid before this host's name. The other way round, a crash would leave an unwanted VM of this host.
-    await writeMarker(directory, {
-      format: 1,
-      uid: vm.uid,
-      epoch: vm.epoch,
-      builtGeneration: vm.generation,
-      inputHash: inputHash(vm),
-      restarts: 0,
-      startedGeneration: vm.generation,
-      // They hold data and must never be recreated.
-      volumes: images,
-      evaluated: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib },
-      run: null,
-    });
     try {
+      await layout.takeOver(name);
+      for (const link of ['current', 'booted'] as const) {
+        const target = await layout.readLink(name, link);
+        // n3x roots the runner itself, so that it is not garbage-collected while in use.
+        if (target !== undefined) await layout.setLink(name, link, target);
+      }
+      // Write the new uid before this host's name. The other way round, a crash would leave an unwanted VM of this host.
+      await writeMarker(directory, {
+        format: 1,
+        uid: vm.uid,
+        epoch: vm.epoch,
+        builtGeneration: vm.generation,
+        inputHash: inputHash(vm),
+        restarts: 0,
+        startedGeneration: vm.generation,
+        // They hold data and must never be recreated.
+        volumes: images,
+        evaluated: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib },
+        run: null,
+      });
       await closeVmFiles(layout, name);
       await layout.sign(directory);
       const run = await supervisor.takeOver(name, vm.fenced);
       if (run !== undefined) await layout.updateMarker(name, (marker) => ({ ...marker, run: withRunner(run, marker) }));
     } catch (error) {
       await putBack(directory, claim.kind === 'foreign' ? claim.left : undefined);
+      await layout.handBack(name);
       throw error;
     }
   }
@@ -142,13 +145,14 @@ export class Adoption {
     await supervisor.inspect(name, claim.marker);
     const marker = await layout.managed(name, uid);
     await supervisor.letGo(name, marker.run);
+    await layout.handBack(name);
     for (const file of [START_ARGUMENTS, LIVE_FILE, MARKER_FILE, HOST_MARK_FILE])
-      await rm(join(layout.directory(name), file), { force: true });
+      await discard(join(layout.directory(name), file));
   }
 
   async #isDeclarative(name: string): Promise<boolean> {
     const { layout, systemUnits = SYSTEM_UNITS } = this.#context;
-    if (await exists(layout.path(name, 'toplevel'))) return true;
+    if (await layout.has(name, 'toplevel')) return true;
     return await exists(join(systemUnits, `install-microvm-${name}.service`));
   }
 }
@@ -156,9 +160,9 @@ export class Adoption {
 /** Gives a directory back to its former owner. */
 async function putBack(directory: string, left: Left | undefined): Promise<void> {
   if (left?.mark !== undefined) await writeMark(directory, left.mark);
-  else await rm(join(directory, HOST_MARK_FILE), { force: true });
+  else await discard(join(directory, HOST_MARK_FILE));
   if (left !== undefined) await writeMarker(directory, left.marker);
-  else await rm(join(directory, MARKER_FILE), { force: true });
+  else await discard(join(directory, MARKER_FILE));
 }
 
 function withRunner(run: Run, marker: Marker): Run {

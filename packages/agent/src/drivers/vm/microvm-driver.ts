@@ -16,7 +16,7 @@ import {
 import { exec } from '../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../base/failure.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
-import { type TailOptions, tailFile } from '../../base/log-file.ts';
+import { checkLog, type TailOptions, tailFile } from '../../base/log-file.ts';
 import { findOwner } from '../../base/owner.ts';
 import { Slots } from '../../base/slots.ts';
 import { BUILD_LOG } from '../../nix/build-log.ts';
@@ -38,6 +38,7 @@ import { UsageMeter } from '../usage/usage-meter.ts';
 import { Adoption, type FoundVm, whyNot } from './adoption.ts';
 import { StandbyBuilds } from './build/standby-builds.ts';
 import { VmBuilder } from './build/vm-builder.ts';
+import { CONSOLE_LOG } from './console/console.ts';
 import type { BuildSettings, MicrovmDriverOptions } from './driver-options.ts';
 import { FrozenVms } from './frozen-vms.ts';
 import { shutDownGuests } from './host-going-down.ts';
@@ -171,6 +172,8 @@ export class MicrovmDriver implements DriverPort {
       stateDir: options.stateDir,
       gcrootsDir: options.gcrootsDir,
       owner: await findOwner(),
+      onUnguarded: (directory, error) =>
+        options.journal.log('warn', 'microvm.notGuarded', { directory, error: describeError(error) }),
       ...(options.member === undefined ? {} : { member: options.member }),
       ...(options.bootedAtMs === undefined ? {} : { bootedAtMs: options.bootedAtMs }),
     });
@@ -426,16 +429,25 @@ export class MicrovmDriver implements DriverPort {
     options: TailOptions & { readonly which: 'console' | 'build' },
   ): Promise<AsyncIterable<Uint8Array>> {
     const marker = await this.#marker(name);
-    if (options.which === 'build') return tailFile(this.#layout.path(name, BUILD_LOG), options);
+    if (options.which === 'build') {
+      const path = this.#layout.path(name, BUILD_LOG);
+      await checkLog(path);
+      return tailFile(path, options);
+    }
+    await checkLog(this.#layout.path(name, CONSOLE_LOG));
     return this.#supervisorOf(marker).readConsole(name, options);
   }
 
   /** A VM's console: new output, and an input to type into. Ends with the signal. */
   async openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }> {
     const marker = await this.#marker(name);
+    await checkLog(this.#layout.path(name, CONSOLE_LOG));
     const { input, output } = await this.#supervisorOf(marker).openConsole(name, signal);
     signal.addEventListener('abort', () => input?.destroy(), { once: true });
-    return { input, output: output.pipe(new PassThrough()) };
+    const passed = new PassThrough();
+    // The log may be refused later. The next attempt to open the console says why.
+    output.on('error', () => passed.end());
+    return { input, output: output.pipe(passed) };
   }
 
   /**

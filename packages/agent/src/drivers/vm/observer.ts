@@ -283,7 +283,7 @@ export class Observer {
       vm,
       context: this.#context(name, pid),
       from: known,
-      isPaused: () => exists(this.#options.layout.path(name, noteFile('paused'))).catch(() => false),
+      isPaused: () => this.#options.layout.has(name, noteFile('paused')).catch(() => false),
       startedAtMs: this.#continuedAtMs(name, pid) ?? startOf(run, this.#options.layout),
       onChange: (condition) => void this.#changed(name, run.id, condition),
       onError: this.#options.onError,

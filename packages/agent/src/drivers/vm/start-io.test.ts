@@ -82,7 +82,9 @@ async function start(t: Test, { hardware = 2, settings = {}, changes, fileSystem
     rmSync(directory, { recursive: true });
   });
   for (; child.exitCode === null; await sleep(50)) {
-    const qmp = await Qmp.open(layout.path('a', 'test.sock'), 60_000).catch(() => undefined);
+    const qmp = await Qmp.open({ path: layout.path('a', 'test.sock'), pid: process.pid }, 60_000).catch(
+      () => undefined,
+    );
     if (qmp === undefined) continue;
     t.teardown(() => qmp.close());
     const ask = (command: string) => request(qmp.lines, command, 60_000);

@@ -20,6 +20,7 @@ import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
 import { writeTaps } from '../microvm/taps-file.ts';
+import { reserveVirtiofsFiles } from '../microvm/virtiofs.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { MachineHost } from './boot/machines.ts';
 import { asBuilt, type MadeRunner, type VmBuilder } from './build/vm-builder.ts';
@@ -95,6 +96,7 @@ export class VmActions {
   async #build(vm: DriverVm, signal: AbortSignal): Promise<void> {
     const { layout } = this.#context;
     const marker = await this.#claim(vm);
+    await layout.guard(vm.name);
     const inputHash = this.inputHash(vm);
     if (vm.allocation.addresses !== undefined) {
       await layout.writeFile(vm.name, ADDRESSES, `${JSON.stringify(vm.allocation.addresses, null, 2)}\n`);
@@ -229,6 +231,7 @@ export class VmActions {
       await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch }));
       return;
     }
+    await layout.guard(vm.name);
     const runner = await layout.readLink(vm.name, 'current');
     if (runner === undefined || !(await exists(`${runner}/bin/microvm-run`))) {
       throw new DriverFailure('NotBuilt', `${vm.name} has no runner yet: it must be built first`, true);
@@ -254,6 +257,7 @@ export class VmActions {
     const { vm, cdroms = [] } = action;
     await (await import('./start-io.ts')).prepareIo(this.#context, vm, runner);
     await attachSecrets(this.#context, vm);
+    await reserveVirtiofsFiles(this.#context.layout, vm.name, runner);
     const boot = bootOf(vm.spec.source);
     if (boot !== undefined) await (await import('./boot/machines.ts')).prepareStart(this.#context, vm, boot);
     if (boot !== undefined) await (await import('./boot/cdroms.ts')).loadCdroms(this.#context, vm.name, cdroms);

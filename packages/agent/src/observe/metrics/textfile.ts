@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { TEMPORARY } from '../../base/atomic-file.ts';
-import { rename, rm, writeFile } from '../../base/disk.ts';
+import { replaceFile } from '../../base/atomic-file.ts';
+import { rm } from '../../base/disk.ts';
 
 /** Time in ms between two versions of the file. */
 const EVERY_MS = 15_000;
@@ -16,7 +16,6 @@ export function keepTextfile(
   journal: Pick<JournalPort, 'log'>,
 ): () => Promise<void> {
   const end = new AbortController();
-  const temporary = `${path}.tmp`;
   let lastProblem = '';
   const report = (error: unknown): void => {
     const message = describeError(error);
@@ -24,15 +23,15 @@ export function keepTextfile(
     lastProblem = message;
   };
   const write = async (): Promise<void> => {
+    const content = await text();
     // No sync: the file need not survive a crash, and the log's own syncs would wait for it.
-    await writeFile(temporary, await text(), { flag: TEMPORARY, mode: 0o644 });
-    await rename(temporary, path);
+    await replaceFile(path, 0o644, (file) => file.writeFile(content));
     lastProblem = '';
   };
   const writing = (async () => {
     do await write().catch(report);
     while (await sleep(EVERY_MS, true, { signal: end.signal }).catch(() => false));
-    for (const file of [path, temporary]) await rm(file, { force: true }).catch(report);
+    await rm(path, { force: true }).catch(report);
   })();
   return () => {
     end.abort();

@@ -149,7 +149,7 @@ export class CopyImage {
     const { pool, directory, uid, move, sign } = this.#place;
     const { name, sizeMib, fsType, epoch, imageBytes } = facts;
     await mkdir(pool, { recursive: true });
-    await mkdir(directory, { mode: 0o775 });
+    await mkdir(directory, { mode: 0o755 });
     await sign(directory);
     await syncDirectory(pool);
     // Write the record first. From here on, the directory has a known owner.

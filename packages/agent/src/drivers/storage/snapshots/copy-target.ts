@@ -1,20 +1,14 @@
 /** The image of a snapshot while the QEMU of a running guest writes it. */
 
 import { join } from 'node:path';
-import { type FileHandle, link, open, readFile, rm } from '../../../base/disk.ts';
+import { type FileHandle, link, open, rm } from '../../../base/disk.ts';
+import { userOf } from '../../../base/owner.ts';
 import type { DiskMirror } from '../../guests/disk-mirrors.ts';
 import { announceSize } from '../../guests/guest-disks.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { LENT_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { FoundVolume } from '../volumes/volume-store.ts';
-
-/** The user as which a process opens files: the last id in the line `Uid` of proc_pid_status(5). */
-async function userOf(pid: number): Promise<number> {
-  const uid = /^Uid:.*\s(\d+)$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
-  if (uid === undefined) throw new Error(`the process ${pid} has no user`);
-  return Number(uid);
-}
 
 /** The copy of one volume. Close it in any case. */
 export class CopyTarget implements DiskMirror {
@@ -49,7 +43,7 @@ export class CopyTarget implements DiskMirror {
     await rm(lent, { force: true });
     await link(path, lent);
     try {
-      await file.chown(await userOf(this.#guest.pid), gid);
+      await file.chown((await userOf(this.#guest.pid)).uid, gid);
       await use(lent);
     } finally {
       await rm(lent, { force: true });

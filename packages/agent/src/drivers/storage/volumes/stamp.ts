@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileSystemSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { readJsonFile } from '../../../base/files.ts';
+import { readTrusted } from '../../../base/guarded-files.ts';
 
 /** Name of the file in a volume's directory. */
 export const STAMP_FILE = 'stamp.json';
@@ -25,7 +25,8 @@ export type Stamp = z.infer<typeof stampSchema>;
 
 /** Reads a stamp. Undefined when it does not exist. Throws when it cannot be read or parsed. */
 export async function readStamp(directory: string): Promise<Stamp | undefined> {
-  return await readJsonFile(join(directory, STAMP_FILE), stampSchema);
+  const text = await readTrusted(join(directory, STAMP_FILE));
+  return text === undefined ? undefined : stampSchema.parse(JSON.parse(text));
 }
 
 /** Writes a stamp. Durable when it resolves. */

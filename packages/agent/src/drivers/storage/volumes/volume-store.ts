@@ -23,12 +23,14 @@ import type { Mark } from '@n3x/core/ports/mark';
 import type { FoundVolumes, ObservedVolume } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { closeToOthers } from '../../../base/close-file.ts';
-import { lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat, symlink } from '../../../base/disk.ts';
+import { chmod, lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat } from '../../../base/disk.ts';
 import type { Exec } from '../../../base/exec.ts';
-import { DriverFailure } from '../../../base/failure.ts';
-import { exists, isMissing } from '../../../base/files.ts';
+import { DriverFailure, FileRefused } from '../../../base/failure.ts';
+import { exists, isMissing, unlessCode, unlessMissing } from '../../../base/files.ts';
+import { closeDirectory, discard, replaceLink, trustedEntry } from '../../../base/guarded-files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
+import type { Owner } from '../../../base/owner.ts';
 import { COPY_FILE, CopyImage, readCopy } from '../copy/copy-store.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
@@ -48,7 +50,9 @@ const MIB = 1_048_576;
 export interface VolumeStoreOptions {
   readonly pools: readonly Pool[];
   readonly exec: Exec;
-  /** Gives a file or directory to the user that the runners run as. */
+  /** The user that the runners run as. It owns the images, but no directory of a pool. */
+  readonly owner?: Owner | undefined;
+  /** Gives an image to the user that the runners run as. */
   readonly own: (path: string) => Promise<void>;
   /** Recognises the pools. Without it, any directory is accepted. */
   readonly marks?: PoolMarks;
@@ -136,12 +140,34 @@ export class VolumeStore {
     if (!(await this.reads.run(name, async () => await marks?.verify({ name, path }))))
       await marks?.check({ name, path });
     await mkdir(path, { recursive: true });
+    await closeDirectory(path, this.#options.owner);
     return path;
   }
 
-  /** A volume of this host. Undefined when it does not exist or is incomplete. */
+  /** A volume of this host. Undefined when it does not exist or is incomplete. May reject with `FileRefused`. */
   async find(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<FoundVolume | undefined> {
-    return await this.#read(volume, await this.directory(volume));
+    const directory = await this.directory(volume);
+    await this.#guard(volume.pool, directory);
+    const { owner } = this.#options;
+    // In other pools the image is a link, which the driver checks against its record.
+    if (owner !== undefined && this.driver(volume.pool) instanceof DirectoryPool) {
+      const image = join(directory, IMAGE_FILE);
+      const found = await unlessMissing(lstat(image));
+      if (found?.uid === owner.uid && !found.isFile()) {
+        throw new FileRefused(
+          image,
+          'is not a regular file',
+          'and put the image back. For a link of yours, run `chown -h root` on it',
+        );
+      }
+    }
+    return await this.#read(volume, directory);
+  }
+
+  /** Earlier builds gave the directory of a volume to the runners' user. On a read-only disk, that user cannot change it either. */
+  async #guard(pool: string, directory: string): Promise<void> {
+    for (const path of [this.pool(pool), directory])
+      await unlessCode(closeDirectory(path, this.#options.owner), 'EROFS');
   }
 
   async #read(volume: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<FoundVolume | undefined> {
@@ -266,7 +292,7 @@ export class VolumeStore {
       const pool = await this.poolToFill(volume.pool);
       await this.#removeRests(volume, ['new']);
       const temporary = await this.directory(volume, 'new');
-      await mkdir(temporary, { mode: 0o775 });
+      await mkdir(temporary, { mode: 0o755 });
       try {
         await this.#places.sign(temporary);
         const sizeMib = await fill(this.driver(volume.pool), temporary);
@@ -277,10 +303,17 @@ export class VolumeStore {
         await this.erase(volume.pool, temporary);
         throw error;
       }
-      for (const path of [join(temporary, IMAGE_FILE), temporary]) await this.#options.own(path);
+      await this.#lend(temporary);
       await rename(temporary, directory);
       await syncDirectory(pool);
     });
+  }
+
+  /** Lets runners write the image in a directory, but not replace it. */
+  async #lend(directory: string): Promise<void> {
+    await this.#options.own(join(directory, IMAGE_FILE));
+    // The umask of n3xd must not lock them out.
+    if (this.#options.owner !== undefined) await chmod(directory, 0o755);
   }
 
   /** Enlarges a volume to its `sizeMib`. Rejects with `VolumeMissing` when it is not here. */
@@ -297,7 +330,7 @@ export class VolumeStore {
   /** Makes an image ready for a runner. A device has a new owner after each boot, so this precedes every start. */
   async openForRunner({ driver, directory }: Pick<FoundVolume, 'driver' | 'directory'>): Promise<void> {
     const path = await driver.open(directory);
-    // The runners' user can write to the directory. So follow only links that the driver has just checked.
+    // Follow only links that the driver has just checked.
     if (driver instanceof DirectoryPool) return;
     const device = await realpath(path);
     if ((await stat(device)).isBlockDevice()) await this.#options.own(device);
@@ -357,7 +390,7 @@ export class VolumeStore {
         }
         const { uid, name, sizeMib, fsType, epoch } = copy;
         await writeStamp(copied, { format: 1, uid, name, sizeMib, fsType, epoch, move });
-        for (const path of [join(copied, IMAGE_FILE), copied]) await this.#options.own(path);
+        await this.#lend(copied);
         if (await exists(directory)) {
           await this.#removeRests(volume, ['removed']);
           await rename(directory, await this.directory(volume, 'removed'));
@@ -384,8 +417,9 @@ export class VolumeStore {
   async #sweep(pool: Pool): Promise<void> {
     for (const { uid, kind, path } of await this.#placesIn(pool)) {
       if (kind !== 'removed' && kind !== 'new') {
+        await this.#guard(pool.name, path);
         await closeToOthers(join(path, IMAGE_FILE));
-        await rm(join(path, LENT_FILE), { force: true });
+        await discard(join(path, LENT_FILE));
         continue;
       }
       // Wait for its turn: a volume that is being created right now is not a leftover.
@@ -434,15 +468,12 @@ export class VolumeStore {
   /** Lets a runner find the image at `link`. Refuses to replace anything that is not a link made by n3x. */
   async link(link: string, image: string): Promise<void> {
     const now = await currentLink(link);
-    if (now === image) return;
+    if (now === image && (await trustedEntry(link)) !== undefined) return;
     if (now === 'other') {
       const message = `${link} is an image that n3x did not create, so n3x does not touch it: move it away, or adopt its VM`;
       throw new DriverFailure('VolumeUnstamped', message, true);
     }
-    const temporary = `${link}.new`;
-    await rm(temporary, { force: true });
-    await symlink(image, temporary);
-    await rename(temporary, link);
+    await replaceLink(link, image);
   }
 }
 

@@ -2,8 +2,8 @@
 import { describeError } from '@n3x/core/base/errors';
 import type { Cdroms } from '@n3x/core/ports/driver';
 import { cdromNames } from '@n3x/core/runner/qemu-arguments';
-import { rm, symlink } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
+import { discard, replaceLink } from '../../../base/guarded-files.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import { readCdroms, writeCdroms } from '../../microvm/cdroms-file.ts';
 import type { Layout } from '../../microvm/layout.ts';
@@ -19,8 +19,8 @@ interface Host {
 
 async function link({ layout, volumes }: Host, name: string, drive: number, image: string | null): Promise<void> {
   const path = layout.path(name, cdromNames(drive).link);
-  await rm(path, { force: true });
-  if (image !== null) await symlink(await volumes.imagePath(image), path);
+  await discard(path);
+  if (image !== null) await replaceLink(path, await volumes.imagePath(image));
 }
 
 /** For a VM that is about to start. */

@@ -8,7 +8,7 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import { SEED_DIRECTORY } from '@n3x/core/runner/qemu-arguments';
 import { PROGRAMS_FILE, programsText, writeRunner } from '@n3x/core/runner/runner-writer';
 import { seedFiles } from '@n3x/core/runner/seed';
-import { constants, mkdir, open, rm, writeFile } from '../../../base/disk.ts';
+import { mkdir, rm, writeFile } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import type { Nix } from '../../../nix/nix-build.ts';
 import type { HostProbes } from '../../host/host-probes.ts';
@@ -67,12 +67,11 @@ export async function prepareStart(host: MachineHost, vm: DriverVm, boot: Boot):
   await rm(seed, { recursive: true, force: true });
   if (!boot.cloudInit) return;
   await mkdir(seed, { mode: 0o700 });
-  // The runners' user could replace the directory by a link meanwhile.
-  await using directory = await open(seed, constants.O_DIRECTORY | constants.O_NOFOLLOW);
   for (const [file, text] of Object.entries(seedFiles(machineOf(vm, boot)))) {
-    const path = `/proc/self/fd/${directory.fd}/${file}`;
+    const path = `${seed}/${file}`;
     await writeFile(path, text, { flag: 'wx', mode: 0o600 });
     await layout.own(path);
   }
+  // Last, because its owner can replace it.
   await layout.own(seed);
 }

@@ -95,7 +95,7 @@ export class InlineBuilder {
     const stateVersion =
       vm.stateVersion ??
       (await readBuilt(layout, vm.name))?.built.stateVersion ??
-      (await releaseOf(layout.path(vm.name, 'current')));
+      ((await layout.has(vm.name, 'current')) ? await releaseOf(layout.path(vm.name, 'current')) : undefined);
     const spec = { ...vm.spec, source: { ...source, modules, nixpkgs, microvm } };
     return { ...vm, spec, system, nixpkgs, microvm, stateVersion };
   }

@@ -28,10 +28,10 @@ t.test('the input of a console', async (t) => {
   const path = join(directory, CONSOLE_INPUT);
   await rm(path);
   await writeFile(path, '');
-  t.equal(await openInput(directory), null, 'a plain file gets no input');
+  await t.rejects(openInput(directory), { code: 'N3X_REFUSED' }, 'a plain file gets no input');
   await rm(path);
   await symlink(CONSOLE_LOG, path);
-  await t.rejects(openInput(directory), { code: 'ELOOP' });
+  await t.rejects(openInput(directory), { code: 'N3X_REFUSED' });
 });
 
 t.test('the process that keeps the console ends if the VM is killed before it has opened the pipe', async (t) => {

@@ -2,13 +2,15 @@
  * The console of a VM on its way to n3xd. A process next to the VM forwards each byte as it arrives, so that a login
  * prompt appears before its line ends. It also keeps a log of limited size, whether or not n3xd runs.
  */
-import { closeSync, constants, fstatSync, open } from 'node:fs';
+import { constants, open as openDescriptor, type Stats } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { promisify } from 'node:util';
-import { readlink, realpath, rename } from '../../../base/disk.ts';
-import { isMissing, unlessMissing } from '../../../base/files.ts';
+import { lstat, O_PATH, open, readlink, realpath } from '../../../base/disk.ts';
+import { FileRefused } from '../../../base/failure.ts';
+import { unlessMissing } from '../../../base/files.ts';
+import { discard, putInPlace, unlessRefused } from '../../../base/guarded-files.ts';
 import { inlineScript, scriptText } from '../../../base/inline-script.ts';
 import { fileSize, readRange } from '../../../base/log-file.ts';
 import { readRunner } from '../../microvm/runner.ts';
@@ -32,10 +34,28 @@ export function withConsole(directory: string, program: string): [string, ...str
   return [...CONSOLE, join(directory, CONSOLE_OUTPUT), KEEP, program];
 }
 
-/** Moves the previous run's log aside. Call it before each start, so that old output is not taken for new. */
+/** Call it before each start. Moves the last log aside, so that old output is not taken for new, and removes refused files. */
 export async function beginConsole(directory: string): Promise<void> {
   const path = join(directory, CONSOLE_LOG);
-  if ((await fileSize(path)) > 0) await unlessMissing(rename(path, `${path}.1`));
+  const log = await unlessMissing(lstat(path));
+  if (log?.isFile() && log.size > 0) await unlessMissing(putInPlace(path, `${path}.1`));
+  else await discard(path);
+  const input = join(directory, CONSOLE_INPUT);
+  const pipe = await unlessMissing(lstat(input));
+  if (pipe !== undefined && !isPipe(pipe)) await discard(input);
+}
+
+function isPipe(found: Stats): boolean {
+  return found.isFIFO() && found.nlink === 1;
+}
+
+/** Opens the console's input, and returns its descriptor. Rejects with `FileRefused` if it is no pipe, or with a system error. */
+export async function openInputPipe(directory: string, flags = 0): Promise<number> {
+  const path = join(directory, CONSOLE_INPUT);
+  await using place = await open(path, O_PATH | constants.O_NOFOLLOW);
+  if (!isPipe(await place.stat())) throw new FileRefused(path, "is not the pipe of the VM's console");
+  // With O_RDWR, opening never waits for the guest, and writing never fails without a reader.
+  return await promisify(openDescriptor)(`/proc/self/fd/${place.fd}`, constants.O_RDWR | flags);
 }
 
 /** Whether n3x keeps the console of a process. It does not for processes started by others or by an early n3xd. */
@@ -48,24 +68,13 @@ export function takesInput(directory: string, pid: number): Promise<boolean> {
   return hasOpen(pid, 0, directory, CONSOLE_INPUT);
 }
 
-/**
- * The console's input, or null if the VM cannot get any. The VM's user owns the directory, and must not make root write
- * elsewhere. So this rejects for a symbolic link.
- */
+/** The console's input, or null if the VM cannot get any. Rejects like {@link openInputPipe}. */
 export async function openInput(directory: string): Promise<Writable | null> {
   const { hypervisor = '' } = await readRunner(join(directory, 'booted'));
   if (NEED_TERMINAL.has(hypervisor)) return null;
-  // With O_RDWR, opening never waits for the guest, and writing never fails without a reader.
-  const flags = constants.O_RDWR | constants.O_NONBLOCK | constants.O_NOFOLLOW;
-  try {
-    const fd = await promisify(open)(join(directory, CONSOLE_INPUT), flags);
-    // A socket waits while the pipe is full. A file stream would fail.
-    if (fstatSync(fd).isFIFO()) return new Socket({ fd, readable: false });
-    closeSync(fd);
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-  }
-  return null;
+  const fd = await unlessMissing(openInputPipe(directory, constants.O_NONBLOCK));
+  // A socket waits while the pipe is full. A file stream would fail.
+  return fd === undefined ? null : new Socket({ fd, readable: false });
 }
 
 async function hasOpen(pid: number, fd: number, directory: string, file: string): Promise<boolean> {
@@ -77,11 +86,11 @@ async function hasOpen(pid: number, fd: number, directory: string, file: string)
   }
 }
 
-/** The end of a kept console, starting at `begin` if that is within reach. */
+/** The end of a kept console, starting at `begin` if that is within reach. Empty if its file is refused. */
 export async function consoleEnd(directory: string, begin: number): Promise<string> {
   const path = join(directory, CONSOLE_LOG);
   const size = await fileSize(path);
   // If the log was truncated since then, read it from its start.
   const from = Math.max(size < begin ? 0 : begin, size - CONSOLE_TEXT_BYTES);
-  return Buffer.from(await readRange(path, from, CONSOLE_TEXT_BYTES)).toString('utf8');
+  return Buffer.from((await unlessRefused(readRange(path, from, CONSOLE_TEXT_BYTES))) ?? []).toString('utf8');
 }

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import { hasCode } from '../../../base/files.ts';
-import { connectOwned } from '../../microvm/owned-socket.ts';
+import { connectOwned } from '../../../base/owned-socket.ts';
 import { valuesOf } from '../../qmp/process-arguments.ts';
 
 /**
@@ -15,7 +15,7 @@ export async function connectScreen(name: string, directory: string, pid: number
     const [display = ''] = await valuesOf(pid, '-vnc');
     const file = /^unix:([^/,]+)(?:,|$)/.exec(display)?.[1];
     // The runner is a script before it becomes QEMU.
-    if (file !== undefined) return await connectOwned(name, join(directory, file), pid);
+    if (file !== undefined) return await connectOwned({ path: join(directory, file), pid });
   } catch (error) {
     if (!hasCode(error, 'ENOENT', 'ESRCH', 'ECONNREFUSED', 'EAGAIN')) throw error;
   }

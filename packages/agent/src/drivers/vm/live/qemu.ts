@@ -9,7 +9,7 @@ import { pause } from '../../../base/waiting.ts';
 import { isRunnerPath } from '../../../nix/store-exchange.ts';
 import type { Result } from '../../qmp/commands.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
-import { pathOf } from '../../qmp/process-arguments.ts';
+import { socketOf } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 import type { Guest, Session } from './session.ts';
 
@@ -50,7 +50,7 @@ export async function openMoveSocket({ pid }: Guest, session?: Session): Promise
     ...(session ? [session.signal] : []),
   ]);
   for (; !signal.aborted; await pause(LOOK_MS, signal)) {
-    const lines = await LineSocket.open(pathOf(pid, MOVE_SOCKET)).catch(() => undefined);
+    const lines = await LineSocket.open(socketOf(pid, MOVE_SOCKET)).catch(() => undefined);
     if (lines !== undefined) {
       session?.own(() => lines.close());
       for (const event of ['end', 'error'])

@@ -3,9 +3,9 @@
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
 import { open } from '../../../base/disk.ts';
+import { connectOwned } from '../../../base/owned-socket.ts';
 import { pause } from '../../../base/waiting.ts';
-import { connectOwned } from '../../microvm/owned-socket.ts';
-import { pathOf } from '../../qmp/process-arguments.ts';
+import { socketOf } from '../../qmp/process-arguments.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { CopyLink, type VolumeSource } from '../../storage/copy/copy-link.ts';
 import { decode, encode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
@@ -107,7 +107,7 @@ async function keepSynced({ image }: IncomingCopy, session: Session, last: Abort
 export async function receive(order: ReceiveOrder, session: Session): Promise<void> {
   const { guest, copies } = order;
   const join = async (link: Duplex, socket: string): Promise<void> =>
-    relay(link, await connectOwned(guest.name, pathOf(guest.pid, socket), guest.pid), session);
+    relay(link, await connectOwned(socketOf(guest.pid, socket)), session);
   const endGuard = guardReceiver(guest, session);
   const qemu = await openMoveSocket(guest, session);
   const last = new AbortController();

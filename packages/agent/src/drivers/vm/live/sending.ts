@@ -2,11 +2,12 @@
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
+import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { LiveProgress } from '@n3x/core/model/live';
 import type { HostVolume } from '@n3x/core/model/volume';
-import { rm } from '../../../base/disk.ts';
-import { pathOf } from '../../qmp/process-arguments.ts';
+import { O_PATH, open } from '../../../base/disk.ts';
+import { discard } from '../../../base/guarded-files.ts';
 import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
 import { isDrive } from './qemu.ts';
 import { relay, withOneBuffer } from './relay.ts';
@@ -20,6 +21,8 @@ const TELL_MS = 2_000;
 /** The order to send a guest. */
 export interface SendOrder {
   readonly guest: Guest;
+  /** The guest's state directory. */
+  readonly directory: string;
   /** Name of the target. */
   readonly to: string;
   readonly volumes: readonly HostVolume[];
@@ -69,14 +72,23 @@ export class Sending {
   async offer(purpose: string): Promise<string> {
     const link = await this.link(purpose);
     const name = `send-${purpose}.sock`;
-    const path = pathOf(this.order.guest.pid, name);
-    await rm(path, { force: true });
+    const path = join(this.order.directory, name);
+    await discard(path);
+    // The whole path may be too long for the address of a socket.
+    const directory = await open(this.order.directory, O_PATH);
     const server = createServer({ pauseOnConnect: true }, (local) => {
       server.close();
       relay(link, withOneBuffer(local), this.session);
     });
-    await once(server.listen(path), 'listening');
-    this.session.own(() => server.close());
+    try {
+      await once(server.listen(`/proc/self/fd/${directory.fd}/${name}`), 'listening');
+    } finally {
+      this.session.own(() => {
+        // This removes the socket by its address, so the descriptor must still be open.
+        server.close();
+        return directory.close();
+      });
+    }
     await this.order.own(path);
     return name;
   }

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { open } from '../../../base/disk.ts';
+import { openStored } from '../../../base/guarded-files.ts';
 
 const CHUNK_BYTES = 1_048_576;
 /** The superblock of EROFS: its offset, its first bytes, and the ranges of its checksum and its random UUID. */
@@ -20,12 +20,12 @@ const EROFS = {
 /** The hash of a store disk, without the parts that differ after every build. Empty if there is no disk. */
 export async function storeDiskHash(path: string | undefined, signal: AbortSignal): Promise<string> {
   if (path === undefined) return '';
-  await using file = await open(path, 'r');
+  await using disk = await openStored(path);
   const hash = createHash('sha256');
   const buffer = Buffer.alloc(CHUNK_BYTES);
   for (let isFirst = true; ; isFirst = false) {
     signal.throwIfAborted();
-    const { bytesRead } = await file.read(buffer);
+    const { bytesRead } = await disk.file.read(buffer);
     if (bytesRead === 0) return hash.digest('hex');
     if (isFirst && buffer.readUInt32LE(EROFS.at) === EROFS.magic) {
       for (const [from, to] of EROFS.random) buffer.fill(0, EROFS.at + from, EROFS.at + to);

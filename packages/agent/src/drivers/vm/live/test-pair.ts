@@ -81,7 +81,15 @@ export async function startPair(t: Test, options: PairOptions = {}) {
   const sender = new Session(MOVE, 'sender', nothing);
   const receiver = new Session(MOVE, 'receiver', nothing);
   const { mibPerSecond = 0, hasQuorum = true } = options;
-  const order = { guest: source, to: 'n2', volumes: [VOLUME], store: one.store, mibPerSecond, own };
+  const order = {
+    guest: source,
+    directory: one.path,
+    to: 'n2',
+    volumes: [VOLUME],
+    store: one.store,
+    mibPerSecond,
+    own,
+  };
   const sending = new Sending({ ...order, hasQuorum: () => hasQuorum }, sender);
   const volumes = new VolumeServer({
     store: one.store,

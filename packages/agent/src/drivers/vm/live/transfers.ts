@@ -8,9 +8,10 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { type Incoming, isUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
 import { cpuValue } from '@n3x/core/runner/cpu';
 import { emulatedMemoryKib, startArguments } from '@n3x/core/runner/start-arguments';
-import { readFile, rm } from '../../../base/disk.ts';
+import { readFile } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessGone } from '../../../base/files.ts';
+import { discard } from '../../../base/guarded-files.ts';
 import { readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
 import type { Layout } from '../../microvm/layout.ts';
@@ -101,7 +102,7 @@ export class Transfers {
 
   async #writeArguments(name: string, words: readonly string[]): Promise<void> {
     const { layout } = this.#context;
-    if (words.length === 0) await rm(layout.path(name, START_ARGUMENTS), { force: true });
+    if (words.length === 0) await discard(layout.path(name, START_ARGUMENTS));
     else await layout.writeFile(name, START_ARGUMENTS, `${words.join(' ')}\n`);
   }
 
@@ -154,7 +155,16 @@ export class Transfers {
     const to = source(targetId).name;
     const mibPerSecond = action.mibPerSecond ?? pace.mibPerSecond;
     const sending = new Sending(
-      { guest, to, volumes, store, mibPerSecond, hasQuorum, own: (path) => layout.own(path) },
+      {
+        guest,
+        directory: layout.directory(name),
+        to,
+        volumes,
+        store,
+        mibPerSecond,
+        hasQuorum,
+        own: (path) => layout.own(path),
+      },
       session,
     );
     this.#senders.set(session, { targetId, take: (purpose) => sending.linkTaker(purpose) });
@@ -196,7 +206,7 @@ export class Transfers {
     using qemu = await openMoveSocket(guest);
     const atMs = await resumeMoved(qemu);
     await settle();
-    await rm(layout.path(name, START_ARGUMENTS), { force: true });
+    await discard(layout.path(name, START_ARGUMENTS));
     await layout.noteMarker(name, (marker) => ({
       ...marker,
       run: marker.run && { ...marker.run, readySeen: isReady },

@@ -10,6 +10,7 @@ import { forwardsItself } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { execPiped } from '../../../base/exec.ts';
 import { exists } from '../../../base/files.ts';
+import { connectOwned, type ProcessSocket } from '../../../base/owned-socket.ts';
 import type { RunnerFacts } from '../../microvm/runner.ts';
 import { reachable } from '../probes/probe.ts';
 import { connectThroughQemu, qemuWays } from './qemu-forward.ts';
@@ -74,7 +75,7 @@ function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
   if (port === SSH_PORT && vsockCid !== undefined) {
     yield muxer === undefined
       ? ['vsock', () => throughKernel(vsockCid, port, context.vhostVsock ?? VHOST_VSOCK)]
-      : ['vsock', () => throughMuxer(join(directory, muxer), port)];
+      : ['vsock', () => throughMuxer({ path: join(directory, muxer), pid }, port)];
   }
   const { source } = vm.spec;
   if (source.kind === 'inline' && forwardsItself(source)) {
@@ -96,7 +97,7 @@ function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
 }
 
 /** Connects a socket within the time limit. */
-function dial(target: { readonly host: string; readonly port: number } | { readonly path: string }): Promise<Socket> {
+function dial(target: { readonly host: string; readonly port: number }): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(target);
     const timer = setTimeout(() => socket.destroy(new Silence()), WAY_MS);
@@ -119,8 +120,8 @@ function dial(target: { readonly host: string; readonly port: number } | { reado
  * cloud-hypervisor and firecracker offer the guest's vsocks as a Unix socket. The client writes `CONNECT` and the port. The answer is
  * `OK` and the port of the host's end; if no process listens in the guest, the socket closes (firecracker's docs/vsock.md).
  */
-async function throughMuxer(path: string, port: number): Promise<Duplex> {
-  const socket = await dial({ path });
+async function throughMuxer(muxer: ProcessSocket, port: number): Promise<Duplex> {
+  const socket = await connectOwned(muxer);
   socket.write(`CONNECT ${port}\n`);
   const line = await firstLine(socket);
   if (/^OK \d+$/.test(line)) return socket;
@@ -147,6 +148,7 @@ function firstLine(stream: Socket): Promise<string> {
         text += byte.toString('latin1');
       }
     };
+    if (stream.destroyed) return finish();
     stream.on('readable', read);
     stream.once('close', finish);
     stream.once('end', finish);

@@ -7,6 +7,7 @@ import { randomInt } from 'node:crypto';
 import { connect, createServer, type Socket } from 'node:net';
 import { hasCode } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import type { ProcessSocket } from '../../../base/owned-socket.ts';
 import { controlSocket, valuesOf } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 import { descriptorOf, type HostSocket, hostSockets } from './host-sockets.ts';
@@ -22,7 +23,7 @@ let lastSource = randomInt(SOURCE.count);
 
 /** Control socket and user network of a QEMU process. */
 export interface QemuWays {
-  readonly socket: string;
+  readonly socket: ProcessSocket;
   readonly netdev: string;
 }
 
@@ -37,7 +38,7 @@ export async function qemuWays(pid: number): Promise<QemuWays | string> {
 
 /** Connects to a TCP port of the guest. Rejects with an `Error` that says why it failed. */
 export async function connectThroughQemu(ways: QemuWays, guestPort: number): Promise<Socket> {
-  return await turns.run(ways.socket, () => forwardOnce(ways, guestPort));
+  return await turns.run(ways.socket.path, () => forwardOnce(ways, guestPort));
 }
 
 async function forwardOnce(ways: QemuWays, guestPort: number): Promise<Socket> {

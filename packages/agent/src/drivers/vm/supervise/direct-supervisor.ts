@@ -5,7 +5,7 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { constants as fsConstants } from 'node:fs';
+import { closeSync, constants as fsConstants } from 'node:fs';
 import { join } from 'node:path';
 import { Readable, type Writable } from 'node:stream';
 import { NO_LEASE } from '@n3x/core/ports/driver';
@@ -20,7 +20,7 @@ import {
   execUnlessRefused,
   signalGroup,
 } from '../../../base/exec.ts';
-import { DriverFailure, noLeaseText } from '../../../base/failure.ts';
+import { DriverFailure, FileRefused, noLeaseText } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
 import { CONSOLE_LOG_LIMIT, rotateInPlace, type TailOptions, tailLogs } from '../../../base/log-file.ts';
 import {
@@ -38,7 +38,15 @@ import { type ForeignProcess, findForeignProcesses } from '../../microvm/foreign
 import type { Layout } from '../../microvm/layout.ts';
 import { type Marker, type Run, type StartCause, withStart } from '../../microvm/marker.ts';
 import { startVirtiofs, stopVirtiofs } from '../../microvm/virtiofs.ts';
-import { beginConsole, CONSOLE_INPUT, CONSOLE_LOG, consoleEnd, openInput, withConsole } from '../console/console.ts';
+import {
+  beginConsole,
+  CONSOLE_INPUT,
+  CONSOLE_LOG,
+  consoleEnd,
+  openInput,
+  openInputPipe,
+  withConsole,
+} from '../console/console.ts';
 import { type Answer, no } from '../probes/probe.ts';
 import { helperCommand } from './helper-script.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
@@ -122,10 +130,10 @@ export class DirectSupervisor implements Supervisor {
       stopping: false,
       readySeen: false,
     };
+    await beginConsole(this.#layout.directory(name));
     const input = this.#makeInput(name);
     // Awaited before the process starts. A failure before that says more.
     input.catch(() => undefined);
-    await beginConsole(this.#layout.directory(name));
     // Write it before the process exists. Whatever happens next, the mark identifies the process.
     await this.#layout.updateMarker(name, (marker) => withStart(marker, cause, run));
     try {
@@ -133,7 +141,8 @@ export class DirectSupervisor implements Supervisor {
       await this.#helpersUp(name, runner);
       const mark = cause.fenced ? this.#options.fence.environment : {};
       await startVirtiofs(this.#layout, name, runner, run.id, mark);
-      const { child, refusal } = await this.#spawn(name, runner, run.id, cause.fenced, await input);
+      await input;
+      const { child, refusal } = await this.#spawn(name, runner, run.id, cause.fenced);
       if (refusal !== '') throw new DriverFailure(NO_LEASE, noLeaseText(name), true);
       const pid = child.pid ?? 0;
       const startTicks = (await readProcess(pid))?.startTicks ?? null;
@@ -145,7 +154,7 @@ export class DirectSupervisor implements Supervisor {
       }
     } catch (error) {
       await this.#settle(name, run.id, undefined);
-      if (error instanceof DriverFailure) throw error;
+      if (error instanceof DriverFailure || error instanceof FileRefused) throw error;
       const message = `cannot start the runner of ${name}: ${error instanceof Error ? error.message : error}`;
       throw new DriverFailure('StartFailed', message, true, error);
     }
@@ -302,14 +311,13 @@ export class DirectSupervisor implements Supervisor {
     }));
   }
 
-  /** Creates the pipe for the VM's standard input, unless there is one, and returns its path. */
-  async #makeInput(name: string): Promise<string> {
+  /** Creates the pipe for the VM's standard input, unless there is one. */
+  async #makeInput(name: string): Promise<void> {
     const input = this.#layout.path(name, CONSOLE_INPUT);
-    if (await exists(input)) return input;
+    if (await exists(input)) return;
     const made = await this.#exec(['mkfifo', '-m', '660', input], { timeoutMs: HELPER_TIMEOUT_MS });
     if (made.code !== 0) throw new Error(`mkfifo ${input}: ${made.spawnError ?? made.stderr.trim()}`);
     await this.#layout.own(input);
-    return input;
   }
 
   async #spawn(
@@ -317,7 +325,6 @@ export class DirectSupervisor implements Supervisor {
     runner: string,
     runId: string,
     fenced: boolean,
-    input: string,
   ): Promise<{ readonly child: ChildProcess; readonly refusal: string }> {
     const { environment, fence } = this.#options;
     const directory = this.#layout.directory(name);
@@ -325,16 +332,17 @@ export class DirectSupervisor implements Supervisor {
     const mark = fenced ? fence.environment : {};
     const log = join(directory, CONSOLE_LOG);
     // The VM itself keeps it open for writing. So its standard input never ends, and n3xd may come and go.
-    await using stdin = await open(input, fsConstants.O_RDWR);
+    const stdin = await openInputPipe(directory);
+    using _input = { [Symbol.dispose]: () => closeSync(stdin) };
     await using none = await open('/dev/null', fsConstants.O_WRONLY);
     // Collects output from before the console is kept, such as why the VM does not start.
-    await using errors = await open(log, 'a', CLOSED_MODE);
+    await using errors = await open(log, 'ax', CLOSED_MODE);
     await this.#layout.own(log);
     const { owner } = this.#layout;
     const options: DetachedOptions = {
       cwd: directory,
       env: childEnvironment({ ...environment(), ...mark, [RUN_ID_VARIABLE]: runId }),
-      stdio: [stdin.fd, none.fd, errors.fd],
+      stdio: [stdin, none.fd, errors.fd],
       ...(owner === undefined ? {} : { user: owner }),
     };
     if (fenced) return await execUnlessRefused(fence.gated(program), options);

@@ -2,8 +2,8 @@
 
 import { parseJson } from '@n3x/core/base/json';
 import { type Killed, killedSchema } from '@n3x/core/model/killed';
-import { rm } from '../../../base/disk.ts';
 import { isFull } from '../../../base/files.ts';
+import { discard, unlessRefused } from '../../../base/guarded-files.ts';
 import type { Layout } from '../../microvm/layout.ts';
 
 const FILE = 'killed.json';
@@ -16,7 +16,7 @@ export async function readKilled(layout: Layout, name: string): Promise<Killed |
 
 /** Call this when the stop of a running process begins. */
 export async function forgetKilled(layout: Layout, name: string): Promise<void> {
-  await rm(layout.path(name, FILE), { force: true });
+  await discard(layout.path(name, FILE));
 }
 
 /** Call this before the signal, so that whoever sees the VM stopped also sees how. A limit of 0 asks for the kill. */
@@ -28,7 +28,7 @@ export async function noteKilled(
   if (limitMs === 0) return;
   const killed: Killed = { cause: asked ? 'timeout' : 'unasked', seconds: Math.ceil(limitMs / 1000), pid };
   try {
-    await layout.writeFile(name, FILE, `${JSON.stringify(killed)}\n`);
+    await unlessRefused(layout.writeFile(name, FILE, `${JSON.stringify(killed)}\n`));
   } catch (error) {
     // A full disk must not keep a VM from stopping. The journal still has the kill.
     if (!isFull(error)) throw error;

@@ -1,9 +1,5 @@
-/**
- * Records the end of a VM's run in its state directory. If the dead-man's switch killed the VM, the marker gets no exit, since no
- * restart policy may count it. A file then says why the VM ended, until its next start.
- */
-import { rm } from '../../../base/disk.ts';
-import { exists, isFull } from '../../../base/files.ts';
+import { isFull } from '../../../base/files.ts';
+import { discard, unlessRefused } from '../../../base/guarded-files.ts';
 import { ticksMs } from '../../../base/process-identity.ts';
 import type { FenceDirectory } from '../../fence/fence-directory.ts';
 import type { Layout } from '../../microvm/layout.ts';
@@ -23,12 +19,12 @@ export interface Exit {
 
 /** Whether the dead-man's switch ended the last process of a VM. */
 export async function hasLostLease(layout: Layout, name: string): Promise<boolean> {
-  return await exists(layout.path(name, LEASE_LOST_FILE));
+  return await layout.has(name, LEASE_LOST_FILE);
 }
 
 /** Forgets that it did. */
 export async function forgetLostLease(layout: Layout, name: string): Promise<void> {
-  await rm(layout.path(name, LEASE_LOST_FILE), { force: true });
+  await discard(layout.path(name, LEASE_LOST_FILE));
 }
 
 /** The run of a VM is over. `exit` is missing if n3xd stopped it, or its host lost power. May be repeated. */
@@ -61,7 +57,7 @@ async function wasFenced(
 
 async function noteLostLease(layout: Layout, name: string): Promise<void> {
   try {
-    await layout.writeFile(name, LEASE_LOST_FILE, '');
+    await unlessRefused(layout.writeFile(name, LEASE_LOST_FILE, ''));
   } catch (error) {
     // A full disk must not keep the end from being recorded; only the reason is lost.
     if (!isFull(error)) throw error;

@@ -8,7 +8,8 @@
  */
 import { basename, join } from 'node:path';
 import { childEnvironment, type Exec } from '../../../base/exec.ts';
-import { exists } from '../../../base/files.ts';
+import { exists, unlessGone } from '../../../base/files.ts';
+import { type Owner, userOf } from '../../../base/owner.ts';
 import { pause } from '../../../base/waiting.ts';
 import { shutDownByAgent } from '../../guest-agent/shutdown.ts';
 
@@ -37,7 +38,9 @@ export async function requestShutdown(
   const script = join(runner, 'bin/microvm-shutdown');
   if (!(await exists(script))) return undefined;
   const abort = new AbortController();
-  void repeat(exec, script, { directory, pid, timeoutMs, signal: abort.signal });
+  // The script connects to a socket that the VM's user can replace. So it runs as that user, as in microvm.nix's unit.
+  const user = await unlessGone(userOf(pid));
+  if (user !== undefined) void repeat(exec, script, { directory, pid, user, timeoutMs, signal: abort.signal });
   return abort;
 }
 
@@ -56,11 +59,12 @@ async function repeat(
   options: {
     readonly directory: string;
     readonly pid: number;
+    readonly user: Owner;
     readonly timeoutMs: number;
     readonly signal: AbortSignal;
   },
 ): Promise<void> {
-  const { directory, pid, timeoutMs, signal } = options;
+  const { directory, pid, user, timeoutMs, signal } = options;
   const deadline = performance.now() + timeoutMs;
   const guest = { name: basename(directory), pid };
   let hasAgentAgreed = false;
@@ -74,6 +78,7 @@ async function repeat(
       env: childEnvironment({ MAINPID: String(pid) }),
       timeoutMs: every,
       stdin: 'open',
+      ...(process.geteuid?.() === 0 && user.uid !== 0 && { user }),
       signal,
     });
     if (next >= deadline) return;

@@ -363,7 +363,7 @@ export class SystemdSupervisor implements Supervisor {
       return { pid: unit.mainPid, startedAtMs: run.startedAtMs };
     }
     const startedAtMs = this.#layout.markerMs();
-    const runner = (await this.#layout.readLink(name, 'booted')) ?? run?.runner ?? '';
+    const runner = (await this.#layout.readLink(name, 'booted')) ?? (await this.#takeBooted(name)) ?? run?.runner ?? '';
     const bootId = await readBootId();
     const { run: noted } = await this.#layout.updateMarker(name, (before) => ({
       ...before,
@@ -383,6 +383,16 @@ export class SystemdSupervisor implements Supervisor {
     }));
     if (this.#fence.knows('units', unitOf(name))) await this.#listMain(name, noted);
     return { pid: unit.mainPid, startedAtMs };
+  }
+
+  /** A unit that was started without n3x's drop-ins has made `booted` as the VMs' user. Returns the runner. */
+  async #takeBooted(name: string): Promise<string | undefined> {
+    const runner = await this.#layout.readLink(name, 'current');
+    if (runner === undefined) return undefined;
+    await this.#layout
+      .setLink(name, 'booted', runner)
+      .catch((error: unknown) => this.#log('microvm.notGuarded', { vm: name, error: String(error) }));
+    return runner;
   }
 
   /** Why the unit does not start. Undefined once its process runs. */
@@ -407,9 +417,7 @@ export class SystemdSupervisor implements Supervisor {
       if (claim.kind === 'managed') await this.#adopt(name, last, claim.marker);
       // The units create this link themselves, but n3x must root it.
       const runner = await this.#layout.readLink(name, 'current');
-      const booted = await this.#layout.readLink(name, 'booted');
-      if (booted !== undefined || runner !== undefined)
-        await this.#layout.setLink(name, 'booted', booted ?? runner ?? '');
+      if (runner !== undefined) await this.#layout.setLink(name, 'booted', runner);
       return undefined;
     }
     if (!started) return `no process within ${START_MS / 1000} s`;

@@ -66,18 +66,42 @@ function textOf({ gate, command, shutdown, stopSeconds = 0, notifies, environmen
   ].join('');
 }
 
-/** Writes the drop-in if needed. Returns whether systemd must reload its units. Rejects with the system's error. */
+/**
+ * Root runs scripts below `booted`, so the VMs' user must not own that link. microvm.nix's unit makes it as that user,
+ * and its name is free for a moment.
+ */
+const SET_BOOTED = `# Written by n3xd, so that only root can change the link.
+[Service]
+User=root
+ExecStart=
+ExecStart=${commandLine(['/bin/sh', '-c', 'PATH=$PATH:/run/current-system/sw/bin; ln -sfT "$(readlink current)" booted'])}
+`;
+
+function setBootedOf(unit: string): string {
+  return unit.replace('microvm@', 'microvm-set-booted@');
+}
+
+/** Writes the drop-ins if needed. Returns whether systemd must reload its units. Rejects with the system's error. */
 export async function changeUnit(units: string, unit: string, start: UnitStart): Promise<boolean> {
+  const isChanged = await writeDropIn(units, unit, textOf(start));
+  return (await writeDropIn(units, setBootedOf(unit), SET_BOOTED)) || isChanged;
+}
+
+async function writeDropIn(units: string, unit: string, text: string): Promise<boolean> {
   const path = join(directoryOf(units, unit), FILE);
-  const text = textOf(start);
   if ((await readIfThere(path)) === text) return false;
   await mkdir(directoryOf(units, unit), { recursive: true });
   await writeFileAtomically(path, text, 0o644);
   return true;
 }
 
-/** Removes the drop-in. Returns whether there was one. */
+/** Removes the drop-ins. Returns whether there was one. */
 export async function restoreUnit(units: string, unit: string): Promise<boolean> {
+  const wasThere = await removeDropIn(units, setBootedOf(unit));
+  return (await removeDropIn(units, unit)) || wasThere;
+}
+
+async function removeDropIn(units: string, unit: string): Promise<boolean> {
   const directory = directoryOf(units, unit);
   try {
     await rm(join(directory, FILE));

@@ -5,6 +5,7 @@ import type { Host } from '@n3x/core/model/host';
 import type { Vm } from '@n3x/core/model/vm';
 import type { Exec } from '../../../base/exec.ts';
 import { exists } from '../../../base/files.ts';
+import { readStored } from '../../../base/guarded-files.ts';
 import { Layout } from '../../../drivers/microvm/layout.ts';
 import { type RunnerFacts, readRunner } from '../../../drivers/microvm/runner.ts';
 import { run } from '../../../drivers/network/programs.ts';
@@ -12,7 +13,7 @@ import { resolveSupervisor } from '../../../drivers/vm/supervise/supervisor-choi
 import { callNix } from '../../../nix/nix-calls.ts';
 import { findNixUser } from '../../../nix/nix-user.ts';
 import { type Peers, probePeers } from './peers.ts';
-import { type Subject, textOf } from './subject.ts';
+import type { Subject } from './subject.ts';
 import { type Verdict, word } from './verdict.ts';
 
 /** A check. It returns no verdict if it does not apply, and rejects if it cannot run. */
@@ -87,7 +88,7 @@ export class Survey {
       const booted = await this.layout.readLink(name, 'booted');
       const runner = booted ?? (await this.layout.readLink(name, 'current'));
       if (runner === undefined) continue;
-      const script = (await textOf(runner, 'bin/microvm-run')) ?? '';
+      const script = await readStored(`${runner}/bin/microvm-run`);
       guests.push({ ...(await readRunner(runner)), name, runner, script, isBooted: booted !== undefined });
     }
     return guests;

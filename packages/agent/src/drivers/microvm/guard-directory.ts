@@ -1,0 +1,54 @@
+/** Takes a VM's directory from the VMs' user, to whom microvm.nix and earlier builds of n3x give it. The VM may be running. */
+import { join } from 'node:path';
+import { chmod, chown, lchown, lstat, readdir, stat } from '../../base/disk.ts';
+import { unlessMissing } from '../../base/files.ts';
+import { isOwnFile, STICKY } from '../../base/guarded-files.ts';
+import type { Owner } from '../../base/owner.ts';
+
+/** The entries that root relies on, and that this user may own. A file that only later builds write needs no line. */
+const ENTRIES = [
+  'current',
+  'booted',
+  'old',
+  'source',
+  'flake',
+  'definition',
+  'n3x.json',
+  'n3x-host.json',
+  'built.json',
+  'cdroms.json',
+  'killed.json',
+  'live.json',
+  'taps.json',
+  'lease-lost',
+  'switch',
+  '.n3x-paused',
+  '.n3x-frozen',
+  '.n3x-copying',
+];
+
+/** Gives the directory and these entries to root. The VM can still make and remove its own files. May be repeated. */
+export async function guardDirectory(directory: string, owner: Owner): Promise<void> {
+  const self = process.geteuid?.() ?? 0;
+  const found = await stat(directory);
+  // The entries come first: in a guarded directory, they would count as planted.
+  for (const entry of ENTRIES) await unlessMissing(lchown(join(directory, entry), self, -1));
+  // An admin may run the unit of a VM as a separate user.
+  const gid = isOwnFile(found) || found.uid === owner.uid ? owner.gid : found.gid;
+  const mode = (found.mode & 0o2005) | 0o770 | STICKY;
+  // Before, so that the VM can write all the time. Afterwards, because the former owner may have changed it in between.
+  await chmod(directory, mode);
+  await chown(directory, self, gid);
+  await chmod(directory, mode);
+  // The `microvm` command evaluates this flake as root.
+  await takeFiles(join(directory, 'definition'), self);
+}
+
+async function takeFiles(directory: string, uid: number): Promise<void> {
+  const found = await unlessMissing(lstat(directory));
+  if (!found?.isDirectory() || !isOwnFile(found) || (found.mode & 0o022) !== 0) return;
+  for (const name of await readdir(directory)) {
+    await lchown(join(directory, name), uid, -1);
+    await takeFiles(join(directory, name), uid);
+  }
+}
