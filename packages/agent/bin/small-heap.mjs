@@ -1,5 +1,5 @@
 /**
- * Three things of V8 pay only while there is work, and an idle daemon does not get their memory back. So they wait for
+ * Three features of V8 pay off only while there is work, and an idle daemon does not get their memory back. So they wait for
  * work. The flags are set here and not on the command line, so that they hold however n3xd is started.
  *
  * - The young generation of the heap grows a little with all that ever survived in it.
@@ -13,25 +13,25 @@ import { subscribe } from 'node:diagnostics_channel';
 import { readFileSync } from 'node:fs';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-const LOOK_MS = 1_000;
+const SAMPLE_MS = 1_000;
 /** Share of a core from which on n3xd counts as busy. An idle leader of a few hosts takes 3 %. */
 const BUSY = 0.2;
-/** The start does not count as work. It ends with the first quiet look, or after so many. */
-const START_LOOKS = 5;
-/** So many of the first busy looks do not count, unless n3xd works flat out. Forming a cluster runs much code for the first time. */
-const COLD_LOOKS = 3;
-/** Looks in a row that find it busy before Maglev is used, and flat out before TurboFan is. Lighter work is not worth its memory. */
-const LOOKS = { maglev: 2, turbofan: 4 };
-/** Time in ms under load between two looks from which on both are used. A follower may then still take little of a core. */
+/** The start does not count as work. It ends with the first quiet sample, or after so many. */
+const START_SAMPLES = 5;
+/** So many of the first busy samples do not count, unless n3xd works flat out. Forming a cluster runs much code for the first time. */
+const COLD_SAMPLES = 3;
+/** Samples in a row that find it busy before Maglev is used, and flat out before TurboFan is. Lighter work is not worth its memory. */
+const SAMPLES = { maglev: 2, turbofan: 4 };
+/** Time in ms under load between two samples from which on both are used. A loaded follower may use little processor time. */
 const LOAD_MS = 500;
 /**
  * TurboFan needs several seconds of a core for the code of a write. On a machine without a spare share of one, that slows a
- * burst down. So it then waits until n3xd has worked for so many looks in all.
+ * burst down. So it then waits until n3xd has worked for so many samples in all.
  */
-const SPARE = { core: 0.2, looks: 25 };
+const SPARE = { core: 0.2, samples: 25 };
 
 /**
- * While Maglev is off, V8 looks at a function again only after TurboFan's number of calls, even if Maglev comes meanwhile. So
+ * While Maglev is off, V8 considers a function again only after TurboFan's number of calls, even if Maglev comes meanwhile. So
  * that number is low until then. Afterwards both numbers are lower than V8's, because a write runs much code only once.
  */
 const MAGLEV = {
@@ -40,16 +40,16 @@ const MAGLEV = {
 };
 
 /**
- * After work and so many quiet looks, each full collection also compacts the heap. By itself, V8 does that only if almost
+ * After work and so many quiet samples, each full collection also compacts the heap. By itself, V8 does that only if almost
  * nothing runs. The pauses are about three times as long, so a large heap is left alone.
  */
-const SAVING = { looks: 10, heapBytes: 128 * 1024 * 1024 };
+const SAVING = { samples: 10, heapBytes: 128 * 1024 * 1024 };
 /**
  * A collection that saves memory forgets the shapes of objects that only requests have, and so discards their compiled code.
- * So saving waits for so many looks after load, and the next burst finds that code.
+ * So saving waits for so many samples after load, and the next burst finds that code.
  */
 const KEEPING = {
-  looks: 60,
+  samples: 60,
   on: '--no-memory-reducer-favors-memory --retain-maps-for-n-gc=100',
   off: '--memory-reducer-favors-memory --retain-maps-for-n-gc=2',
 };
@@ -110,54 +110,67 @@ export function keepHeapSmallWhileIdle() {
   const saving = isCurrent ? flag('--memory-saver-mode', '--no-memory-saver-mode') : undefined;
   const keeping = isCurrent ? flag(KEEPING.on, KEEPING.off) : undefined;
   let before;
-  let startLooks = START_LOOKS;
-  let coldLooks = COLD_LOOKS;
-  let busyLooks = 0;
-  let mostLooks = 0;
-  let flatOutLooks = 0;
+  let startSamples = START_SAMPLES;
+  let coldSamples = COLD_SAMPLES;
+  let busySamples = 0;
+  let mostSamples = 0;
+  let flatOutSamples = 0;
   let isHeavy = false;
-  let quietLooks = 0;
-  let workLooks = 0;
-  let looksAfterLoad = KEEPING.looks;
+  let quietSamples = 0;
+  let workSamples = 0;
+  let samplesAfterLoad = KEEPING.samples;
   let idleBefore;
   let loadMs = 0;
   subscribe('n3xd.load', (tickMs) => {
     loadMs += tickMs;
     if (loadMs < LOAD_MS) return;
-    mostLooks = Math.max(mostLooks, LOOKS.maglev);
+    mostSamples = Math.max(mostSamples, SAMPLES.maglev);
     isHeavy = true;
     maglev(true);
   });
-  const look = () => {
+  const measure = () => {
     const { user, system } = process.cpuUsage(before);
-    const works = loadMs >= LOAD_MS || user + system > BUSY * LOOK_MS * 1_000;
-    looksAfterLoad = loadMs >= LOAD_MS ? 0 : looksAfterLoad + 1;
-    Buffer.poolSize = looksAfterLoad === 0 ? POOL_BYTES.underLoad : POOL_BYTES.usual;
+    const works = loadMs >= LOAD_MS || user + system > BUSY * SAMPLE_MS * 1_000;
+    samplesAfterLoad = loadMs >= LOAD_MS ? 0 : samplesAfterLoad + 1;
+    Buffer.poolSize = samplesAfterLoad === 0 ? POOL_BYTES.underLoad : POOL_BYTES.usual;
     loadMs = 0;
-    const isBusy = works && startLooks === 0;
-    startLooks = works ? Math.max(0, startLooks - 1) : 0;
+    const isBusy = works && startSamples === 0;
+    startSamples = works ? Math.max(0, startSamples - 1) : 0;
     before = process.cpuUsage();
-    const isFlatOut = user + system > FLAT_OUT * LOOK_MS * 1_000;
-    if (isBusy && !isFlatOut && coldLooks > 0) coldLooks -= 1;
-    else busyLooks = isBusy ? busyLooks + 1 : 0;
-    mostLooks = Math.max(mostLooks, busyLooks);
-    flatOutLooks = isBusy && isFlatOut ? flatOutLooks + 1 : 0;
-    isHeavy ||= flatOutLooks >= LOOKS.turbofan;
-    quietLooks = works ? 0 : quietLooks + 1;
-    const hasWorked = mostLooks > 0 || coldLooks < COLD_LOOKS;
+    const isFlatOut = user + system > FLAT_OUT * SAMPLE_MS * 1_000;
+    return { works, isBusy, isFlatOut };
+  };
+  const count = ({ works, isBusy, isFlatOut }) => {
+    if (isBusy && !isFlatOut && coldSamples > 0) coldSamples -= 1;
+    else busySamples = isBusy ? busySamples + 1 : 0;
+    mostSamples = Math.max(mostSamples, busySamples);
+    flatOutSamples = isBusy && isFlatOut ? flatOutSamples + 1 : 0;
+    isHeavy ||= flatOutSamples >= SAMPLES.turbofan;
+    quietSamples = works ? 0 : quietSamples + 1;
+    if (isBusy) workSamples += 1;
+  };
+  const tuneHeap = ({ isBusy, isFlatOut }) => {
+    const hasWorked = mostSamples > 0 || coldSamples < COLD_SAMPLES;
     const isSmall = hasWorked && getHeapStatistics().used_heap_size < SAVING.heapBytes;
-    const keeps = looksAfterLoad < KEEPING.looks;
+    const keeps = samplesAfterLoad < KEEPING.samples;
     keeping?.(keeps);
-    const saves = isSmall && !keeps && quietLooks >= SAVING.looks;
+    const saves = isSmall && !keeps && quietSamples >= SAVING.samples;
     saving?.(saves);
     collectAfter(saves ? GROWTH.saving : isSmall && isFlatOut ? GROWTH.flatOut : GROWTH.usual);
     growth(isBusy && youngBytes() < YOUNG_BYTES);
-    maglev(mostLooks >= LOOKS.maglev);
-    if (isBusy) workLooks += 1;
-    const idle = isBusy && workLooks < SPARE.looks ? idleMs() : undefined;
-    const hasSpare = idle !== undefined && idleBefore !== undefined && idle - idleBefore >= SPARE.core * LOOK_MS;
-    idleBefore = idle;
-    turbofan(isHeavy && (hasSpare || workLooks >= SPARE.looks));
   };
-  setInterval(look, LOOK_MS).unref();
+  const tuneCompilers = ({ isBusy }) => {
+    maglev(mostSamples >= SAMPLES.maglev);
+    const idle = isBusy && workSamples < SPARE.samples ? idleMs() : undefined;
+    const hasSpare = idle !== undefined && idleBefore !== undefined && idle - idleBefore >= SPARE.core * SAMPLE_MS;
+    idleBefore = idle;
+    turbofan(isHeavy && (hasSpare || workSamples >= SPARE.samples));
+  };
+  const sample = () => {
+    const activity = measure();
+    count(activity);
+    tuneHeap(activity);
+    tuneCompilers(activity);
+  };
+  setInterval(sample, SAMPLE_MS).unref();
 }

@@ -23,36 +23,60 @@ function unusable(what: string): Error {
   return refused(`the archive has ${what}: unpack it with tar, and add each disk as an image`);
 }
 
+/** What an extended header says about the next entry. */
+interface Extension {
+  readonly name?: string | undefined;
+  readonly length?: string | undefined;
+}
+
+/** An entry of the archive, with the range of its data. */
+interface Entry extends ByteRange {
+  readonly name: string;
+  readonly type: string;
+}
+
+/** Parses the header at byte `at` of an archive of `size` bytes. */
+function parseEntry(header: Buffer, at: number, size: number, extension: Extension): Entry {
+  const name = extension.name ?? textOf(header.subarray(0, 100));
+  const offset = at + SECTOR;
+  const length = Number(extension.length ?? lengthOf(header));
+  if (!hasMagic(header, 'ustar', 257) || !(length >= 0)) throw damaged('the archive has an invalid entry');
+  if (offset + length > size) throw damaged(`the archive ends in ${printable(name)}`);
+  const type = textOf(header.subarray(156, 157)) || '0';
+  return { name, type, offset, length };
+}
+
+/** Reads a pax header, or a long name of GNU tar. */
+async function readExtension(read: Content['read'], { type, offset, length }: Entry): Promise<Extension> {
+  if (length > EXTENSION_BYTES_MAX) throw unusable('too long a header');
+  const bytes = await read(offset, length);
+  const text = bytes.toString('latin1');
+  if (/^\d+ GNU\.sparse\./m.test(text)) throw unusable('a sparse file');
+  if (type === 'L') return { name: textOf(bytes) };
+  return { name: /^\d+ path=(.*)$/m.exec(text)?.[1], length: /^\d+ size=(\d+)$/m.exec(text)?.[1] };
+}
+
+/** Whether an entry is a disk. Throws unless it is a plain file, a directory or a global header. */
+function isDisk({ name, type }: Entry): boolean {
+  if (type === '0') return DISK.test(basename(name));
+  if (type === '5' || type === 'g') return false;
+  if (type === 'S') throw unusable('a sparse file');
+  throw refused(`${printable(name)} in the archive is a link or a special file: add the disk itself`);
+}
+
 /** Where the only disk is. Throws for an archive with links, or with another number of disks. */
 export async function diskOfOva({ read, size }: Content): Promise<ByteRange> {
   const disks: ByteRange[] = [];
-  /** What an extended header has said about the next entry. */
-  let next: { name?: string | undefined; length?: string | undefined } = {};
+  let extension: Extension = {};
   for (let at = 0, entries = 0; at < size; entries++) {
     const header = await read(at, SECTOR);
     if (header.every((byte) => byte === 0)) break;
     if (entries === ENTRIES_MAX) throw unusable(`more than ${ENTRIES_MAX} entries`);
-    const name = next.name ?? textOf(header.subarray(0, 100));
-    const offset = at + SECTOR;
-    const length = Number(next.length ?? lengthOf(header));
-    if (!hasMagic(header, 'ustar', 257) || !(length >= 0)) throw damaged('the archive has an invalid entry');
-    if (offset + length > size) throw damaged(`the archive ends in ${printable(name)}`);
-    const type = textOf(header.subarray(156, 157)) || '0';
-    next = {};
-    if (type === 'x' || type === 'L') {
-      if (length > EXTENSION_BYTES_MAX) throw unusable('too long a header');
-      const bytes = await read(offset, length);
-      const text = bytes.toString('latin1');
-      if (/^\d+ GNU\.sparse\./m.test(text)) throw unusable('a sparse file');
-      if (type === 'L') next = { name: textOf(bytes) };
-      else next = { name: /^\d+ path=(.*)$/m.exec(text)?.[1], length: /^\d+ size=(\d+)$/m.exec(text)?.[1] };
-    } else if (type === '0') {
-      if (DISK.test(basename(name))) disks.push({ offset, length });
-    } else if (type === 'S') {
-      throw unusable('a sparse file');
-    } else if (type !== '5' && type !== 'g') {
-      throw refused(`${printable(name)} in the archive is a link or a special file: add the disk itself`);
-    }
+    const entry = parseEntry(header, at, size, extension);
+    const { type, offset, length } = entry;
+    extension = {};
+    if (type === 'x' || type === 'L') extension = await readExtension(read, entry);
+    else if (isDisk(entry)) disks.push({ offset, length });
     at = offset + Math.ceil(length / SECTOR) * SECTOR;
   }
   const [disk] = disks;
