@@ -78,23 +78,52 @@ export class CollectionRules {
       if (result.ok && (plan.has(key) || isMember) && !same(settings(old), settings(seen.get(key)))) {
         fail(APPLY_AS_SHOWN, 'overlooks a change after its plan');
       }
-      const { action = 'none', fields = [] } = plan.get(key) ?? {};
-      const happened =
-        old === undefined ? 'create' : next === undefined ? 'delete' : differences(settings(old), settings(next));
-      if (
-        !same(happened, action === 'create' || action === 'delete' ? action : fields) ||
-        (old ?? next) === undefined
-      ) {
-        fail(APPLY_AS_SHOWN, 'does something else than it has shown');
-      }
-      const isTouched = !same(happened, []) || old?.collection?.name !== next?.collection?.name;
-      if (old !== undefined && isTouched && !isMember && !request.take)
-        fail(APPLY_HARMLESS, 'touches a foreign object');
-      if (happened !== 'delete') continue;
+      const change = { old, next, isMember, fail };
+      const effect = effectOf(change);
+      checkAsShown(change, effect, plan.get(key));
+      checkOwnership(change, effect, request);
+      if (effect !== 'delete') continue;
       this.counts.pruned += 1;
-      if (!request.prune || !isMember) fail(APPLY_HARMLESS, 'deletes unasked');
-      if (old?.kind === 'vm' && state.vm(old.name)?.volumes?.some(({ keep }) => !keep))
-        fail(APPLY_HARMLESS, 'deletes data');
+      checkDeletion(change, request, state);
     }
   }
+}
+
+/** One object before and after an apply. */
+interface Change {
+  readonly old: Declarable | undefined;
+  readonly next: Declarable | undefined;
+  /** Whether it belonged to the applied collection. */
+  readonly isMember: boolean;
+  readonly fail: (rule: string, what: string) => never;
+}
+
+/** The object was created or deleted, or these fields have changed. */
+type Effect = 'create' | 'delete' | ReturnType<typeof differences>;
+
+function effectOf({ old, next }: Change): Effect {
+  if (old === undefined) return 'create';
+  return next === undefined ? 'delete' : differences(settings(old), settings(next));
+}
+
+function checkAsShown(
+  { old, next, fail }: Change,
+  effect: Effect,
+  planned: PlanView['objects'][number] | undefined,
+): void {
+  const { action = 'none', fields = [] } = planned ?? {};
+  if (!same(effect, action === 'create' || action === 'delete' ? action : fields) || (old ?? next) === undefined) {
+    fail(APPLY_AS_SHOWN, 'does something else than it has shown');
+  }
+}
+
+function checkOwnership({ old, next, isMember, fail }: Change, effect: Effect, request: PlanRequest): void {
+  const isTouched = !same(effect, []) || old?.collection?.name !== next?.collection?.name;
+  if (old !== undefined && isTouched && !isMember && !request.take) fail(APPLY_HARMLESS, 'touches a foreign object');
+}
+
+function checkDeletion({ old, isMember, fail }: Change, request: PlanRequest, state: ClusterState): void {
+  if (!request.prune || !isMember) fail(APPLY_HARMLESS, 'deletes unasked');
+  if (old?.kind === 'vm' && state.vm(old.name)?.volumes?.some(({ keep }) => !keep))
+    fail(APPLY_HARMLESS, 'deletes data');
 }

@@ -3,6 +3,8 @@
  * set of holders, but the set of claims that may still exist. Each answer about other claims narrows this down. A claim
  * that was ruled out must not reappear: two holders of one slot have no valid order.
  */
+
+import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { Recorded } from '../workloads/history.ts';
 import type { ObjectModel } from './object-models.ts';
@@ -10,7 +12,7 @@ import type { ObjectModel } from './object-models.ts';
 /** A claim that may still exist. */
 interface Claim {
   readonly holder: string;
-  /** Null until someone was told. */
+  /** Null until an answer has named it. */
   readonly ticket: number | null;
   /** Null until it is known to hold the lock. */
   readonly token: number | null;
@@ -99,34 +101,57 @@ function afterClaim(
   return after(claims, holder, result, slots);
 }
 
+type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
+
+function afterAcquire(
+  claims: LockState,
+  command: CommandOf<'lockAcquire'>,
+  result: CommandResult | undefined,
+): LockState[] {
+  const { holder, slots = 1 } = command;
+  const others = without(claims, holder);
+  if (result === undefined) return [withClaim(claims, { holder, ticket: null, token: null })];
+  if (result.ok) return afterClaim(claims, holder, result, slots);
+  return result.error.code === 'N3X_LOCKED' && !command.wait && others.length >= slots ? [others] : [];
+}
+
+function afterRenewOrRelease(
+  claims: LockState,
+  command: CommandOf<'lockRenew' | 'lockRelease'>,
+  result: CommandResult | undefined,
+): LockState[] {
+  const { holder, token } = command;
+  const own = claims.find((claim) => claim.holder === holder);
+  if (result === undefined) return [claims];
+  if (!result.ok) return result.error.code === 'N3X_LOCK_LOST' ? [without(claims, holder)] : [];
+  if (own === undefined || (own.token !== token && own.ticket !== token)) return [];
+  return command.type === 'lockRelease' ? [without(claims, holder)] : [claims];
+}
+
+function afterBreak(
+  claims: LockState,
+  command: CommandOf<'lockBreak'>,
+  result: CommandResult | undefined,
+): LockState[] {
+  const { holder = '' } = command;
+  if (result === undefined) return [claims];
+  if (result.ok) return claims.some((claim) => claim.holder === holder) ? [without(claims, holder)] : [];
+  if (result.error.code === 'N3X_NOT_FOUND') return [[]];
+  return result.error.code === 'N3X_CONFLICT' ? [without(claims, holder)] : [];
+}
+
 function stepLock(claims: LockState, { operation, answer }: Recorded): readonly LockState[] {
   if (operation.type === 'read') return [claims];
   const result = answer?.type === 'written' ? answer.result : undefined;
   const { command } = operation;
   switch (command.type) {
-    case 'lockAcquire': {
-      const { holder, slots = 1 } = command;
-      const others = without(claims, holder);
-      if (result === undefined) return [withClaim(claims, { holder, ticket: null, token: null })];
-      if (result.ok) return afterClaim(claims, holder, result, slots);
-      return result.error.code === 'N3X_LOCKED' && !command.wait && others.length >= slots ? [others] : [];
-    }
+    case 'lockAcquire':
+      return afterAcquire(claims, command, result);
     case 'lockRenew':
-    case 'lockRelease': {
-      const { holder, token } = command;
-      const own = claims.find((claim) => claim.holder === holder);
-      if (result === undefined) return [claims];
-      if (!result.ok) return result.error.code === 'N3X_LOCK_LOST' ? [without(claims, holder)] : [];
-      if (own === undefined || (own.token !== token && own.ticket !== token)) return [];
-      return command.type === 'lockRelease' ? [without(claims, holder)] : [claims];
-    }
-    case 'lockBreak': {
-      const { holder = '' } = command;
-      if (result === undefined) return [claims];
-      if (result.ok) return claims.some((claim) => claim.holder === holder) ? [without(claims, holder)] : [];
-      if (result.error.code === 'N3X_NOT_FOUND') return [[]];
-      return result.error.code === 'N3X_CONFLICT' ? [without(claims, holder)] : [];
-    }
+    case 'lockRelease':
+      return afterRenewOrRelease(claims, command, result);
+    case 'lockBreak':
+      return afterBreak(claims, command, result);
     default:
       return [];
   }

@@ -3,7 +3,10 @@
  * answer to the possible next states, or to none if the answer was impossible. The models follow the rules, not the
  * code that they check.
  */
+
+import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
+import type { VmCommand } from '@n3x/core/machine/vm/commands';
 import { QUOTA_RESOURCES, type QuotaChanges } from '@n3x/core/model/project';
 import type { Recorded } from '../workloads/history.ts';
 import type { VmView } from '../workloads/operation.ts';
@@ -37,11 +40,11 @@ export const TOKEN_MODEL: ObjectModel<string | null> = {
     const result = answer?.type === 'written' ? answer.result : undefined;
     const { command } = operation;
     if (command.type === 'tokenCreate') {
-      if (token === null) return fits(result, 'changed') ? [command.secretHash] : [];
-      return fits(result, token === command.secretHash ? 'unchanged' : 'N3X_CONFLICT') ? [token] : [];
+      if (token === null) return ifFits(result, 'changed', command.secretHash);
+      return ifFits(result, token === command.secretHash ? 'unchanged' : 'N3X_CONFLICT', token);
     }
-    if (token === null) return fits(result, 'N3X_NOT_FOUND') ? [null] : [];
-    return fits(result, 'changed') ? [null] : [];
+    if (token === null) return ifFits(result, 'N3X_NOT_FOUND', null);
+    return ifFits(result, 'changed', null);
   },
 };
 
@@ -66,10 +69,10 @@ export const PROJECT_MODEL: ObjectModel<string | null> = {
     const { command } = operation;
     if (command.type === 'projectCreate') {
       const made = quotasKey(command.quotas);
-      if (project === null) return fits(result, 'changed') ? [made] : [];
-      return fits(result, project === made ? 'unchanged' : 'N3X_CONFLICT') ? [project] : [];
+      if (project === null) return ifFits(result, 'changed', made);
+      return ifFits(result, project === made ? 'unchanged' : 'N3X_CONFLICT', project);
     }
-    if (project === null) return fits(result, 'N3X_NOT_FOUND') ? [null] : [];
+    if (project === null) return ifFits(result, 'N3X_NOT_FOUND', null);
     const refused = fits(result, 'N3X_REFUSED') ? [project] : [];
     if (command.type === 'projectDelete') return fits(result, 'changed') ? [...refused, null] : refused;
     if (command.type !== 'projectSet') return [];
@@ -93,6 +96,11 @@ function fits(result: CommandResult | undefined, due: string): boolean {
   return due === result.error.code;
 }
 
+/** `next` as the only possible state if the answer fits, and no state otherwise. */
+function ifFits<State>(result: CommandResult | undefined, due: string, next: State): State[] {
+  return fits(result, due) ? [next] : [];
+}
+
 function stepVm(vm: VmView | null, recorded: Recorded): (VmView | null)[] {
   const { operation, answer } = recorded;
   if (operation.type === 'read') {
@@ -110,57 +118,84 @@ function stepVm(vm: VmView | null, recorded: Recorded): (VmView | null)[] {
     // This also affects its VM: one that is being deleted disappears, and any other stops.
     return vm === null || vm.deleting ? [null] : [{ ...vm, power: 'stopped' }];
   }
-  if (command.type === 'vmCreate') {
-    if (vm === null) {
-      const { uid, spec, power } = command;
-      // Because of its project's quotas, or because the project does not exist.
-      const refusal = result?.ok === false ? result.error.code : '';
-      if (hasQuotas(recorded) && (refusal === 'N3X_REFUSED' || refusal === 'N3X_NOT_FOUND')) return [null];
-      return fits(result, 'changed') ? [{ uid, vcpu: spec.vcpu, power, restarts: 0, deleting: false }] : [];
-    }
-    const same = !vm.deleting && vm.vcpu === command.spec.vcpu;
-    return fits(result, same ? 'unchanged' : 'N3X_CONFLICT') ? [vm] : [];
-  }
-  if (vm === null) return fits(result, 'N3X_NOT_FOUND') ? [vm] : [];
-  if (command.type === 'vmDelete' && vm.deleting) return fits(result, 'unchanged') ? [vm] : [];
-  const after = changed(vm, recorded, result);
-  if (expected === undefined) return after;
+  if (command.type === 'vmCreate') return afterCreate(vm, command, recorded, result);
+  if (vm === null) return ifFits(result, 'N3X_NOT_FOUND', vm);
+  if (command.type === 'vmDelete' && vm.deleting) return ifFits(result, 'unchanged', vm);
+  const after = afterChange(vm, command, recorded, result);
+  return expected === undefined ? after : afterConditional(vm, expected, after, result);
+}
+
+/** The VM after a command that applies only if the VM is still as `expected`. `after` is its effect if it does. */
+function afterConditional(
+  vm: VmView,
+  expected: VmView | null,
+  after: readonly (VmView | null)[],
+  result: CommandResult | undefined,
+): (VmView | null)[] {
   // Reports from the host also change the index, so a refusal is always possible. A success shows that nothing had
   // changed.
   const refused = result === undefined || (!result.ok && result.error.code === 'N3X_CONFLICT') ? [vm] : [];
   return VM_MODEL.key(vm) === VM_MODEL.key(expected) ? [...refused, ...after] : refused;
 }
 
+function afterCreate(
+  vm: VmView | null,
+  command: VmCommand<'vmCreate'>,
+  recorded: Recorded,
+  result: CommandResult | undefined,
+): (VmView | null)[] {
+  if (vm === null) {
+    const { uid, spec, power } = command;
+    // A quota may refuse it, or its project may not exist.
+    const refusal = result?.ok === false ? result.error.code : '';
+    if (hasQuotas(recorded) && (refusal === 'N3X_REFUSED' || refusal === 'N3X_NOT_FOUND')) return [null];
+    return ifFits(result, 'changed', { uid, vcpu: spec.vcpu, power, restarts: 0, deleting: false });
+  }
+  const same = !vm.deleting && vm.vcpu === command.spec.vcpu;
+  return ifFits(result, same ? 'unchanged' : 'N3X_CONFLICT', vm);
+}
+
 /** The VM after an unconditional command that found it. */
-function changed(vm: VmView, recorded: Recorded, result: CommandResult | undefined): (VmView | null)[] {
-  const { operation } = recorded;
-  if (operation.type === 'read') return [vm];
-  const { command } = operation;
+function afterChange(
+  vm: VmView,
+  command: Command,
+  recorded: Recorded,
+  result: CommandResult | undefined,
+): (VmView | null)[] {
   if (command.type === 'vmSetPower' && command.force === true) {
     // It also cuts short a stop or a deletion. Users cannot tell whether the guest was still shutting down.
     const isDone = fits(result, 'changed') || (vm.power === 'stopped' && fits(result, 'unchanged'));
     return isDone ? [{ ...vm, power: 'stopped' }] : [];
   }
-  if (vm.deleting) return fits(result, 'N3X_CONFLICT') ? [vm] : [];
+  if (vm.deleting) return ifFits(result, 'N3X_CONFLICT', vm);
   switch (command.type) {
     case 'vmDelete':
       // Without a host, it disappears immediately.
-      return fits(result, 'changed') ? [{ ...vm, deleting: true }] : [];
+      return ifFits(result, 'changed', { ...vm, deleting: true });
     case 'vmRestart':
-      if (vm.power === 'stopped') return fits(result, 'N3X_REFUSED') ? [vm] : [];
-      return fits(result, 'changed') ? [{ ...vm, restarts: vm.restarts + 1 }] : [];
+      if (vm.power === 'stopped') return ifFits(result, 'N3X_REFUSED', vm);
+      return ifFits(result, 'changed', { ...vm, restarts: vm.restarts + 1 });
     case 'vmSetPower':
-      if (vm.power === command.power) {
-        // This starts a VM that has ended and does not restart on its own. Users cannot tell that from its power state.
-        const started = command.power === 'running' && fits(result, 'changed');
-        return started || fits(result, 'unchanged') ? [vm] : [];
-      }
-      // A VM that exceeds its project's quotas does not start.
-      if (hasQuotas(recorded) && command.power === 'running' && result?.ok === false) {
-        return result.error.code === 'N3X_REFUSED' ? [vm] : [];
-      }
-      return fits(result, 'changed') ? [{ ...vm, power: command.power }] : [];
+      return afterSetPower(vm, command, recorded, result);
     default:
       return [];
   }
+}
+
+function afterSetPower(
+  vm: VmView,
+  command: VmCommand<'vmSetPower'>,
+  recorded: Recorded,
+  result: CommandResult | undefined,
+): (VmView | null)[] {
+  if (vm.power === command.power) {
+    // This starts a VM that has ended and does not restart on its own. Users cannot tell that from its power state.
+    const started = command.power === 'running' && fits(result, 'changed');
+    return started || fits(result, 'unchanged') ? [vm] : [];
+  }
+  // A VM that exceeds its project's quotas does not start.
+  if (hasQuotas(recorded) && command.power === 'running' && result?.ok === false) {
+    return result.error.code === 'N3X_REFUSED' ? [vm] : [];
+  }
+  return ifFits(result, 'changed', { ...vm, power: command.power });
 }

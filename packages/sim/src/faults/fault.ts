@@ -79,7 +79,7 @@ function lasting(forMs: number | undefined): string {
   return forMs === undefined ? '' : ` for ${time(forMs)}`;
 }
 
-function link({ from, to, both }: FaultLink): string {
+function linkText({ from, to, both }: FaultLink): string {
   return `${from} ${both ? '-' : '>'} ${to}`;
 }
 
@@ -88,13 +88,13 @@ function what(fault: Fault): string {
     case 'partition':
       return `partition ${fault.groups.map((group) => group.join(' ')).join(' | ')}${lasting(fault.forMs)}`;
     case 'cut':
-      return `cut ${link(fault)}${lasting(fault.forMs)}`;
+      return `cut ${linkText(fault)}${lasting(fault.forMs)}`;
     case 'mend':
-      return `mend ${link(fault)}`;
+      return `mend ${linkText(fault)}`;
     case 'flap':
-      return `flap ${link(fault)} every ${time(fault.everyMs)}${lasting(fault.forMs)}`;
+      return `flap ${linkText(fault)} every ${time(fault.everyMs)}${lasting(fault.forMs)}`;
     case 'slow-link':
-      return `slow-link ${link(fault)} by ${fault.by}${lasting(fault.forMs)}`;
+      return `slow-link ${linkText(fault)} by ${fault.by}${lasting(fault.forMs)}`;
     case 'heal':
     case 'join':
       return fault.type;
@@ -164,82 +164,103 @@ function takeTime(words: readonly string[], keyword: string): readonly [rest: re
   return words.at(-2) === keyword && ms !== undefined && ms >= 0 ? [words.slice(0, -2), ms] : [words];
 }
 
-function parseLink([first, way, second, ...rest]: readonly string[]): FaultLink | undefined {
+function parseLink([first, arrow, second, ...rest]: readonly string[]): FaultLink | undefined {
   const from = target(first);
   const to = target(second);
-  if (from === undefined || to === undefined || rest.length > 0 || (way !== '>' && way !== '-')) return undefined;
-  return { from, to, both: way === '-' };
+  if (from === undefined || to === undefined || rest.length > 0 || (arrow !== '>' && arrow !== '-')) return undefined;
+  return { from, to, both: arrow === '-' };
 }
 
-function parseFault(type: Fault['type'], all: readonly string[]): Fault | undefined {
-  const [words, forMs] = takeTime(all, 'for');
-  const last = forMs === undefined ? {} : { forMs };
-  const host = target(words[0]);
-  const alone = words.length === 1 ? host : undefined;
-  const lastingFault = LASTING_FAULTS.find((kind) => kind === type);
-  if (lastingFault !== undefined) {
-    return alone === undefined || forMs === undefined ? undefined : { type: lastingFault, host: alone, forMs };
-  }
-  const sudden = SUDDEN_FAULTS.find((kind) => kind === type);
-  if (sudden !== undefined)
-    return alone === undefined || forMs !== undefined ? undefined : { type: sudden, host: alone };
+function parseFault(type: Fault['type'], words: readonly string[]): Fault | undefined {
   switch (type) {
     case 'heal':
     case 'join':
-      return all.length === 0 ? { type } : undefined;
+      return words.length === 0 ? { type } : undefined;
     case 'partition':
-      return parsePartition(words, last);
-    case 'cut': {
-      const way = parseLink(words);
-      return way === undefined ? undefined : { type, ...way, ...last };
-    }
-    case 'mend': {
-      const way = parseLink(all);
-      return way === undefined ? undefined : { type, ...way };
-    }
-    case 'flap': {
-      const [rest, everyMs = 0] = takeTime(words, 'every');
-      const way = parseLink(rest);
-      return way === undefined || forMs === undefined || everyMs < 1 ? undefined : { type, ...way, everyMs, forMs };
-    }
-    case 'slow-link': {
-      const way = words.at(-2) === 'by' ? parseLink(words.slice(0, -2)) : undefined;
-      const by = Number(words.at(-1));
-      return way === undefined || forMs === undefined || !(by >= 1 && by <= 1_000)
-        ? undefined
-        : { type, ...way, by, forMs };
-    }
-    case 'crash':
-    case 'stop':
-    case 'power':
-    case 'shutdown':
-      if (alone === undefined) return undefined;
-      return forMs === undefined ? { type, host: alone } : { type, host: alone, downMs: forMs };
-    case 'drift': {
-      const ppm = Number(/^(-?\d+)ppm$/.exec(all[1] ?? '')?.[1]);
-      const possible = ppm > -1_000_000 && ppm <= 10_000_000;
-      return host === undefined || all.length !== 2 || !possible ? undefined : { type, host, ppm };
-    }
-    case 'jump': {
-      const byMs = parseTime(all[1] ?? '');
-      return host === undefined || all.length !== 2 || byMs === undefined ? undefined : { type, host, byMs };
-    }
-    case 'misbehave': {
-      const how = MISBEHAVIOURS.find((one) => one === words[1]);
-      if (host === undefined || how === undefined || words.length !== 2 || forMs === undefined) return undefined;
-      return { type, host, how, forMs };
-    }
+      return parsePartition(words);
+    case 'cut':
+    case 'mend':
+    case 'flap':
+    case 'slow-link':
+      return parseLinkFault(type, words);
+    case 'drift':
+    case 'jump':
+      return parseClockFault(type, words);
+    case 'misbehave':
+      return parseMisbehaviour(words);
     default:
-      return undefined;
+      return parseHostFault(type, words);
   }
 }
 
-function parsePartition(words: readonly string[], last: { forMs?: number }): Fault | undefined {
+function parseLinkFault(type: 'cut' | 'mend' | 'flap' | 'slow-link', all: readonly string[]): Fault | undefined {
+  const [words, forMs] = takeTime(all, 'for');
+  switch (type) {
+    case 'cut': {
+      const link = parseLink(words);
+      return link === undefined ? undefined : { type, ...link, ...(forMs !== undefined && { forMs }) };
+    }
+    case 'mend': {
+      const link = parseLink(all);
+      return link === undefined ? undefined : { type, ...link };
+    }
+    case 'flap': {
+      const [rest, everyMs = 0] = takeTime(words, 'every');
+      const link = parseLink(rest);
+      return link === undefined || forMs === undefined || everyMs < 1 ? undefined : { type, ...link, everyMs, forMs };
+    }
+    case 'slow-link': {
+      const link = words.at(-2) === 'by' ? parseLink(words.slice(0, -2)) : undefined;
+      const by = Number(words.at(-1));
+      return link === undefined || forMs === undefined || !(by >= 1 && by <= 1_000)
+        ? undefined
+        : { type, ...link, by, forMs };
+    }
+  }
+}
+
+function parseClockFault(type: 'drift' | 'jump', [name, amount = '', ...rest]: readonly string[]): Fault | undefined {
+  const host = target(name);
+  if (host === undefined || rest.length > 0) return undefined;
+  if (type === 'jump') {
+    const byMs = parseTime(amount);
+    return byMs === undefined ? undefined : { type, host, byMs };
+  }
+  const ppm = Number(/^(-?\d+)ppm$/.exec(amount)?.[1]);
+  return ppm > -1_000_000 && ppm <= 10_000_000 ? { type, host, ppm } : undefined;
+}
+
+function parseMisbehaviour(all: readonly string[]): Fault | undefined {
+  const [words, forMs] = takeTime(all, 'for');
+  const host = target(words[0]);
+  const how = MISBEHAVIOURS.find((one) => one === words[1]);
+  if (host === undefined || how === undefined || words.length !== 2 || forMs === undefined) return undefined;
+  return { type: 'misbehave', host, how, forMs };
+}
+
+/** A fault that takes one host, and at most a duration. */
+function parseHostFault(type: Fault['type'], all: readonly string[]): Fault | undefined {
+  const [words, forMs] = takeTime(all, 'for');
+  const host = target(words[0]);
+  if (host === undefined || words.length !== 1) return undefined;
+  if (type === 'crash' || type === 'stop' || type === 'power' || type === 'shutdown') {
+    return forMs === undefined ? { type, host } : { type, host, downMs: forMs };
+  }
+  if (forMs === undefined) {
+    const sudden = SUDDEN_FAULTS.find((kind) => kind === type);
+    return sudden && { type: sudden, host };
+  }
+  const lastingFault = LASTING_FAULTS.find((kind) => kind === type);
+  return lastingFault && { type: lastingFault, host, forMs };
+}
+
+function parsePartition(all: readonly string[]): Fault | undefined {
+  const [words, forMs] = takeTime(all, 'for');
   const groups = words
     .join(' ')
     .split('|')
     .map((group) => group.trim().split(/\s+/));
   const named = groups.flat();
   const sound = groups.length > 1 && named.every((name) => TARGET.test(name)) && new Set(named).size === named.length;
-  return sound ? { type: 'partition', groups, ...last } : undefined;
+  return sound ? { type: 'partition', groups, ...(forMs !== undefined && { forMs }) } : undefined;
 }

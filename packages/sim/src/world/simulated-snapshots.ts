@@ -49,7 +49,7 @@ interface Work {
 }
 
 /** In ms: time between two regular checks, and for a clone, a full copy and a fetched piece of one volume. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 const CLONE_MS = [2, 150] as const;
 const COPY_MS = [200, 1_500] as const;
 const PIECE_MS = [20, 700] as const;
@@ -67,13 +67,13 @@ export class SimulatedSnapshots {
 
   constructor(machine: SnapshotMachine) {
     this.#machine = machine;
-    machine.volumes.onMount = () => this.#tell();
+    machine.volumes.onMount = () => this.#report();
   }
 
   /** A daemon starts. */
   attach(listener: SnapshotListener): SnapshotPort {
     this.#listener = listener;
-    this.#machine.time.after(0, () => this.#look(listener));
+    this.#machine.time.after(0, () => this.#poll(listener));
     return {
       perform: (token, action) => {
         if (listener !== this.#listener) return;
@@ -89,13 +89,13 @@ export class SimulatedSnapshots {
     this.#running.clear();
   }
 
-  #look(listener: SnapshotListener): void {
+  #poll(listener: SnapshotListener): void {
     if (listener !== this.#listener) return;
-    this.#tell();
-    this.#machine.time.after(LOOK_MS, () => this.#look(listener));
+    this.#report();
+    this.#machine.time.after(POLL_MS, () => this.#poll(listener));
   }
 
-  #tell(): void {
+  #report(): void {
     const { snapshots, others } = this.#machine.volumes.visible;
     this.#listener?.observed(
       [...snapshots.values(), ...others.snapshots].map(({ id, mark, isWhole, pieces, moment }) => ({
@@ -113,7 +113,7 @@ export class SimulatedSnapshots {
     const { time, random } = this.#machine;
     const step = steps.next();
     if (step.done === true) {
-      this.#tell();
+      this.#report();
       this.#listener?.done(token, step.value);
       return;
     }
@@ -160,25 +160,34 @@ export class SimulatedSnapshots {
     return volumes.lacksRoom() ? NO_ROOM : undefined;
   }
 
+  #isUp(vm: string | undefined): boolean {
+    return vm !== undefined && this.#machine.runs(vm);
+  }
+
+  /** Why a full copy cannot continue. `isLiveCopy`: its VM ran when it began. */
+  #interruption({ vm }: Action<'take'>, work: Work, isLiveCopy: boolean): VolumeOutcome | undefined {
+    if (this.#machine.can !== 'copy') return undefined;
+    if (isLiveCopy && work.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
+    return this.#isUp(vm) === isLiveCopy ? undefined : refusal('HostError', 'it has started or stopped');
+  }
+
   *#take(action: Action<'take'>, work: Work): Steps {
     const { id, vm, quiesce } = action;
-    const { volumes, can, runs, wallMs } = this.#machine;
+    const { volumes, can, wallMs } = this.#machine;
     yield CLONE_MS;
     if (volumes.failure !== undefined) return volumes.failure;
     if (volumes.visible.snapshots.get(id)?.isWhole === true) return DONE;
-    const isUp = (): boolean => vm !== undefined && runs(vm);
-    const isLiveCopy = can === 'copy' && isUp();
+    const isLiveCopy = can === 'copy' && this.#isUp(vm);
     if (can === 'copy' && !isLiveCopy && action.shouldRun === true) return refusal('HostError', 'it is about to start');
     const snapshot = this.#begin(id);
+    const whileUp = quiesce === true ? 'quiesced' : 'running';
     let consistency: Consistency = 'stopped';
     for (const { uid } of action.volumes) {
       if (vm === undefined || snapshot.volumes.size === 0) {
         yield can === 'copy' ? COPY_MS : CLONE_MS;
-        if (isLiveCopy && work.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
-        if (can === 'copy' && isUp() !== isLiveCopy) return refusal('HostError', 'it has started or stopped');
-        const obstacle = this.#obstacle(action);
+        const obstacle = this.#interruption(action, work, isLiveCopy) ?? this.#obstacle(action);
         if (obstacle !== undefined) return obstacle;
-        if (isUp()) consistency = quiesce === true ? 'quiesced' : 'running';
+        if (this.#isUp(vm)) consistency = whileUp;
       }
       const image = volumes.image(uid);
       if (image !== undefined) snapshot.volumes.set(uid, { content: image.content, sizeMib: image.sizeMib });
@@ -213,7 +222,7 @@ export class SimulatedSnapshots {
       snapshot.pieces += isIncremental ? PIECES - (snapshot.pieces % PIECES) : 1;
       if (snapshot.pieces % PIECES === 0) snapshot.volumes.set(next.uid, { content, sizeMib: source.sizeMib });
       if (isIncremental) this.#machine.happened({ type: 'incremental', id });
-      this.#tell();
+      this.#report();
     }
   }
 
