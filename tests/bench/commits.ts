@@ -141,7 +141,26 @@ async function bareSystem(directory: string): Promise<System> {
   return { name: BARE, adapter: n3xAdapter([join(directory, 'bare1.sock')]), pids: members.map(({ pid = 0 }) => pid) };
 }
 
-/** All steps, `ROUNDS` times, alternating between the systems. */
+/** Measures one load `ROUNDS` times, alternating between the systems. */
+async function compare(all: readonly System[], operation: 'put' | 'get', inFlight: number): Promise<Figure[]> {
+  const figures: Figure[] = [];
+  const steps = new Map<string, Step[]>(all.map((system) => [system.name, []]));
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const system of all) steps.get(system.name)?.push(await step(system, operation, inFlight));
+  }
+  const what = `${operation === 'put' ? 'writes' : 'linearizable reads'} at ${inFlight} in flight`;
+  const rate = (name: string): number => median((steps.get(name) ?? []).map((one) => one.perSecond));
+  if (steps.has('etcd')) {
+    const aim = operation === 'put' ? { aim: 'at least 0.7' } : { aim: 'at least 1.2' };
+    figures.push({ name: `${what}, n3x to etcd`, value: round(rate('n3x') / rate('etcd'), 2), unit: '', ...aim });
+    if (steps.has(BARE))
+      figures.push({ name: `${what}, ${BARE} to etcd`, value: round(rate(BARE) / rate('etcd'), 2), unit: '' });
+  }
+  for (const [name, list] of steps) figures.push(...summary(`${name}: ${what}`, list));
+  return figures;
+}
+
+/** Measures writes and reads, with each number of requests in flight. */
 export async function benchCommits(): Promise<Figure[]> {
   const cluster = await Cluster.formed(3);
   const etcd = etcdVersion() === undefined ? undefined : await EtcdCluster.formed();
@@ -157,26 +176,9 @@ export async function benchCommits(): Promise<Figure[]> {
     for (const operation of ['put', 'get'] as const) {
       for (const inFlight of IN_FLIGHT) {
         const all = operation === 'put' ? [...both, bare] : both;
-        const first = figures.length;
-        const steps = new Map<string, Step[]>(all.map((system) => [system.name, []]));
-        for (let round = 0; round < ROUNDS; round++) {
-          for (const system of all) steps.get(system.name)?.push(await step(system, operation, inFlight));
-        }
-        const what = `${operation === 'put' ? 'writes' : 'linearizable reads'} at ${inFlight} in flight`;
-        const rate = (name: string): number => median((steps.get(name) ?? []).map((one) => one.perSecond));
-        if (etcd !== undefined) {
-          const aim = operation === 'put' ? { aim: 'at least 0.7' } : { aim: 'at least 1.2' };
-          figures.push({ name: `${what}, n3x to etcd`, value: round(rate('n3x') / rate('etcd'), 2), unit: '', ...aim });
-          if (steps.has(BARE))
-            figures.push({ name: `${what}, ${BARE} to etcd`, value: round(rate(BARE) / rate('etcd'), 2), unit: '' });
-        }
-        for (const [name, list] of steps) figures.push(...summary(`${name}: ${what}`, list));
-        process.stderr.write(
-          `${figures
-            .slice(first)
-            .map((figure) => `${figure.name}: ${figure.value} ${figure.unit}`)
-            .join('\n')}\n`,
-        );
+        const measured = await compare(all, operation, inFlight);
+        for (const { name, value, unit } of measured) process.stderr.write(`${name}: ${value} ${unit}\n`);
+        figures.push(...measured);
       }
     }
     for (const system of [...both, bare]) system.adapter.close();

@@ -70,6 +70,18 @@ export function outlineOf(root: Schema): Outline {
     }
   }
 
+  /** The first member of a union without tags has the union's path, so that a plain field can become a union. */
+  function addAlternatives(path: string, place: Place, options: readonly Schema[]): void {
+    for (const [at, option] of options.entries()) {
+      if (at === 0) describe(path, place, option);
+      else add(path, `<${at}>`, 'member', option);
+    }
+  }
+
+  function addFields(path: string, shape: z.core.$ZodShape, tag: string | undefined): void {
+    for (const [name, field] of Object.entries(shape)) if (name !== tag) add(path, `.${name}`, 'field', field);
+  }
+
   function describe(path: string, place: Place, schema: Schema, tag?: string): void {
     const { accepted } = place;
     const def = defOf(schema);
@@ -96,7 +108,7 @@ export function outlineOf(root: Schema): Outline {
         describe(path, place, def.out);
         break;
       case 'object':
-        for (const [name, field] of Object.entries(def.shape)) if (name !== tag) add(path, `.${name}`, 'field', field);
+        addFields(path, def.shape, tag);
         break;
       case 'array':
         add(path, '[]', 'item', def.element);
@@ -110,13 +122,7 @@ export function outlineOf(root: Schema): Outline {
         break;
       case 'union':
         if ('discriminator' in def) addMembers(path, def.options, String(def.discriminator));
-        else {
-          // The first member has the path of its union, so that a plain field can become a union.
-          for (const [at, option] of def.options.entries()) {
-            if (at === 0) describe(path, place, option);
-            else add(path, `<${at}>`, 'member', option);
-          }
-        }
+        else addAlternatives(path, place, def.options);
         break;
       case 'enum':
       case 'literal':

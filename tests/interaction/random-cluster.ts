@@ -421,18 +421,25 @@ export class RandomCluster {
     for (let round = 0; round < 400; round++) {
       if (this.#clocks !== undefined) this.#passTime(this.#clocks, 2, true);
       else for (const member of this.#members) member.raw?.tick();
-      for (let i = 0; i < 20; i++) {
-        for (const member of this.#members) {
-          if (member.raw?.hasReady()) this.#calmReady(member);
-          while (member.appends.length > 0) this.#finishWrite(member);
-          while (member.applies.length > 0) this.#finishApply(member);
-        }
-        for (const message of this.#network.splice(0)) this.#step(message);
-        this.#check();
-      }
+      for (let i = 0; i < 20; i++) this.#calmStep();
       if (round % 20 === 0) for (const member of this.#members) this.#propose(member);
     }
     this.#checkLogs();
+    this.#checkCaughtUp();
+  }
+
+  /** Does all outstanding work and delivers all messages, without faults. */
+  #calmStep(): void {
+    for (const member of this.#members) {
+      if (member.raw?.hasReady()) this.#calmReady(member);
+      while (member.appends.length > 0) this.#finishWrite(member);
+      while (member.applies.length > 0) this.#finishApply(member);
+    }
+    for (const message of this.#network.splice(0)) this.#step(message);
+    this.#check();
+  }
+
+  #checkCaughtUp(): void {
     const leader = this.#members.find((member) => member.raw?.softState.role === 'leader');
     if (leader?.raw === undefined) throw new Error('no leader in a calm time');
     const { voters, learners } = leader.raw.confState;

@@ -3,7 +3,7 @@
  * are lost, and the rest is compared.
  */
 import { SeededRandom } from '@n3x/core/base/random';
-import { assess, moreAdvanced } from '@n3x/core/recovery/compare';
+import { type Assessment, assess, moreAdvanced } from '@n3x/core/recovery/compare';
 import { configurationAfter } from '@n3x/core/recovery/replay';
 import { plainConfState, type RecoveryReport, recoveryReportSchema } from '@n3x/core/recovery/report';
 import t from 'tap';
@@ -62,8 +62,45 @@ interface Tally {
   kept: number;
 }
 
-/** What is planted in the reports, to show that it would be seen. */
+/** Falsifies a report, to show that the check notices it. */
 type Lie = (report: RecoveryReport) => RecoveryReport;
+
+/** The best survivor must have every entry that another one knows to be committed. */
+function missingCommit(cluster: RandomCluster, best: Disk, other: Disk): string | undefined {
+  const { hardState } = other.disk.initialState();
+  for (const [index, term] of cluster.committed) {
+    if (index > Math.max(hardState.commit, other.applied) || index > other.disk.lastIndex()) continue;
+    const own = termOn(best, index);
+    if (own !== term && index > best.applied)
+      return `${best.id} lacks ${index}, which ${other.id} knows to be committed`;
+    if (index > best.disk.lastIndex())
+      return `${best.id} ends before ${index}, which ${other.id} knows to be committed`;
+  }
+  return undefined;
+}
+
+/** Number of committed entries that the best survivor lacks. */
+function countLost(cluster: RandomCluster, best: Disk): number {
+  let lost = 0;
+  for (const [index, term] of cluster.committed) {
+    const own = termOn(best, index);
+    if (index > best.disk.lastIndex() || (own !== undefined && own !== term)) lost++;
+  }
+  return lost;
+}
+
+/** An entry that the assessment wrongly calls committed, kept or discarded. */
+function wrongEntry(cluster: RandomCluster, best: Disk, assessment: Assessment): string | undefined {
+  if (assessment.committed > best.disk.lastIndex()) return 'more is said to be committed than there is';
+  for (const { index, term } of assessment.kept) if (termOn(best, index) !== term) return `${index} is not kept`;
+  for (const { host, entries } of assessment.discarded) {
+    for (const { index, term } of entries) {
+      if (cluster.committed.get(index) === term) return `${index} of ${host} was committed, and is said to go`;
+      if (termOn(best, index) === term) return `${index} of ${host} does not go`;
+    }
+  }
+  return undefined;
+}
 
 function check(
   cluster: RandomCluster,
@@ -79,32 +116,14 @@ function check(
     const a = lie(reportOf(other)).last;
     const b = assessment.best.last;
     if (moreAdvanced(a, b)) return `${other.id} knows more than ${best.id}`;
-    // Whatever a survivor knows to be committed, the best one has.
-    const { hardState } = other.disk.initialState();
-    for (const [index, term] of cluster.committed) {
-      if (index > Math.max(hardState.commit, other.applied) || index > other.disk.lastIndex()) continue;
-      const own = termOn(best, index);
-      if (own !== term && index > best.applied)
-        return `${best.id} lacks ${index}, which ${other.id} knows to be committed`;
-      if (index > best.disk.lastIndex())
-        return `${best.id} ends before ${index}, which ${other.id} knows to be committed`;
-    }
+    const missing = missingCommit(cluster, best, other);
+    if (missing !== undefined) return missing;
   }
-  let lost = 0;
-  for (const [index, term] of cluster.committed) {
-    const own = termOn(best, index);
-    if (index > best.disk.lastIndex() || (own !== undefined && own !== term)) lost++;
-  }
+  const lost = countLost(cluster, best);
   if (lost > 0 && !assessment.mayBeLost) return `${lost} committed entries are lost, and it is said that none can be`;
-  if (assessment.committed > best.disk.lastIndex()) return 'more is said to be committed than there is';
-  for (const { index, term } of assessment.kept) if (termOn(best, index) !== term) return `${index} is not kept`;
-  for (const { host, entries } of assessment.discarded) {
-    for (const { index, term } of entries) {
-      if (cluster.committed.get(index) === term) return `${index} of ${host} was committed, and is said to go`;
-      if (termOn(best, index) === term) return `${index} of ${host} does not go`;
-    }
-    tally.discarded += entries.length;
-  }
+  const wrong = wrongEntry(cluster, best, assessment);
+  if (wrong !== undefined) return wrong;
+  for (const { entries } of assessment.discarded) tally.discarded += entries.length;
   tally.kept += assessment.kept.length;
   if (assessment.mayBeLost) tally.maybeLost++;
   if (lost > 0) tally.reallyLost++;

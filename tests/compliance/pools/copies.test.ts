@@ -51,6 +51,28 @@ const round = fc.record({
   back: fc.constantFrom(1, 1, 1, 2, 99),
 });
 
+/** Changes a volume of `bytes`, and returns its new size. `at` is in thousandths of the volume. */
+async function applyEdit(
+  pool: CopyPool,
+  bytes: number,
+  { kind, at, length }: { kind: string; at: number; length: number },
+): Promise<number> {
+  if (kind === 'grow') {
+    const grown = bytes + Math.min(length, MIB);
+    await truncate(pool.image(), grown);
+    return grown;
+  }
+  const offset = Math.floor((bytes * at) / 1_000);
+  const within = Math.min(length, bytes - offset);
+  if (kind === 'hole') await punch(pool, offset, within);
+  else await pool.write(offset, kind === 'write' ? randomBytes(within) : Buffer.alloc(within));
+  return bytes;
+}
+
+function ignoreCut(error: unknown): void {
+  if (!/the connection was cut/.test(String(error))) throw error;
+}
+
 for (const [from, to] of [
   ['xfs', 'btrfs'],
   ['btrfs', 'xfs'],
@@ -66,22 +88,13 @@ for (const [from, to] of [
       await source.create(bytes);
       await source.write(MIB, randomBytes(3 * MIB));
       for (const [index, { edits, cuts, back }] of rounds.entries()) {
-        for (const { kind, at, length } of edits) {
-          const offset = Math.floor((bytes * at) / 1_000);
-          const within = Math.min(length, bytes - offset);
-          if (kind === 'grow') bytes += Math.min(length, MIB);
-          if (kind === 'grow') await truncate(source.image(), bytes);
-          else if (kind === 'hole') await punch(source, offset, within);
-          else await source.write(offset, kind === 'write' ? randomBytes(within) : Buffer.alloc(within));
-        }
+        for (const one of edits) bytes = await applyEdit(source, bytes, one);
         const id = `s${100 + index}`;
         const isLast = index === rounds.length - 1;
         if (!isLast) await source.take(id);
         const attempt = (options: Attempt) => (isLast ? hosts.copy(options) : hosts.fetch(id, options));
         for (const [cutAfter, older] of cuts) {
-          await attempt({ cutAfter, base: `s${100 + index - older}` }).catch((error: unknown) => {
-            if (!/the connection was cut/.test(String(error))) throw error;
-          });
+          await attempt({ cutAfter, base: `s${100 + index - older}` }).catch(ignoreCut);
         }
         await attempt({ base: `s${100 + index - back}` });
         if (!(await (isLast ? hosts.isSame(VOLUME.uid, COPY) : hosts.isSame(id)))) throw new Error(`${id} differs`);

@@ -54,14 +54,14 @@ function deleteBackup({ one: { host }, cluster }: Lab, vm: string): TestRequest 
   };
 }
 
-/** A request that mostly fits the state. Undefined when the drawn one has no object. */
-export function randomRequest(lab: Lab, state: ClusterState, random: Random): TestRequest | undefined {
+function specOf(volume: object = {}) {
+  return { memoryMib: 64, source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 32, ...volume }] } };
+}
+
+/** Draws the names and objects that the next request may be about. */
+function drawSubjects(state: ClusterState, random: Random) {
   const pick = <T>(from: readonly T[]): T | undefined => from[random.below(Math.max(1, from.length))];
   const sometimes = (): boolean => random.below(4) === 0;
-  const specOf = (volume: object = {}) => ({
-    memoryMib: 64,
-    source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 32, ...volume }] },
-  });
   const fresh = pick(VMS) ?? '';
   const newSet = pick(SETS) ?? '';
   const vm = pick([...state.vms()]);
@@ -73,36 +73,51 @@ export function randomRequest(lab: Lab, state: ClusterState, random: Random): Te
   const line = state.indexes.snapshots.volumeOfLine(snapshot?.parts[0]?.line ?? '');
   const sibling = `${projectOf(sometimes() ? fresh : (vm?.name ?? ''))}.${pick(['db2', 'db3', 'web2', 'web3'])}`;
   const keeps = sometimes() ? '?keepVolumes=true' : '';
-  const template = set && templateRevision(set, set.current)?.template;
   const declared = [
     { kind: 'vm', name: fresh, spec: specOf() },
     { kind: 'vmset', name: newSet, template: specOf(), replicas: random.below(3) },
   ].filter(({ name }) => projectOf(name) === 'shop' && !sometimes());
-  const often = [
+  return { pick, sometimes, fresh, newSet, vm, set, owned, stored, volume, snapshot, line, sibling, keeps, declared };
+}
+type Subjects = ReturnType<typeof drawSubjects>;
+
+function frequentRequests({ pick, fresh, vm, set, volume }: Subjects, random: Random) {
+  return [
     http('POST', 'vms', { name: fresh, spec: specOf() }),
     vm && http('POST', `vms/${vm.name}/snapshots`, {}),
     vm && http('POST', `vms/${vm.name}/stop`),
     set && http('POST', `sets/${set.name}/scale`, { replicas: random.below(4) }),
     volume && http('POST', `volumes/${volume}/settings`, { snapshotSeconds: 60, retention: { last: pick([1, 2, 4]) } }),
   ];
-  const others = [
-    http('POST', 'sets', { name: newSet, template: specOf(), replicas: 2 }),
-    http('POST', 'collections/shop.app/apply', { objects: declared, prune: true, take: true }),
-    deleteBackup(lab, fresh),
-    vm && http('POST', `vms/${vm.name}/protect`),
-    vm && http('POST', `vms/${vm.name}/${sometimes() ? 'start' : 'unprotect'}`),
-    vm && http('DELETE', `vms/${vm.name}${keeps}`),
-    vm &&
-      http('POST', `vms/${vm.name}/spec`, { spec: { ...vm.spec, vcpu: 1 + random.below(2), disposable: sometimes() } }),
-    vm && http('POST', `vms/${vm.name}/rollback`, { to: pick(vm.revisions ?? [])?.generation }),
-    vm && http('POST', `vms/${vm.name}/recreate-volumes`, {}),
-    vm && http('POST', `vms/${vm.name}/restore`, { withBuild: sometimes() }),
-    vm && http('POST', `vms/${vm.name}/volumes`, { name: 'log', sizeMib: 32 }),
-    vm && http('POST', `vms/${vm.name}/clone`, { to: sibling, snapshot: sometimes() ? snapshot?.id : undefined }),
-    vm && http('POST', `vms/${vm.name}/rename`, { to: sibling, force: !sometimes() }),
-    http('POST', 'volumes', { name: `${projectOf(fresh)}.spare`, sizeMib: 32, host: 'n1' }),
-    set && http('DELETE', `sets/${set.name}${keeps}`),
-    set && http('POST', `sets/${set.name}/template`, { template: { ...template, disposable: sometimes() } }),
+}
+
+function vmRequests({ pick, sometimes, vm, snapshot, sibling, keeps }: Subjects, random: Random): TestRequest[] {
+  if (vm === undefined) return [];
+  return [
+    http('POST', `vms/${vm.name}/protect`),
+    http('POST', `vms/${vm.name}/${sometimes() ? 'start' : 'unprotect'}`),
+    http('DELETE', `vms/${vm.name}${keeps}`),
+    http('POST', `vms/${vm.name}/spec`, { spec: { ...vm.spec, vcpu: 1 + random.below(2), disposable: sometimes() } }),
+    http('POST', `vms/${vm.name}/rollback`, { to: pick(vm.revisions ?? [])?.generation }),
+    http('POST', `vms/${vm.name}/recreate-volumes`, {}),
+    http('POST', `vms/${vm.name}/restore`, { withBuild: sometimes() }),
+    http('POST', `vms/${vm.name}/volumes`, { name: 'log', sizeMib: 32 }),
+    http('POST', `vms/${vm.name}/clone`, { to: sibling, snapshot: sometimes() ? snapshot?.id : undefined }),
+    http('POST', `vms/${vm.name}/rename`, { to: sibling, force: !sometimes() }),
+  ];
+}
+
+function setRequests({ sometimes, set, keeps }: Subjects): TestRequest[] {
+  if (set === undefined) return [];
+  const template = templateRevision(set, set.current)?.template;
+  return [
+    http('DELETE', `sets/${set.name}${keeps}`),
+    http('POST', `sets/${set.name}/template`, { template: { ...template, disposable: sometimes() } }),
+  ];
+}
+
+function dataRequests({ pick, fresh, vm, owned, stored, volume, snapshot, line }: Subjects, state: ClusterState) {
+  return [
     volume && http('POST', `volumes/${volume}/detach`),
     volume && http('POST', `volumes/${volume}/grow`, { sizeMib: (owned?.volume.sizeMib ?? 0) + 32 }),
     stored && http('DELETE', `volumes/${stored.uid}`),
@@ -111,6 +126,22 @@ export function randomRequest(lab: Lab, state: ClusterState, random: Random): Te
     snapshot && http('DELETE', `snapshots/${snapshot.id}`),
     line &&
       http('POST', `volumes/${line}/restore`, { snapshot: snapshot?.id, as: pick([undefined, `c${state.index}`]) }),
+  ];
+}
+
+/** A request that mostly fits the state. Undefined when the drawn one has no object. */
+export function randomRequest(lab: Lab, state: ClusterState, random: Random): TestRequest | undefined {
+  const subjects = drawSubjects(state, random);
+  const { pick, fresh, newSet, declared } = subjects;
+  const often = frequentRequests(subjects, random);
+  const others = [
+    http('POST', 'sets', { name: newSet, template: specOf(), replicas: 2 }),
+    http('POST', 'collections/shop.app/apply', { objects: declared, prune: true, take: true }),
+    deleteBackup(lab, fresh),
+    ...vmRequests(subjects, random),
+    http('POST', 'volumes', { name: `${projectOf(fresh)}.spare`, sizeMib: 32, host: 'n1' }),
+    ...setRequests(subjects),
+    ...dataRequests(subjects, state),
   ];
   return pick([...often, ...often, ...others].filter((one) => typeof one === 'object'));
 }

@@ -46,6 +46,21 @@ t.test('pieces are bounded, and there is always one', async (t) => {
   }
 });
 
+/** Takes a random message off a link, which loses one in four. */
+function takeOrLose<T>(link: T[], random: SeededRandom): T | undefined {
+  if (link.length === 0) return undefined;
+  const [message] = link.splice(random.below(link.length), 1);
+  return random.below(4) === 0 ? undefined : message;
+}
+
+/** Up to two copies of a random chunk. One copy in eight is damaged. */
+function arrivingChunks(link: SnapshotChunk[], random: SeededRandom): SnapshotChunk[] {
+  const chunk = takeOrLose(link, random);
+  if (chunk === undefined) return [];
+  const damaged = { ...chunk, checksum: chunk.checksum ^ 1 };
+  return Array.from({ length: 1 + random.below(2) }, () => (random.below(8) === 0 ? damaged : chunk));
+}
+
 t.test('a snapshot arrives whole over a link that loses, doubles and reorders', async (t) => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.integer({ min: 0, max: 60 }), (seed, count) => {
@@ -67,20 +82,13 @@ t.test('a snapshot arrives whole over a link that loses, doubles and reorders', 
       for (let step = 0; step < 3_000 && finished === null; step++) {
         nowMs += 100;
         from.tick(nowMs);
-        if (toReceiver.length > 0) {
-          const [chunk] = toReceiver.splice(random.below(toReceiver.length), 1);
-          const copies = chunk === undefined || random.below(4) === 0 ? 0 : 1 + random.below(2);
-          for (let i = 0; i < copies && chunk !== undefined; i++) {
-            const damaged = random.below(8) === 0;
-            const result = to.receive(1, damaged ? { ...chunk, checksum: chunk.checksum ^ 1 } : chunk);
-            if (result.ack !== null) toSender.push(result.ack);
-            if (result.complete !== null) complete = result.complete.records;
-          }
+        for (const chunk of arrivingChunks(toReceiver, random)) {
+          const result = to.receive(1, chunk);
+          if (result.ack !== null) toSender.push(result.ack);
+          if (result.complete !== null) complete = result.complete.records;
         }
-        if (toSender.length > 0) {
-          const [ack] = toSender.splice(random.below(toSender.length), 1);
-          if (ack !== undefined && random.below(4) !== 0) from.acknowledged(2, ack.index, ack.next, nowMs);
-        }
+        const ack = takeOrLose(toSender, random);
+        if (ack !== undefined) from.acknowledged(2, ack.index, ack.next, nowMs);
       }
       return finished === true && isDeepStrictEqual(complete, all);
     }),

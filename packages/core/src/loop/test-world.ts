@@ -212,33 +212,53 @@ export class TestWorld {
     for (let round = 0; ; round++) {
       if (round > 10_000) throw new Error('does not settle');
       for (const host of this.hosts.values()) host.loop.flush();
-      let busy = this.#openStreams();
-      for (const host of this.hosts.values()) {
-        if (host.loop.wakeMs === null) continue;
-        busy = true;
-        host.loop.handle({ type: 'wake' });
-      }
-      for (const host of this.hosts.values()) {
-        for (const write of host.isDiskStuck ? [] : host.writes.splice(0)) {
-          busy = true;
-          host.loop.handle({ type: 'stored', token: write.token, outcome: { ok: true } });
-        }
-      }
-      for (const host of this.hosts.values()) {
-        for (const deadlineMs of host.arms.splice(0)) {
-          busy = true;
-          host.loop.handle({ type: 'fenceArmed', deadlineMs, outcome: { ok: true } });
-        }
-      }
-      for (const { from, to, message } of this.#messages.splice(0)) {
-        const target = this.hosts.get(to);
-        if (target === undefined || !target.connected || !this.host(from).connected) continue;
-        if (!target.peers.has(from) || !this.host(from).peers.has(to)) continue;
-        busy = true;
-        target.loop.handle({ type: 'received', from, message });
-      }
-      if (!busy) return;
+      const hadWork = [this.#openStreams(), this.#wake(), this.#finishWrites(), this.#armFences(), this.#deliver()];
+      if (!hadWork.includes(true)) return;
     }
+  }
+
+  #wake(): boolean {
+    let busy = false;
+    for (const host of this.hosts.values()) {
+      if (host.loop.wakeMs === null) continue;
+      busy = true;
+      host.loop.handle({ type: 'wake' });
+    }
+    return busy;
+  }
+
+  #finishWrites(): boolean {
+    let busy = false;
+    for (const host of this.hosts.values()) {
+      for (const write of host.isDiskStuck ? [] : host.writes.splice(0)) {
+        busy = true;
+        host.loop.handle({ type: 'stored', token: write.token, outcome: { ok: true } });
+      }
+    }
+    return busy;
+  }
+
+  #armFences(): boolean {
+    let busy = false;
+    for (const host of this.hosts.values()) {
+      for (const deadlineMs of host.arms.splice(0)) {
+        busy = true;
+        host.loop.handle({ type: 'fenceArmed', deadlineMs, outcome: { ok: true } });
+      }
+    }
+    return busy;
+  }
+
+  #deliver(): boolean {
+    let busy = false;
+    for (const { from, to, message } of this.#messages.splice(0)) {
+      const target = this.hosts.get(to);
+      if (target === undefined || !target.connected || !this.host(from).connected) continue;
+      if (!target.peers.has(from) || !this.host(from).peers.has(to)) continue;
+      busy = true;
+      target.loop.handle({ type: 'received', from, message });
+    }
+    return busy;
   }
 
   /** Reports new streams to hosts that know each other, once. A broken stream is detected by silence. */

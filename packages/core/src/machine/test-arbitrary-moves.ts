@@ -8,6 +8,7 @@ import { loadsWithout } from './move/moving.ts';
 import { misfits } from './placement/fit.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from './sample.ts';
 import type { ClusterState } from './state/state.ts';
+import { type Drawn, pick } from './test-draws.ts';
 
 const KINDS = [
   'together',
@@ -25,11 +26,6 @@ const KINDS = [
   'note',
   'undrain',
 ] as const;
-
-/** The element that a random number selects. */
-function pick<T>(from: readonly T[], which: number): T | undefined {
-  return from[which % Math.max(1, from.length)];
-}
 
 /** The join of a new host, or the creation of the token for it. */
 function newcomer(state: ClusterState, count: number): Command {
@@ -122,108 +118,146 @@ function towardsCopies(state: ClusterState, which: number): Command | undefined 
   return targetId === undefined ? undefined : { type: 'vmMove', name, uid, epoch, cause: 'migrate', targetId };
 }
 
-/** Commands about moves and drains. */
-export const arbitraryMove: fc.Arbitrary<(state: ClusterState) => Command> = fc
-  .record({
-    kind: fc.constantFrom(...KINDS),
-    which: fc.nat(20),
-    hostId: fc.integer({ min: 1, max: 5 }),
-    cause: fc.constantFrom('drain' as const, 'evacuate' as const, 'migrate' as const),
-    outcome: fc.constantFrom('drained' as const, 'stuck' as const, 'expired' as const, undefined),
-    stale: fc.constantFrom(0, 0, 0, 1),
-  })
-  .map(({ kind: drawn, which, hostId, cause, outcome, stale }) => (state: ClusterState): Command => {
-    const placed = [...state.vms()].filter(({ assignment }) => assignment !== null);
-    const moving = placed.filter((vm) => moveOf(vm) !== undefined);
-    if (stale === 0 && (drawn === 'copied' || which % 2 === 0)) {
-      const next = towardsCopies(state, which);
-      if (next !== undefined) return next;
-    }
-    // A move can be completed only after it has started.
-    const kind = moving.length === 0 && ['built', 'gone', 'cancel', 'copied'].includes(drawn) ? 'move' : drawn;
-    const copying = moving.filter((vm) => moveOf(vm)?.step === 'copy');
-    const fitting = kind === 'copied' && copying.length > 0 ? copying : moving;
-    const vm: Vm | undefined = pick(
-      kind === 'move' || kind === 'together' || kind === 'rebalance' ? placed : fitting,
-      which,
-    );
-    const of = { name: vm?.name ?? 'a', uid: vm?.uid ?? 'u1' };
-    const epoch = (vm?.assignment?.epoch ?? 1) + stale;
-    const index = (vm === undefined ? 1 : (moveOf(vm)?.index ?? 1)) + stale;
-    const hosts = [...state.hosts()];
-    const draining = hosts.filter(({ drain }) => drain !== undefined);
-    const host = pick(kind === 'drain' ? hosts : draining, which) ?? pick(hosts, which);
-    const takers = takersIn(state);
-    const isBare = placed.length === 0 || hosts.length === 1;
-    if (kind === 'move' && stale === 0 && (isBare || which % 3 === 0)) {
-      const settled = settle(state, pick([...state.waiting], which), takers, hosts, which);
-      if (settled !== undefined) return settled;
-    }
-    const target = (moved: Vm | undefined): number =>
-      (moved === undefined ? undefined : pick(takers(moved), hostId)?.id) ?? hostId;
-    const targetId = target(vm);
-    switch (kind) {
-      case 'move': {
-        // Choose an existing host, and use a drain as the cause where there is one.
-        const isDrained = draining.some(({ id }) => id === vm?.assignment?.hostId);
-        const why = isDrained ? (cause === 'migrate' ? 'drain' : cause) : 'migrate';
-        const to = which === 0 ? {} : { targetId };
-        return { type: 'vmMove', ...of, epoch, cause: stale === 0 ? why : cause, ...to };
-      }
-      case 'built': {
-        const by = (vm === undefined ? undefined : moveTargetId(vm)) ?? targetId;
-        const failed = which % 4 === 0 ? { failure: 'BuildFailed: no' } : {};
-        return { type: 'vmMoveBuilt', ...of, hostId: by, index, ...failed };
-      }
-      case 'gone':
-        return {
-          type: 'vmRemoved',
-          ...of,
-          hostId: vm?.assignment?.hostId ?? hostId,
-          epoch,
-          ...(vm?.deleting === true ? {} : { moveIndex: index }),
-        };
-      case 'copied': {
-        const by = (vm === undefined ? undefined : moveTargetId(vm)) ?? targetId;
-        const base = { ...of, hostId: by, index } as const;
-        if (which % 2 === 0) return { type: 'vmMoveCopying', ...base, copiedBytes: which * 1_048_576 };
-        if (which % 7 === 0) return { type: 'vmMoveCopied', ...base, volumes: [], failure: 'DiskFull: no' };
-        const volumes = vmVolumes({ volumes: vm?.volumes }).map(({ uid, writer }) => ({ uid, epoch: writer }));
-        return { type: 'vmMoveCopied', ...base, volumes };
-      }
-      case 'together': {
-        const group = placed.filter(({ assignment }) => assignment?.hostId === vm?.assignment?.hostId).slice(0, 2);
-        const moves = group.map((one) => ({
-          name: one.name,
-          uid: one.uid,
-          epoch: (one.assignment?.epoch ?? 1) + stale,
-        }));
-        if (moves.length < 2) return { type: 'vmMove', ...of, epoch, cause: 'migrate', targetId };
-        return { type: 'vmMoveTogether', cause: stale === 0 ? 'migrate' : cause, targetId, moves };
-      }
-      case 'cancel':
-        if (which % 4 === 0) return { type: 'vmMigrateCancel', name: of.name };
-        return { type: 'vmMoveCancel', ...of, index, reason: 'n2 is not reachable' };
-      case 'rebalance': {
-        const some = placed.slice(which % 3, (which % 3) + 2);
-        const moves = some.map((one) => ({
-          name: one.name,
-          uid: one.uid,
-          epoch: (one.assignment?.epoch ?? 1) + stale,
-          targetId: target(one),
-        }));
-        return { type: 'clusterRebalance', moves: moves.length > 0 ? moves : [{ ...of, epoch, targetId }] };
-      }
-      case 'drain': {
-        const deadline = which % 2 === 0 ? {} : { deadlineMs: SAMPLE_START_MS + 1e6 };
-        const mode = cause === 'evacuate' ? cause : 'drain';
-        return { type: 'hostDrain', name: host?.name ?? 'n1', mode, parallel: 1 + (which % 3), ...deadline };
-      }
-      case 'note': {
-        const told = { hostId: host?.id ?? hostId, index: (host?.drain?.index ?? 1) + stale, message: 'so it is' };
-        return outcome === undefined ? { type: 'hostDrainNote', ...told } : { type: 'hostDrainNote', ...told, outcome };
-      }
-      case 'undrain':
-        return { type: 'hostUndrain', name: host?.name ?? 'n1' };
-    }
+const draws = fc.record({
+  kind: fc.constantFrom(...KINDS),
+  which: fc.nat(20),
+  hostId: fc.integer({ min: 1, max: 5 }),
+  cause: fc.constantFrom('drain' as const, 'evacuate' as const, 'migrate' as const),
+  outcome: fc.constantFrom('drained' as const, 'stuck' as const, 'expired' as const, undefined),
+  stale: fc.constantFrom(0, 0, 0, 1),
+});
+type Draw = Drawn<typeof draws>;
+
+/** The fields of a command about a VM. Epoch and index are wrong in a stale draw. */
+function fieldsOf(state: ClusterState, vm: Vm | undefined, { hostId, stale }: Draw) {
+  const targetId = (vm && pick(takersIn(state)(vm), hostId)?.id) ?? hostId;
+  return {
+    of: { name: vm?.name ?? 'a', uid: vm?.uid ?? 'u1' },
+    epoch: (vm?.assignment?.epoch ?? 1) + stale,
+    index: ((vm && moveOf(vm)?.index) ?? 1) + stale,
+    targetId,
+    /** The host that reports as the target of its move. */
+    reporterId: (vm && moveTargetId(vm)) ?? targetId,
+  };
+}
+
+function moveOne(state: ClusterState, placed: readonly Vm[], draw: Draw): Command {
+  const { which, cause, stale } = draw;
+  const hosts = [...state.hosts()];
+  const isBare = placed.length === 0 || hosts.length === 1;
+  if (stale === 0 && (isBare || which % 3 === 0)) {
+    const settled = settle(state, pick([...state.waiting], which), takersIn(state), hosts, which);
+    if (settled !== undefined) return settled;
+  }
+  const vm = pick(placed, which);
+  const { of, epoch, targetId } = fieldsOf(state, vm, draw);
+  // Choose an existing host, and use a drain as the cause where there is one.
+  const isDrained = hosts.some(({ id, drain }) => drain !== undefined && id === vm?.assignment?.hostId);
+  const why = isDrained ? (cause === 'migrate' ? 'drain' : cause) : 'migrate';
+  const to = which === 0 ? {} : { targetId };
+  return { type: 'vmMove', ...of, epoch, cause: stale === 0 ? why : cause, ...to };
+}
+
+function moveTogether(state: ClusterState, placed: readonly Vm[], draw: Draw): Command {
+  const { which, cause, stale } = draw;
+  const vm = pick(placed, which);
+  const { of, epoch, targetId } = fieldsOf(state, vm, draw);
+  const group = placed.filter(({ assignment }) => assignment?.hostId === vm?.assignment?.hostId).slice(0, 2);
+  const moves = group.map((one) => ({
+    name: one.name,
+    uid: one.uid,
+    epoch: (one.assignment?.epoch ?? 1) + stale,
+  }));
+  if (moves.length < 2) return { type: 'vmMove', ...of, epoch, cause: 'migrate', targetId };
+  return { type: 'vmMoveTogether', cause: stale === 0 ? 'migrate' : cause, targetId, moves };
+}
+
+function rebalance(state: ClusterState, placed: readonly Vm[], draw: Draw): Command {
+  const { which } = draw;
+  const some = placed.slice(which % 3, (which % 3) + 2);
+  const moves = (some.length > 0 ? some : [pick(placed, which)]).map((vm) => {
+    const { of, epoch, targetId } = fieldsOf(state, vm, draw);
+    return { ...of, epoch, targetId };
   });
+  return { type: 'clusterRebalance', moves };
+}
+
+/** A report about a move that has begun, or its cancellation. */
+function continueMove(state: ClusterState, moving: readonly Vm[], draw: Draw): Command {
+  const { kind, which, hostId } = draw;
+  const copying = moving.filter((vm) => moveOf(vm)?.step === 'copy');
+  const vm = pick(kind === 'copied' && copying.length > 0 ? copying : moving, which);
+  const { of, epoch, index, reporterId } = fieldsOf(state, vm, draw);
+  switch (kind) {
+    case 'built': {
+      const failed = which % 4 === 0 ? { failure: 'BuildFailed: no' } : {};
+      return { type: 'vmMoveBuilt', ...of, hostId: reporterId, index, ...failed };
+    }
+    case 'gone':
+      return {
+        type: 'vmRemoved',
+        ...of,
+        hostId: vm?.assignment?.hostId ?? hostId,
+        epoch,
+        ...(vm?.deleting === true ? {} : { moveIndex: index }),
+      };
+    case 'copied': {
+      const base = { ...of, hostId: reporterId, index } as const;
+      if (which % 2 === 0) return { type: 'vmMoveCopying', ...base, copiedBytes: which * 1_048_576 };
+      if (which % 7 === 0) return { type: 'vmMoveCopied', ...base, volumes: [], failure: 'DiskFull: no' };
+      const volumes = vmVolumes({ volumes: vm?.volumes }).map(({ uid, writer }) => ({ uid, epoch: writer }));
+      return { type: 'vmMoveCopied', ...base, volumes };
+    }
+    default:
+      if (which % 4 === 0) return { type: 'vmMigrateCancel', name: of.name };
+      return { type: 'vmMoveCancel', ...of, index, reason: 'n2 is not reachable' };
+  }
+}
+
+function drainCommand(state: ClusterState, { kind, which, hostId, cause, outcome, stale }: Draw): Command {
+  const hosts = [...state.hosts()];
+  const draining = hosts.filter(({ drain }) => drain !== undefined);
+  const host = pick(kind === 'drain' ? hosts : draining, which) ?? pick(hosts, which);
+  switch (kind) {
+    case 'drain': {
+      const deadline = which % 2 === 0 ? {} : { deadlineMs: SAMPLE_START_MS + 1e6 };
+      const mode = cause === 'evacuate' ? cause : 'drain';
+      return { type: 'hostDrain', name: host?.name ?? 'n1', mode, parallel: 1 + (which % 3), ...deadline };
+    }
+    case 'note': {
+      const note = { hostId: host?.id ?? hostId, index: (host?.drain?.index ?? 1) + stale, message: 'so it is' };
+      return outcome === undefined ? { type: 'hostDrainNote', ...note } : { type: 'hostDrainNote', ...note, outcome };
+    }
+    default:
+      return { type: 'hostUndrain', name: host?.name ?? 'n1' };
+  }
+}
+
+/** Commands about moves and drains. */
+export const arbitraryMove = draws.map((draw) => (state: ClusterState): Command => {
+  const { kind, which, stale } = draw;
+  const placed = [...state.vms()].filter(({ assignment }) => assignment !== null);
+  const moving = placed.filter((vm) => moveOf(vm) !== undefined);
+  if (stale === 0 && (kind === 'copied' || which % 2 === 0)) {
+    const next = towardsCopies(state, which);
+    if (next !== undefined) return next;
+  }
+  switch (kind) {
+    case 'move':
+      return moveOne(state, placed, draw);
+    case 'together':
+      return moveTogether(state, placed, draw);
+    case 'rebalance':
+      return rebalance(state, placed, draw);
+    case 'built':
+    case 'gone':
+    case 'copied':
+    case 'cancel':
+      // A move can be completed only after it has started.
+      return moving.length === 0 ? moveOne(state, placed, draw) : continueMove(state, moving, draw);
+    case 'drain':
+    case 'note':
+    case 'undrain':
+      return drainCommand(state, draw);
+  }
+});

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { type Vm, vmVolumes } from '../model/vm.ts';
 import type { Command } from './command.ts';
 import type { ClusterState } from './state/state.ts';
+import { type Drawn, pick } from './test-draws.ts';
 
 /** Volumes of a VM, as in a spec. */
 export const arbitraryVolumes = fc.constantFrom<{ name: string; sizeMib: number; keep?: boolean }[]>(
@@ -12,12 +13,12 @@ export const arbitraryVolumes = fc.constantFrom<{ name: string; sizeMib: number;
 );
 
 /** Whether the VM cannot be writing, as far as the log shows. */
-function isStill({ assignment, power, status, generation }: Vm): boolean {
+function isStopped({ assignment, power, status, generation }: Vm): boolean {
   return assignment === null || (power === 'stopped' && status.observedGeneration === generation);
 }
 
 /** The next step towards stopping a VM. */
-function toStill(vm: Vm | undefined): Command {
+function towardsStopped(vm: Vm | undefined): Command {
   if (vm === undefined || vm.assignment === null || vm.power === 'running') {
     return { type: 'vmSetPower', name: vm?.name ?? 'a', power: 'stopped' };
   }
@@ -27,62 +28,73 @@ function toStill(vm: Vm | undefined): Command {
   return { type: 'vmReport', hostId: assignment.hostId, reports: [{ name, uid, epoch: assignment.epoch, status }] };
 }
 
+const draws = fc.record({
+  kind: fc.constantFrom(
+    ...(['created', 'created', 'created', 'created'] as const),
+    ...(['report', 'removed', 'removed', 'delete', 'delete'] as const),
+    ...(['stop', 'stop', 'stop', 'stop', 'attach', 'attach', 'more', 'detach', 'detach'] as const),
+  ),
+  which: fc.nat(7),
+  stale: fc.constantFrom(0, 0, 0, 1),
+});
+type Draw = Drawn<typeof draws>;
+
+/** Attaches, creates or detaches a volume. It prefers a stopped VM to `vm`. */
+function changeVolumes(state: ClusterState, vm: Vm | undefined, { kind, which, stale }: Draw): Command {
+  const stored = [...state.table('volume').all()];
+  const uid = vmVolumes(vm ?? {})[0]?.uid ?? 'v1-0';
+  const stopped = [...state.vms()].filter(isStopped);
+  const name = (pick(stopped, which) ?? vm)?.name ?? 'a';
+  if (kind === 'attach') {
+    const taken = stored.find((volume) => volume.deleting !== true)?.uid ?? uid;
+    return { type: 'volumeAttach', name, uid: taken, ...(stale === 0 ? {} : { as: 'other' }) };
+  }
+  if (kind === 'more') {
+    const volume = { name: stale === 0 ? 'data' : 'more', sizeMib: 100, fsType: 'ext4' } as const;
+    return { type: 'volumeCreate', name, volume };
+  }
+  const owner = stopped.find((one) => vmVolumes(one).length > 0) ?? vm;
+  return { type: 'volumeDetach', uid: vmVolumes(owner ?? {})[0]?.uid ?? uid };
+}
+
+/** A host's report about a volume, or a deletion. */
+function reportOrDelete(state: ClusterState, vm: Vm | undefined, { kind, which, stale }: Draw): Command {
+  const stored = [...state.table('volume').all()];
+  const kept = stored.find((volume) => volume.deleting !== true) ?? stored[0];
+  const own = vm === undefined ? undefined : vmVolumes(vm)[0];
+  const uid = own?.uid ?? 'v1-0';
+  const hostId = own?.place?.hostId ?? 1;
+  const gone = stored.find((volume) => volume.deleting === true);
+  if (gone !== undefined && kind !== 'created') {
+    return { type: 'volumeRemoved', hostId: (gone.place?.hostId ?? 1) + stale, uid: gone.uid };
+  }
+  switch (kind) {
+    case 'created': {
+      const at = vm?.assignment ?? { hostId: 1, epoch: 1 };
+      const base = { name: vm?.name ?? 'a', uid: vm?.uid ?? 'u1', epoch: at.epoch + stale };
+      return { type: 'volumesCreated', hostId: at.hostId, ...base, volumes: [uid] };
+    }
+    case 'report': {
+      const epoch = vm?.assignment?.epoch ?? 0;
+      return { type: 'volumeReport', hostId: hostId + stale, reports: [{ uid, epoch, usedBytes: which * 4096 }] };
+    }
+    default:
+      return { type: 'volumeDelete', uid: kept?.uid ?? uid };
+  }
+}
+
 /** Commands about volumes. */
-export const volumeCommand = fc
-  .record({
-    kind: fc.constantFrom(
-      ...(['created', 'created', 'created', 'created'] as const),
-      ...(['report', 'removed', 'removed', 'delete', 'delete'] as const),
-      ...(['still', 'still', 'still', 'still', 'attach', 'attach', 'more', 'detach', 'detach'] as const),
-    ),
-    which: fc.nat(7),
-    stale: fc.constantFrom(0, 0, 0, 1),
-  })
-  .map(({ kind, which, stale }) => (state: ClusterState): Command => {
-    const vms = [...state.vms()].filter((vm) => vmVolumes(vm).length > 0);
-    const assigned = vms.filter((vm) => vm.assignment !== null);
-    const fitting = kind === 'created' ? assigned : vms;
-    const from = fitting.length > 0 ? fitting : vms;
-    const vm = from[which % Math.max(1, from.length)];
-    const stored = [...state.table('volume').all()];
-    const kept = stored.find((volume) => volume.deleting !== true) ?? stored[0];
-    const own = vm === undefined ? undefined : vmVolumes(vm)[0];
-    const uid = own?.uid ?? 'v1-0';
-    const all = [...state.vms()];
-    const still = all.filter(isStill);
-    const quiet = still[which % Math.max(1, still.length)] ?? vm;
-    if (kind === 'still') return toStill(all[which % Math.max(1, all.length)]);
-    if (kind === 'attach') {
-      const taken = stored.find((volume) => volume.deleting !== true)?.uid ?? uid;
-      return { type: 'volumeAttach', name: quiet?.name ?? 'a', uid: taken, ...(stale === 0 ? {} : { as: 'other' }) };
-    }
-    if (kind === 'more') {
-      const volume = { name: stale === 0 ? 'data' : 'more', sizeMib: 100, fsType: 'ext4' } as const;
-      return { type: 'volumeCreate', name: quiet?.name ?? 'a', volume };
-    }
-    if (kind === 'detach') {
-      const owner = still.find((one) => vmVolumes(one).length > 0) ?? vm;
-      return { type: 'volumeDetach', uid: vmVolumes(owner ?? {})[0]?.uid ?? uid };
-    }
-    const hostId = own?.place?.hostId ?? 1;
-    const gone = stored.find((volume) => volume.deleting === true);
-    if (gone !== undefined && kind !== 'created') {
-      return { type: 'volumeRemoved', hostId: (gone.place?.hostId ?? 1) + stale, uid: gone.uid };
-    }
-    switch (kind) {
-      case 'created': {
-        const at = vm?.assignment ?? { hostId: 1, epoch: 1 };
-        const base = { name: vm?.name ?? 'a', uid: vm?.uid ?? 'u1', epoch: at.epoch + stale };
-        return { type: 'volumesCreated', hostId: at.hostId, ...base, volumes: [uid] };
-      }
-      case 'report': {
-        const epoch = vm?.assignment?.epoch ?? 0;
-        return { type: 'volumeReport', hostId: hostId + stale, reports: [{ uid, epoch, usedBytes: which * 4096 }] };
-      }
-      default:
-        return { type: 'volumeDelete', uid: kept?.uid ?? uid };
-    }
-  });
+export const volumeCommand = draws.map((draw) => (state: ClusterState): Command => {
+  const { kind, which } = draw;
+  if (kind === 'stop') return towardsStopped(pick([...state.vms()], which));
+  const vms = [...state.vms()].filter((vm) => vmVolumes(vm).length > 0);
+  const assigned = vms.filter((vm) => vm.assignment !== null);
+  const fitting = kind === 'created' ? assigned : vms;
+  const from = fitting.length > 0 ? fitting : vms;
+  const vm = pick(from, which);
+  const isChange = kind === 'attach' || kind === 'more' || kind === 'detach';
+  return isChange ? changeVolumes(state, vm, draw) : reportOrDelete(state, vm, draw);
+});
 
 /** A step towards having a volume without a VM: a VM with data is deleted, but its volumes are kept. */
 function toStored(state: ClusterState, which: number): Command {
@@ -92,7 +104,7 @@ function toStored(state: ClusterState, which: number): Command {
     const { name, uid, assignment } = going;
     return { type: 'vmRemoved', name, uid, hostId: assignment.hostId, epoch: assignment.epoch };
   }
-  const name = made[which % Math.max(1, made.length)]?.name ?? 'a';
+  const name = pick(made, which)?.name ?? 'a';
   return { type: 'vmDelete', name, keepVolumes: true };
 }
 
@@ -105,7 +117,7 @@ export const arbitraryVolumeMove = fc
     const still = stored.find((volume) => volume.moving === undefined);
     if (moving?.moving === undefined) {
       const others = [...state.hosts()].filter(({ id, reachable }) => reachable && id !== still?.place?.hostId);
-      const host = others[which % Math.max(1, others.length)]?.name ?? 'n2';
+      const host = pick(others, which)?.name ?? 'n2';
       return still === undefined ? toStored(state, which) : { type: 'volumeMove', uid: still.uid, host };
     }
     const { uid } = moving;
@@ -124,9 +136,9 @@ export const arbitraryRecreation = fc
       (vm) => vm.assignment !== null && vm.moving === undefined && !vm.deleting && vmVolumes(vm).length > 0,
     );
     const made = there.filter((vm) => vmVolumes(vm)[0]?.created === true);
-    const vm = made.find(isStill) ?? made[which % Math.max(1, made.length)];
+    const vm = made.find(isStopped) ?? pick(made, which);
     if (vm !== undefined) {
-      if (!isStill(vm)) return toStill(vm);
+      if (!isStopped(vm)) return towardsStopped(vm);
       return { type: 'volumeRecreate', name: vm.name, ...(stale === 0 ? {} : { volumes: ['other'] }) };
     }
     const [next] = there;

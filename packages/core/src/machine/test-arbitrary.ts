@@ -19,6 +19,7 @@ import { arbitrarySetCommand } from './test-arbitrary-sets.ts';
 import { arbitraryShaping } from './test-arbitrary-shaping.ts';
 import { arbitraryUserCommand } from './test-arbitrary-users.ts';
 import { arbitraryRecreation, arbitraryVolumeMove, arbitraryVolumes, volumeCommand } from './test-arbitrary-volumes.ts';
+import { type Drawn, pick } from './test-draws.ts';
 
 /** One log entry. Commands that must fit the state are created from it. */
 export type Step =
@@ -290,103 +291,125 @@ const project = fc
 
 const phase = fc.constantFrom<VmPhase>('building', 'starting', 'running', 'stopped', 'failed', 'lost', 'stopping');
 
+const vmDraws = fc.record({
+  kind: fc.constantFrom(
+    'assign',
+    'assign',
+    'report',
+    'unplaceable',
+    'preempt',
+    'preempt',
+    'removed',
+    'hostOut',
+    'restartOver',
+    'failover',
+    'portsInUse',
+  ),
+  name: vmName,
+  hostId,
+  phase,
+  stale: fc.constantFrom(0, 0, 0, 1),
+  vcpu: fc.constantFrom(undefined, 2, 6),
+});
+type VmDraw = Drawn<typeof vmDraws>;
+
+/** The VM that a command is about, and the fields that name it and its assignment. */
+function subjectOf(state: ClusterState, drawn: VmDraw) {
+  const { stale } = drawn;
+  // Removal reports are for VMs that are being deleted or preempted, if there are any.
+  const goes = (vm: Vm) => vm.deleting || isLeaving(vm);
+  const going = drawn.kind === 'removed' ? [...state.vms()].find(goes) : undefined;
+  // Only pending VMs with a priority preempt others.
+  const important = (vm: Vm) => waitsForHost(vm) && vm.spec.priority !== undefined;
+  const needy = drawn.kind === 'preempt' ? [...state.vms()].find(important) : undefined;
+  const vm = going ?? needy ?? state.vm(drawn.name);
+  const name = vm?.name ?? drawn.name;
+  const base = { name, uid: vm?.uid ?? 'u1', baseIndex: (vm?.modifiedIndex ?? 1) - stale };
+  const at = {
+    hostId: vm?.assignment?.hostId ?? drawn.hostId,
+    epoch: Math.max(1, (vm?.assignment?.epoch ?? 1) - stale),
+  };
+  return { vm, name, base, at };
+}
+type Subject = ReturnType<typeof subjectOf>;
+
+function preemption(state: ClusterState, drawn: VmDraw, { vm, name, base, at }: Subject): Command {
+  const others = [...state.vms()].filter(({ assignment, spec }) => assignment !== null && !spec.priority);
+  const victim = pick(others, drawn.hostId) ?? vm;
+  const { hostId: from, epoch } = victim?.assignment ?? at;
+  const one = { name: victim?.name ?? name, uid: victim?.uid ?? 'u1', epoch: epoch + drawn.stale };
+  return { type: 'vmPreempt', ...base, hostId: from, victims: [one] };
+}
+
+function failover(state: ClusterState, drawn: VmDraw, { vm, name, at }: Subject): Command {
+  const assigned = [...state.vms()].find(({ assignment }) => assignment !== null);
+  const lost = drawn.phase === 'running' ? assigned : vm;
+  const { hostId, epoch } = lost?.assignment ?? at;
+  const one = { name: lost?.name ?? name, uid: lost?.uid ?? 'u1', hostId, epoch };
+  return { type: 'vmFailover', ...one, term: drawn.hostId === 1 ? 2 : 1 };
+}
+
+function restartOver(state: ClusterState, drawn: VmDraw): Command {
+  const host = [...state.hosts()].find(({ restarting }) => restarting !== undefined);
+  const index = (host?.restarting?.index ?? 1) + drawn.stale;
+  const cause = drawn.phase === 'running' ? 'back' : 'overdue';
+  return { type: 'hostRestartOver', hostId: host?.id ?? 1, index, cause };
+}
+
+function statusReport(drawn: VmDraw, { name, base, at }: Subject): Command {
+  return {
+    type: 'vmReport',
+    hostId: at.hostId,
+    reports: [
+      {
+        name,
+        uid: base.uid,
+        epoch: at.epoch,
+        status: {
+          phase: drawn.phase,
+          reason: '',
+          message: '',
+          sinceMs: 1,
+          observedGeneration: 1,
+          observedRestarts: 0,
+          ...(drawn.vcpu === undefined
+            ? {}
+            : { evaluated: { vcpu: drawn.vcpu, memoryMib: 700, disks: drawn.vcpu % 3 } }),
+        },
+      },
+    ],
+  };
+}
+
 /** Commands about a VM. Most of them fit its current state. */
-const informed = fc
-  .record({
-    kind: fc.constantFrom(
-      'assign',
-      'assign',
-      'report',
-      'unplaceable',
-      'preempt',
-      'preempt',
-      'removed',
-      'hostOut',
-      'restartOver',
-      'failover',
-      'portsInUse',
-    ),
-    name: vmName,
-    hostId,
-    phase,
-    stale: fc.constantFrom(0, 0, 0, 1),
-    vcpu: fc.constantFrom(undefined, 2, 6),
-  })
-  .map((drawn) => (state: ClusterState): Command => {
-    const { stale } = drawn;
-    // Removal reports are for VMs that are being deleted or preempted, if there are any.
-    const goes = (vm: Vm) => vm.deleting || isLeaving(vm);
-    const going = drawn.kind === 'removed' ? [...state.vms()].find(goes) : undefined;
-    // Only pending VMs with a priority preempt others.
-    const important = (vm: Vm) => waitsForHost(vm) && vm.spec.priority !== undefined;
-    const needy = drawn.kind === 'preempt' ? [...state.vms()].find(important) : undefined;
-    const vm = going ?? needy ?? state.vm(drawn.name);
-    const name = vm?.name ?? drawn.name;
-    const base = { name, uid: vm?.uid ?? 'u1', baseIndex: (vm?.modifiedIndex ?? 1) - stale };
-    const at = {
-      hostId: vm?.assignment?.hostId ?? drawn.hostId,
-      epoch: Math.max(1, (vm?.assignment?.epoch ?? 1) - stale),
-    };
-    switch (drawn.kind) {
-      case 'assign':
-        return { type: 'vmAssign', ...base, hostId: state.host(drawn.hostId) === undefined ? 1 : drawn.hostId };
-      case 'unplaceable':
-        return { type: 'vmUnplaceable', ...base, reason: 'NoHostFits', message: `needs ${drawn.phase}` };
-      case 'preempt': {
-        const others = [...state.vms()].filter(({ assignment, spec }) => assignment !== null && !spec.priority);
-        const victim = others[drawn.hostId % Math.max(1, others.length)] ?? vm;
-        const { hostId: from, epoch } = victim?.assignment ?? at;
-        const one = { name: victim?.name ?? name, uid: victim?.uid ?? 'u1', epoch: epoch + stale };
-        return { type: 'vmPreempt', ...base, hostId: from, victims: [one] };
-      }
-      case 'hostOut': {
-        const out = [...state.hosts()].find(({ membership }) => membership === 'leaving');
-        return { type: 'hostRemoved', hostId: out?.id ?? drawn.hostId };
-      }
-      case 'failover': {
-        const assigned = [...state.vms()].find(({ assignment }) => assignment !== null);
-        const lost = drawn.phase === 'running' ? assigned : vm;
-        const { hostId, epoch } = lost?.assignment ?? at;
-        const one = { name: lost?.name ?? name, uid: lost?.uid ?? 'u1', hostId, epoch };
-        return { type: 'vmFailover', ...one, term: drawn.hostId === 1 ? 2 : 1 };
-      }
-      case 'restartOver': {
-        const host = [...state.hosts()].find(({ restarting }) => restarting !== undefined);
-        const index = (host?.restarting?.index ?? 1) + stale;
-        const cause = drawn.phase === 'running' ? 'back' : 'overdue';
-        return { type: 'hostRestartOver', hostId: host?.id ?? 1, index, cause };
-      }
-      case 'removed':
-        return { type: 'vmRemoved', name, uid: base.uid, ...at };
-      case 'portsInUse': {
-        const ports = [20_001 + drawn.hostId, ...(vm?.allocation.hostPorts ?? [])];
-        return { type: 'vmPortsInUse', name, uid: base.uid, ...at, ports };
-      }
-      default:
-        return {
-          type: 'vmReport',
-          hostId: at.hostId,
-          reports: [
-            {
-              name,
-              uid: base.uid,
-              epoch: at.epoch,
-              status: {
-                phase: drawn.phase,
-                reason: '',
-                message: '',
-                sinceMs: 1,
-                observedGeneration: 1,
-                observedRestarts: 0,
-                ...(drawn.vcpu === undefined
-                  ? {}
-                  : { evaluated: { vcpu: drawn.vcpu, memoryMib: 700, disks: drawn.vcpu % 3 } }),
-              },
-            },
-          ],
-        };
+const informed = vmDraws.map((drawn) => (state: ClusterState): Command => {
+  const subject = subjectOf(state, drawn);
+  const { vm, name, base, at } = subject;
+  switch (drawn.kind) {
+    case 'assign':
+      return { type: 'vmAssign', ...base, hostId: state.host(drawn.hostId) === undefined ? 1 : drawn.hostId };
+    case 'unplaceable':
+      return { type: 'vmUnplaceable', ...base, reason: 'NoHostFits', message: `needs ${drawn.phase}` };
+    case 'preempt':
+      return preemption(state, drawn, subject);
+    case 'hostOut': {
+      const out = [...state.hosts()].find(({ membership }) => membership === 'leaving');
+      return { type: 'hostRemoved', hostId: out?.id ?? drawn.hostId };
     }
-  });
+    case 'failover':
+      return failover(state, drawn, subject);
+    case 'restartOver':
+      return restartOver(state, drawn);
+    case 'removed':
+      return { type: 'vmRemoved', name, uid: base.uid, ...at };
+    case 'portsInUse': {
+      const ports = [20_001 + drawn.hostId, ...(vm?.allocation.hostPorts ?? [])];
+      return { type: 'vmPortsInUse', name, uid: base.uid, ...at, ports };
+    }
+    default:
+      return statusReport(drawn, subject);
+  }
+});
 
 /** Configurations over hosts 1 to 5. */
 export const arbitraryConfState: fc.Arbitrary<ConfState> = fc

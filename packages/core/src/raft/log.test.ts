@@ -4,13 +4,6 @@ import { RaftLog } from './log.ts';
 import { MemoryStorage } from './memory-storage.ts';
 import type { Entry } from './types.ts';
 
-/** The model: terms of all entries ever kept, by index, and three positions. */
-interface Model {
-  readonly terms: number[];
-  committed: number;
-  compacted: number;
-}
-
 const entry = (index: number, term: number, size: number): Entry => ({
   type: 'normal',
   index,
@@ -28,72 +21,102 @@ const command = fc.oneof(
   fc.record({ kind: fc.constant('compact' as const) }),
 );
 
+/** A log beside its model: the terms of all entries ever kept, by index, and their positions. Each method changes both. */
+class ModelledLog {
+  readonly storage = new MemoryStorage();
+  readonly log = new RaftLog(this.storage, Number.POSITIVE_INFINITY);
+  readonly terms = [0];
+  readonly applied: number[] = [];
+  compacted = 0;
+  #committed = 0;
+  #term = 1;
+  /** Writes in progress, in order, each with its last entry and the term in which it began. */
+  readonly #writes: { end: Entry; term: number }[] = [];
+
+  get last(): number {
+    return this.terms.length - 1;
+  }
+
+  append(count: number): void {
+    const entries = Array.from({ length: count }, (_, i) => entry(this.last + 1 + i, this.#term, i));
+    this.log.append(entries);
+    this.terms.push(...entries.map((e) => e.term));
+  }
+
+  /** Like a new leader: keeps a prefix that includes everything committed, and continues in a new term. */
+  replace(back: number, count: number): string {
+    const term = ++this.#term;
+    const from = Math.max(this.#committed, this.last - back);
+    const entries = Array.from({ length: count }, (_, i) => entry(from + 1 + i, term, i));
+    const { result } = this.log.maybeAppend(from, this.terms[from] ?? 0, entries, 0);
+    if (entries.length > 0) this.terms.splice(from + 1, Number.POSITIVE_INFINITY, ...entries.map(() => term));
+    return result;
+  }
+
+  write(): void {
+    const next = this.log.unstable.nextEntries();
+    this.log.unstable.acceptInProgress();
+    this.storage.append(next);
+    const end = next.at(-1);
+    if (end !== undefined) this.#writes.push({ end, term: this.#term });
+  }
+
+  /** Ends all writes but the last `lag`. Like the node, it ignores the answers of earlier terms. */
+  stable(lag: number): void {
+    const done = this.#writes.splice(0, Math.max(0, this.#writes.length - lag));
+    for (const { end, term } of done) if (term === this.#term) this.log.unstable.stableTo(end.index, end.term);
+  }
+
+  commit(by: number): void {
+    this.#committed = Math.min(this.last, this.#committed + by);
+    this.log.commitTo(this.#committed);
+  }
+
+  apply(): void {
+    const entries = this.log.nextCommitted(false);
+    const end = entries.at(-1);
+    if (end === undefined) return;
+    this.log.acceptApplying(end.index, 0, false);
+    this.log.appliedTo(end.index, 0);
+    this.applied.push(...entries.map((e) => e.index));
+  }
+
+  compact(): void {
+    if (this.log.applied <= this.compacted) return;
+    this.storage.compact(this.log.applied);
+    this.compacted = this.log.applied;
+  }
+}
+
+/** Whether every query of the log gives what the model expects. */
+function agrees({ log, terms, last, compacted }: ModelledLog, maxBytes: number): boolean {
+  if (log.lastIndex() !== last || log.firstIndex() !== compacted + 1) return false;
+  for (let i = 0; i <= last + 1; i++) {
+    const expected = i < compacted ? undefined : terms[i];
+    if (log.term(i) !== expected) return false;
+  }
+  const all = log.entriesFrom(compacted + 1, Number.POSITIVE_INFINITY) ?? [];
+  if (all.some((e, i) => e.index !== compacted + 1 + i || e.term !== terms[e.index])) return false;
+  if (all.length !== last - compacted) return false;
+  const some = log.entriesFrom(compacted + 1, maxBytes) ?? [];
+  if (all.length > 0 && some.length === 0) return false;
+  const size = some.reduce((sum, e) => sum + (e.type === 'normal' ? e.data.length : 0), 0);
+  return some.length <= 1 || size <= maxBytes;
+}
+
 t.test('a log behaves like an array, wherever its entries are', (t) => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), fc.nat(40), (commands, maxBytes) => {
-      const storage = new MemoryStorage();
-      const log = new RaftLog(storage, Number.POSITIVE_INFINITY);
-      const model: Model = { terms: [0], committed: 0, compacted: 0 };
-      let term = 1;
-      const applied: number[] = [];
-      // Writes under way, in order; each ends in a position that it will report.
-      const writes: { index: number; term: number; epoch: number }[] = [];
-      let epoch = 0;
-      const last = (): number => model.terms.length - 1;
+      const model = new ModelledLog();
       for (const c of commands) {
-        if (c.kind === 'append') {
-          const entries = Array.from({ length: c.count }, (_, i) => entry(last() + 1 + i, term, i));
-          log.append(entries);
-          model.terms.push(...entries.map((e) => e.term));
-        } else if (c.kind === 'replace') {
-          // What a new leader does: keep a prefix that includes everything committed, then go on in its term.
-          term++;
-          epoch++;
-          const from = Math.max(model.committed, last() - c.back);
-          const entries = Array.from({ length: c.count }, (_, i) => entry(from + 1 + i, term, i));
-          const result = log.maybeAppend(from, model.terms[from] ?? 0, entries, 0);
-          t.equal(result.result, 'appended');
-          if (entries.length > 0) model.terms.splice(from + 1, Number.POSITIVE_INFINITY, ...entries.map(() => term));
-        } else if (c.kind === 'write') {
-          const next = log.unstable.nextEntries();
-          log.unstable.acceptInProgress();
-          storage.append(next);
-          const end = next.at(-1);
-          if (end !== undefined) writes.push({ index: end.index, term: end.term, epoch });
-        } else if (c.kind === 'stable') {
-          const done = writes.splice(0, Math.max(0, writes.length - c.lag));
-          // Like the node: an answer of an earlier term is passed over.
-          for (const w of done) if (w.epoch === epoch) log.unstable.stableTo(w.index, w.term);
-        } else if (c.kind === 'commit') {
-          model.committed = Math.min(last(), model.committed + c.by);
-          log.commitTo(model.committed);
-        } else if (c.kind === 'apply') {
-          const entries = log.nextCommitted(false);
-          const end = entries.at(-1);
-          if (end !== undefined) {
-            log.acceptApplying(end.index, 0, false);
-            log.appliedTo(end.index, 0);
-            applied.push(...entries.map((e) => e.index));
-          }
-        } else if (log.applied > model.compacted) {
-          storage.compact(log.applied);
-          model.compacted = log.applied;
-        }
-        // Compare everything that can be asked.
-        if (log.lastIndex() !== last() || log.firstIndex() !== model.compacted + 1) return false;
-        for (let i = 0; i <= last() + 1; i++) {
-          const expected = i < model.compacted ? undefined : model.terms[i];
-          if (log.term(i) !== expected) return false;
-        }
-        const all = log.entriesFrom(model.compacted + 1, Number.POSITIVE_INFINITY) ?? [];
-        if (all.some((e, i) => e.index !== model.compacted + 1 + i || e.term !== model.terms[e.index])) return false;
-        if (all.length !== last() - model.compacted) return false;
-        const some = log.entriesFrom(model.compacted + 1, maxBytes) ?? [];
-        if (all.length > 0 && some.length === 0) return false;
-        const size = some.reduce((sum, e) => sum + (e.type === 'normal' ? e.data.length : 0), 0);
-        if (some.length > 1 && size > maxBytes) return false;
+        if (c.kind === 'append') model.append(c.count);
+        else if (c.kind === 'replace') t.equal(model.replace(c.back, c.count), 'appended');
+        else if (c.kind === 'stable') model.stable(c.lag);
+        else if (c.kind === 'commit') model.commit(c.by);
+        else model[c.kind]();
+        if (!agrees(model, maxBytes)) return false;
       }
-      return applied.every((index, i) => index === i + 1);
+      return model.applied.every((index, i) => index === i + 1);
     }),
     { numRuns: 500 },
   );

@@ -143,61 +143,81 @@ interface Step {
   readonly n: number;
 }
 
-/**
- * Raft's log as the thesis has it (chapter 3), played on arrays of terms: whoever is elected has a log that is as good as
- * those of a majority, and what the leader of a term has on a majority is committed.
- */
-function play(nodes: number, steps: readonly Step[]): { logs: number[][]; commits: number[]; committed: number[] } {
-  const logs: number[][] = Array.from({ length: nodes }, () => []);
-  const terms = logs.map(() => 0);
-  const commits = logs.map(() => 0);
-  let committed: number[] = [];
-  const leads = logs.map(() => 0);
+/** A Raft group whose logs are arrays of terms. All lists but `committed` are by node. */
+interface Group {
+  readonly logs: number[][];
+  readonly terms: number[];
+  readonly commits: number[];
+  /** The term that the node leads, or 0. */
+  readonly leads: number[];
+  committed: number[];
+}
+
+/** A candidate wins if its log is at least as advanced as a majority's. `reached` has a bit for each node that it asks. */
+function elect({ logs, terms, leads }: Group, leader: number, reached: number): void {
   const last = (log: readonly number[]) => ({ index: log.length, term: log.at(-1) ?? 0 });
-  for (const { what, a, b, n } of steps) {
-    const leader = a % nodes;
-    const log = logs[leader] ?? [];
-    const term = terms[leader] ?? 0;
-    if (what === 'elect') {
-      const next = term + 1;
-      const voters = logs.flatMap((other, i) =>
-        i === leader || (((b >> i) & 1) === 1 && (terms[i] ?? 0) < next && !moreAdvanced(last(other), last(log)))
-          ? [i]
-          : [],
-      );
-      if (voters.length <= nodes / 2) continue;
-      for (const voter of voters) {
-        terms[voter] = next;
-        leads[voter] = 0;
-      }
-      leads[leader] = next;
-      log.push(next);
-    } else if (leads[leader] !== term || term === 0) {
-      // It leads no more.
-    } else if (what === 'append') {
-      for (let i = 0; i < n; i++) log.push(term);
-    } else {
-      const follower = b % nodes;
-      if (follower === leader || (terms[follower] ?? 0) > term) continue;
-      terms[follower] = term;
-      leads[follower] = 0;
-      const theirs = logs[follower] ?? [];
-      let same = 0;
-      while (same < theirs.length && same < log.length && theirs[same] === log[same]) same++;
-      // A longer log that agrees is left as it is.
-      if (same < log.length) logs[follower] = log.slice(0, Math.min(log.length, same + 1 + n));
-      commits[follower] = Math.max(commits[follower] ?? 0, Math.min(commits[leader] ?? 0, logs[follower]?.length ?? 0));
-      for (let length = log.length; length > committed.length; length--) {
-        if (log[length - 1] !== term) break;
-        const has = logs.filter((other) => log.slice(0, length).every((one, i) => one === other[i])).length;
-        if (has <= nodes / 2) continue;
-        committed = log.slice(0, length);
-        commits[leader] = length;
-        break;
-      }
-    }
+  const log = logs[leader] ?? [];
+  const term = terms[leader] ?? 0;
+  const next = term + 1;
+  const voters = logs.flatMap((other, i) =>
+    i === leader || (((reached >> i) & 1) === 1 && (terms[i] ?? 0) < next && !moreAdvanced(last(other), last(log)))
+      ? [i]
+      : [],
+  );
+  if (voters.length <= logs.length / 2) return;
+  for (const voter of voters) {
+    terms[voter] = next;
+    leads[voter] = 0;
   }
-  return { logs, commits, committed };
+  leads[leader] = next;
+  log.push(next);
+}
+
+function replicate(group: Group, leader: number, follower: number, n: number): void {
+  const { logs, terms, commits, leads } = group;
+  const log = logs[leader] ?? [];
+  const term = terms[leader] ?? 0;
+  if (follower === leader || (terms[follower] ?? 0) > term) return;
+  terms[follower] = term;
+  leads[follower] = 0;
+  const theirs = logs[follower] ?? [];
+  let same = 0;
+  while (same < theirs.length && same < log.length && theirs[same] === log[same]) same++;
+  // A longer log that agrees is left as it is.
+  if (same < log.length) logs[follower] = log.slice(0, Math.min(log.length, same + 1 + n));
+  commits[follower] = Math.max(commits[follower] ?? 0, Math.min(commits[leader] ?? 0, logs[follower]?.length ?? 0));
+  advanceCommit(group, leader);
+}
+
+/** Commits up to the last entry of the leader's term that a majority has. */
+function advanceCommit(group: Group, leader: number): void {
+  const { logs, terms, commits } = group;
+  const log = logs[leader] ?? [];
+  const term = terms[leader] ?? 0;
+  for (let length = log.length; length > group.committed.length; length--) {
+    if (log[length - 1] !== term) break;
+    const has = logs.filter((other) => log.slice(0, length).every((one, i) => one === other[i])).length;
+    if (has <= logs.length / 2) continue;
+    group.committed = log.slice(0, length);
+    commits[leader] = length;
+    break;
+  }
+}
+
+/** Plays the steps by the rules of chapter 3 of the Raft thesis. */
+function play(nodes: number, steps: readonly Step[]): Group {
+  const logs: number[][] = Array.from({ length: nodes }, () => []);
+  const zeros = () => logs.map(() => 0);
+  const group: Group = { logs, terms: zeros(), commits: zeros(), leads: zeros(), committed: [] };
+  for (const { what, a, b, n } of steps) {
+    const node = a % nodes;
+    const term = group.terms[node] ?? 0;
+    const isLeader = term !== 0 && group.leads[node] === term;
+    if (what === 'elect') elect(group, node, b);
+    else if (isLeader && what === 'append') logs[node]?.push(...Array.from({ length: n }, () => term));
+    else if (isLeader) replicate(group, node, b % nodes, n);
+  }
+  return group;
 }
 
 const step: fc.Arbitrary<Step> = fc.record({
@@ -217,8 +237,8 @@ function wrong(
   const { logs, commits, committed } = play(nodes, steps);
   const all = conf(logs.map((_, i) => i + 1));
   const reports = survivors.map((i) => report(i + 1, logs[i] ?? [], commits[i] ?? 0, all));
-  const told = byIndex ? reports.map((one) => ({ ...one, last: { ...one.last, term: 0 } })) : reports;
-  const { best, mayBeLost, discarded, committed: sure } = assess(told);
+  const given = byIndex ? reports.map((one) => ({ ...one, last: { ...one.last, term: 0 } })) : reports;
+  const { best, mayBeLost, discarded, committed: sure } = assess(given);
   const own = logs[best.host.id - 1] ?? [];
   const known = Math.max(...survivors.map((i) => commits[i] ?? 0));
   if (committed.slice(0, known).some((term, i) => own[i] !== term))

@@ -23,6 +23,8 @@ interface ModelVm {
   built?: unknown;
 }
 
+type Action<Type extends DriverAction['type']> = Extract<DriverAction, { type: Type }>;
+
 const NOT_MANAGED: DriverOutcome = { ok: false, reason: 'NotManaged', message: 'not ours', retriable: false };
 
 /** The VMs of one host. */
@@ -58,64 +60,73 @@ export class ModelDriver {
       case 'send':
       case 'resume':
         throw new Error('no guest of this model moves live');
-      case 'build': {
-        if (vm?.managed !== undefined && vm.managed.uid !== action.vm.uid)
-          this.breaches.push(`build over another ${name}`);
-        if (vm?.process !== undefined && vm.managed?.epoch !== action.vm.epoch)
-          this.breaches.push(`build under ${name}`);
-        const { uid, epoch, generation } = action.vm;
-        const managed = { restarts: 0, ...vm?.managed, uid, epoch, builtGeneration: generation };
-        const { spec, restore, rebuilds } = action.vm;
-        const input = [spec.source, spec.memoryMib, rebuilds, restore];
-        const isNew = vm?.currentRunner === undefined || (!this.same && !same(vm.built, input));
-        const runner = restore?.runner ?? (isNew ? `/nix/store/${name}-${generation}` : vm.currentRunner);
-        this.vms.set(name, {
-          ready: false,
-          ...vm,
-          managed,
-          built: input,
-          ...(runner === undefined ? {} : { currentRunner: runner }),
-        });
-        return { ok: true };
-      }
+      case 'build':
+        return this.#build(action, name, vm);
       case 'start':
-        if (vm?.managed === undefined || vm.currentRunner === undefined) {
-          this.breaches.push(`start of ${name} before its build`);
-          return { ok: false, reason: 'StartFailed', message: 'not built', retriable: true };
-        }
-        if (vm.managed.epoch !== action.vm.epoch) this.breaches.push(`start of ${name} at another epoch`);
-        if (vm.process !== undefined) return { ok: true };
-        vm.managed = {
-          ...vm.managed,
-          restarts: action.restarts,
-          startedGeneration: action.vm.generation,
-          again: action.again === true ? [...(vm.managed.again ?? []), nowMs].slice(-AGAIN_KEPT) : [],
-        };
-        vm.bootedRunner = vm.currentRunner;
-        this.#pid += 1;
-        vm.process = { pid: this.#pid, startedAtMs: nowMs };
-        this.#unwatch(vm);
-        delete vm.lastExit;
-        delete vm.leaseLost;
-        return { ok: true };
+        return this.#start(action, name, vm, nowMs);
       case 'insert':
       case 'keys':
       case 'plug':
         throw new Error('no VM of this model has a CD-ROM, keys or a volume');
       case 'stop':
-        if (vm?.managed?.uid === action.uid) {
-          delete vm.process;
-          delete vm.lastExit;
-          if (action.unhealthy === true)
-            vm.lastExit = { code: null, signal: null, atMs: nowMs, unhealthy: true, crashed: action.crashed };
-          this.#unwatch(vm);
-        }
-        return { ok: true };
+        return this.#stop(action, vm, nowMs);
       case 'remove':
         if (vm?.process !== undefined) this.breaches.push(`removal of ${name}, which runs`);
         if (vm?.managed?.uid === action.uid) this.vms.delete(name);
         return { ok: true };
     }
+  }
+
+  #build(action: Action<'build'>, name: string, vm: ModelVm | undefined): DriverOutcome {
+    if (vm?.managed !== undefined && vm.managed.uid !== action.vm.uid) this.breaches.push(`build over another ${name}`);
+    if (vm?.process !== undefined && vm.managed?.epoch !== action.vm.epoch) this.breaches.push(`build under ${name}`);
+    const { uid, epoch, generation } = action.vm;
+    const managed = { restarts: 0, ...vm?.managed, uid, epoch, builtGeneration: generation };
+    const { spec, restore, rebuilds } = action.vm;
+    const input = [spec.source, spec.memoryMib, rebuilds, restore];
+    const isNew = vm?.currentRunner === undefined || (!this.same && !same(vm.built, input));
+    const runner = restore?.runner ?? (isNew ? `/nix/store/${name}-${generation}` : vm.currentRunner);
+    this.vms.set(name, {
+      ready: false,
+      ...vm,
+      managed,
+      built: input,
+      ...(runner === undefined ? {} : { currentRunner: runner }),
+    });
+    return { ok: true };
+  }
+
+  #start(action: Action<'start'>, name: string, vm: ModelVm | undefined, nowMs: number): DriverOutcome {
+    if (vm?.managed === undefined || vm.currentRunner === undefined) {
+      this.breaches.push(`start of ${name} before its build`);
+      return { ok: false, reason: 'StartFailed', message: 'not built', retriable: true };
+    }
+    if (vm.managed.epoch !== action.vm.epoch) this.breaches.push(`start of ${name} at another epoch`);
+    if (vm.process !== undefined) return { ok: true };
+    vm.managed = {
+      ...vm.managed,
+      restarts: action.restarts,
+      startedGeneration: action.vm.generation,
+      again: action.again === true ? [...(vm.managed.again ?? []), nowMs].slice(-AGAIN_KEPT) : [],
+    };
+    vm.bootedRunner = vm.currentRunner;
+    this.#pid += 1;
+    vm.process = { pid: this.#pid, startedAtMs: nowMs };
+    this.#unwatch(vm);
+    delete vm.lastExit;
+    delete vm.leaseLost;
+    return { ok: true };
+  }
+
+  #stop(action: Action<'stop'>, vm: ModelVm | undefined, nowMs: number): DriverOutcome {
+    if (vm?.managed?.uid === action.uid) {
+      delete vm.process;
+      delete vm.lastExit;
+      if (action.unhealthy === true)
+        vm.lastExit = { code: null, signal: null, atMs: nowMs, unhealthy: true, crashed: action.crashed };
+      this.#unwatch(vm);
+    }
+    return { ok: true };
   }
 
   #unwatch(vm: ModelVm): void {

@@ -5,27 +5,38 @@ import { said } from '../snapshot/test-cluster.ts';
 import { clusterWarnings } from '../warning/warnings.ts';
 import { NetbootCluster } from './test-cluster.ts';
 
+const STEPS = ['ask', 'boot', 'boot alone', 'pass', 'keep', 'go back'] as const;
+type Step = (typeof STEPS)[number];
+/** The state of the trial of a new system. */
+type Model = 'new' | 'asked' | 'used' | 'keep' | 'go back';
+
+function modelAfter(model: Model, step: Step): Model {
+  if (model === 'keep' || model === 'go back') return model;
+  if (step === 'keep' || step === 'go back') return step;
+  if (step === 'pass' || (step === 'boot' && model === 'asked')) return 'used';
+  return step === 'ask' && model === 'new' ? 'asked' : model;
+}
+
+function expectedImage(model: Model, step: Step): string {
+  return model === 'keep' || (model === 'asked' && step === 'boot') ? '2' : '1';
+}
+
 t.test('a new system is sent at most once before it is kept, and never without a guard or a quorum', async (t) => {
-  const steps = fc.array(fc.constantFrom('ask', 'boot', 'boot alone', 'pass', 'keep', 'go back'), { maxLength: 10 });
+  const steps = fc.array(fc.constantFrom(...STEPS), { maxLength: 10 });
   const property = fc.property(steps, (all) => {
     const lab = new NetbootCluster();
     lab.installNetboot();
     const { begin, report } = lab.rollOut(1, 2);
     lab.serve();
     const token = begin().index;
-    let model: 'new' | 'asked' | 'used' | 'keep' | 'go back' = 'new';
+    let model: Model = 'new';
     for (const step of all) {
-      const isOver: boolean = model === 'keep' || model === 'go back';
       if (step === 'ask') lab.apply({ type: 'bootTrialAsk', hostId: 3, token });
       else if (step === 'pass') report({ type: 'passed', token });
       else if (step === 'keep' || step === 'go back')
         report({ type: 'ended', token, kept: step === 'keep', message: '' });
-      else if (lab.boot(step === 'boot') !== (model === 'keep' || (model === 'asked' && step === 'boot') ? '2' : '1'))
-        return false;
-      if (isOver) continue;
-      if (step === 'keep' || step === 'go back') model = step;
-      if (step === 'pass' || (step === 'boot' && model === 'asked')) model = 'used';
-      if (step === 'ask' && model === 'new') model = 'asked';
+      else if (lab.boot(step === 'boot') !== expectedImage(model, step)) return false;
+      model = modelAfter(model, step);
     }
     return true;
   });
