@@ -2,6 +2,9 @@
 
 const TESTS = '\\.test\\.ts$|/testing/|/test-[^/]+\\.ts$';
 const CORE = '^packages/core/src/';
+const SDK = '^packages/cli/src/sdk/';
+/** The folders of the SDK that the page's first view may load. */
+const LIGHT_SDK = `${SDK}(operations|texts|manual)/`;
 const PAGE = '^packages/web/src/';
 const PAGE_LAYERS = ['api', 'live', 'parts', 'forms', 'pages', 'frame'];
 
@@ -103,6 +106,20 @@ export default {
           '^packages/(cli|serve)/|^packages/core/src/(api|model|base|join)/|node_modules/|^packages/core/launch\\.mjs$',
       },
     ),
+    rule(
+      'sdk-knows-no-terminal',
+      'The page and the provider use the SDK too, so it knows no terminal and no command.',
+      code(SDK),
+      {
+        path: '^packages/cli/src/(?!sdk/)|node_modules/(commander|string-width)/|^(node:)?(tty|readline)',
+      },
+    ),
+    rule(
+      'web-imports-sdk',
+      'Of n3xctl, the page knows only the SDK.',
+      { path: '^packages/web/' },
+      { path: '^packages/cli/', pathNot: SDK },
+    ),
     rule('serve-knows-no-server', 'Both programs use serve, so it knows only the API.', code('^packages/serve/'), {
       path: '^packages/',
       pathNot: '^packages/serve/|^packages/core/src/(api|base)/|node_modules/',
@@ -110,21 +127,21 @@ export default {
     rule(
       'web-stays-small',
       'The first view takes code only from a few modules without schemas and without Node.',
-      { path: '^packages/web/', pathNot: `${PAGE}(forms|pages/later)/` },
+      { path: ['^packages/web/', LIGHT_SDK], pathNot: [`${PAGE}(forms|pages/later)/`, `${SDK}.*\\.test\\.ts$`] },
       {
         dependencyTypesNot: ['type-only'],
         pathNot: [
           '^packages/web/',
           '^packages/core/src/api/key-text\\.ts$',
-          'node_modules/(preact|uplot|@xterm|@novnc)/',
-          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|boot-limits|hardware-revision|image-names|screen|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
-          '^packages/cli/src/(client/(operations|operation-paths)|commands/manual/search|output/(age|control-filter|host-absence|machine-text|move-text|standby-text|work))\\.ts$',
+          'node_modules/(preact|uplot|minisearch|@xterm|@novnc)/',
+          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|boot-limits|device-uses|live-text|ssh-key|hardware-revision|image-names|screen|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
+          LIGHT_SDK,
         ],
       },
     ),
     rule(
       'web-loads-on-demand',
-      "Forms and later pages share more of n3xctl's code, so the first view must not contain them.",
+      'Forms and later pages share more of the SDK, so the first view must not contain them.',
       { path: PAGE, pathNot: `${PAGE}(forms|pages/later)/` },
       { path: `${PAGE}(forms|pages/later)/`, dependencyTypesNot: ['type-only', 'type-import', 'dynamic-import'] },
     ),

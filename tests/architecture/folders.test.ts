@@ -1,30 +1,49 @@
-/** The folders of n3xd import each other in one direction only, at every depth. */
+/** The folders of n3xd and n3xctl import each other in one direction only, at every depth. */
 import { globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 
-const SOURCE = join(import.meta.dirname, '../../packages/agent/src');
+const PACKAGES = join(import.meta.dirname, '../../packages');
 
 /** Each level may import the levels before it. Folders of one level do not know each other. */
-const LEVELS = [
-  ['base'],
-  ['config', 'nix', 'secrets'],
-  ['http', 'transport', 'drivers'],
-  ['store', 'access', 'backups', 'views'],
-  ['audit', 'recovery', 'observe', 'netboot', 'installer'],
-  ['api'],
-  ['daemon'],
-  ['main.ts'],
-];
+const LEVELS = {
+  'agent/src': [
+    ['base'],
+    ['config', 'nix', 'secrets'],
+    ['http', 'transport', 'drivers'],
+    ['store', 'access', 'backups', 'views'],
+    ['audit', 'recovery', 'observe', 'netboot', 'installer'],
+    ['api'],
+    ['daemon'],
+    ['main.ts'],
+  ],
+  'cli/src': [
+    ['sdk'],
+    ['terminal'],
+    ['contexts'],
+    ['output'],
+    ['invocation'],
+    ['wait', 'ui'],
+    ['verbs', 'tofu'],
+    ['completion'],
+    ['commands'],
+    ['program.ts'],
+    ['main.ts', 'compiled.mjs', 'testing'],
+  ],
+  'cli/src/sdk': [
+    ['errors', 'operations', 'texts', 'manual'],
+    ['client', 'requests'],
+  ],
+};
 
 type Import = readonly [from: string, to: string];
 
 /** All imports between source files, also those of types. */
-function readImports(): Import[] {
-  return globSync('**/*.ts', { cwd: SOURCE })
+function readImports(source: string): Import[] {
+  return globSync('**/*.ts', { cwd: source })
     .filter((file) => !/\.test\.ts$|(^|\/)test-[^/]+\.ts$/.test(file))
     .flatMap((file) =>
-      [...readFileSync(join(SOURCE, file), 'utf8').matchAll(/(?:from |import\(|^import )'(\.[^']+\.ts)'/gm)].map(
+      [...readFileSync(join(source, file), 'utf8').matchAll(/(?:from |import\(\s*|^import )'(\.[^']+\.ts)'/gm)].map(
         ([, path = '']): Import => [file, join(dirname(file), path)],
       ),
     );
@@ -49,24 +68,28 @@ function inCycles(imports: readonly Import[]): Import[] {
   });
 }
 
-t.test('no folders import each other', async (t) => {
-  const imports = readImports();
-  t.ok(imports.length > 500, 'the imports were found');
-  t.same(inCycles(imports), []);
-});
+for (const [folder, levels] of Object.entries(LEVELS)) {
+  const source = join(PACKAGES, folder);
+  const imports = readImports(source);
 
-t.test('a folder imports only the levels below it', async (t) => {
-  const top = (file: string) => file.split('/')[0] ?? '';
-  const level = (file: string) => LEVELS.findIndex((names) => names.includes(top(file)));
-  t.same(
-    globSync('*', { cwd: SOURCE }).filter((name) => level(name) < 0 && !name.endsWith('.test.ts')),
-    [],
-  );
-  t.same(
-    readImports().filter(([from, to]) => top(from) !== top(to) && level(to) >= level(from)),
-    [],
-  );
-});
+  t.test(`${folder}: no folders import each other`, async (t) => {
+    t.ok(imports.length > globSync('**/*.ts', { cwd: source }).length, 'the imports were found');
+    t.same(inCycles(imports), []);
+  });
+
+  t.test(`${folder}: a folder imports only the levels below it`, async (t) => {
+    const top = (file: string) => file.split('/')[0] ?? '';
+    const level = (file: string) => levels.findIndex((names) => names.includes(top(file)));
+    t.same(
+      globSync('*', { cwd: source }).filter((name) => level(name) < 0 && !name.endsWith('.test.ts')),
+      [],
+    );
+    t.same(
+      imports.filter(([from, to]) => top(from) !== top(to) && level(to) >= level(from)),
+      [],
+    );
+  });
+}
 
 t.test('the rule finds cycles of neighbours, of a folder with its parent, and of three', async (t) => {
   t.equal(

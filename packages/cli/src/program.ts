@@ -47,7 +47,7 @@ export function buildProgram(terminal: Terminal, first?: string, versionFlags = 
     .configureOutput({
       writeOut: (text) => terminal.stdout.write(text),
       writeErr: (text) => terminal.stderr.write(text),
-      // The error is thrown as well, and told there in the form that was asked for.
+      // The error is thrown as well, and printed there in the form that was asked for.
       outputError: () => undefined,
       getOutHelpWidth: () => terminal.stdout.columns ?? 100,
       getErrHelpWidth: () => terminal.stderr.columns ?? 100,

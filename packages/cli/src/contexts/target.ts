@@ -64,7 +64,7 @@ function currentName({ env }: Surroundings): string | undefined {
   try {
     return readContexts(env).current;
   } catch (error) {
-    // The socket is the way of rescue, so it works with a damaged file too.
+    // The socket is needed for repairs, so it works with a damaged file too.
     if (error instanceof UsageError) return undefined;
     throw error;
   }

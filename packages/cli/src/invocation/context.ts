@@ -12,7 +12,7 @@ import { parseDuration } from '../sdk/requests/duration.ts';
 import type { PathBase } from '../sdk/requests/flake-reference.ts';
 import { DEFAULT_PROJECT, readProject } from '../sdk/requests/project-name.ts';
 import { formatSpan } from '../sdk/texts/age.ts';
-import { startPatience } from '../terminal/patience.ts';
+import { showCallProgress } from '../terminal/call-progress.ts';
 import { type Paint, painter, type Terminal } from '../terminal/terminal.ts';
 
 /** Time, in ms, a request may take when `--timeout` names none. */
@@ -133,7 +133,7 @@ export class Context {
   }
 
   #open(to: Dialer | readonly string[], key: string | undefined): ApiClient {
-    const onCall = () => startPatience(this.terminal.stderr, this.hidesProgress);
+    const onCall = () => showCallProgress(this.terminal.stderr, this.hidesProgress);
     const client = new ApiClient(to, onCall, {
       key,
       timeoutMs: this.timeoutMs,

@@ -12,7 +12,7 @@ type DrainedVm = DrainView['vms'][number];
 
 const TONES: Readonly<Record<DrainedVm['state'], Tone>> = { moving: 'busy', waiting: 'faint', stuck: 'bad' };
 
-/** How a host that is drained stands, in a cell: `draining 3/10`. */
+/** The progress of a drain, in a cell: `draining 3/10`. */
 export function drainCell({ drain, vms }: Pick<HostView, 'drain' | 'vms'>, paint: Paint): string | undefined {
   if (drain === undefined) return undefined;
   const moved = `${Math.max(0, drain.total - vms)}/${drain.total}`;

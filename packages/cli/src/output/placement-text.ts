@@ -50,7 +50,7 @@ function unlisted({ decision }: PlacementView): string {
 
 /** A summary, then the hosts, the best ones first. */
 export function placementText(view: PlacementView, paint: Paint, nowMs: number, wide: boolean): string {
-  // Whose turn it was stands first in what was decided, and has no better score.
+  // A host that was chosen by turn comes first, even without a better score.
   const hosts =
     view.asOf === 'decision' ? view.hosts : [...view.hosts].sort((a, b) => (b.score ?? -1) - (a.score ?? -1));
   const priority = view.priority === 0 ? '' : `, priority ${view.priority}`;

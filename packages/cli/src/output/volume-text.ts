@@ -5,7 +5,6 @@ import { isImported } from '../sdk/texts/machine-text.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
-import { mirrorCell, mirrorFields } from './mirror-text.ts';
 import { replacedText, replacedWays, replicaCell, replicaFields, scheduleText } from './replica-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
@@ -125,4 +124,32 @@ export function sourceText({ madeFrom }: VolumeView): string | undefined {
   return madeFrom.type === 'file' || isImported(madeFrom.name ?? '')
     ? 'an imported file'
     : `${madeFrom.type} ${madeFrom.name}`;
+}
+
+type Mirror = VolumeView['mirror'];
+
+/** The state of a mirror, in a few words. */
+function mirrorCell(mirror: Mirror, paint: Paint): string {
+  if (mirror === undefined) return '-';
+  if (mirror.peer === null) return 'in Ceph';
+  const { host, inSync, reachable } = mirror.peer;
+  if (!reachable) return paint('bad', `${host} is unreachable`);
+  return inSync ? paint('good', `${host} is in sync`) : paint('bad', `${host} is behind`);
+}
+
+function takeoverText({ peer }: NonNullable<Mirror>): string {
+  if (peer === null) return 'every host with this pool can take over';
+  if (peer.inSync) return `it has every write, and can take over${peer.reachable ? '' : ' once it is back'}`;
+  return 'it cannot take over until it has caught up';
+}
+
+/** The lines of `volume show` about a mirror. */
+function mirrorFields(mirror: Mirror, paint: Paint): [string, string][] {
+  if (mirror === undefined) return [];
+  const { name, port, problems } = mirror;
+  return [
+    ['Mirror', `${mirrorCell(mirror, paint)}: ${takeoverText(mirror)}`],
+    port === null ? ['  image', name] : ['  DRBD', `${name}, TCP port ${port}`],
+    ...problems.map(({ host, problem }): [string, string] => [`  on ${host}`, paint('bad', printable(problem))]),
+  ];
 }

@@ -1,4 +1,4 @@
-/** One line on a terminal that says what goes on; nothing anywhere else. */
+/** A progress line, which is drawn only on a terminal. */
 
 import { formatSpan } from '../sdk/texts/age.ts';
 import { printable } from '../sdk/texts/printable.ts';

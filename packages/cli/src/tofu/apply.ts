@@ -2,7 +2,7 @@
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { Interrupted } from '../output/error-report.ts';
-import { isPassing } from '../wait/poll.ts';
+import { isTransient } from '../wait/poll.ts';
 import { actualOf, hasNamesake, namesakeText, outputsOf } from './read.ts';
 import { type ResourceType, stateKey } from './resource-types.ts';
 import { fullName, type Task } from './resources/resource.ts';
@@ -43,7 +43,7 @@ export async function apply(
   if (await hasNamesake(type, task))
     throw new N3xError(ERROR_CODES.conflict, `${namesakeText(type, task)}: plan again`);
   const { id = task.id, finish } = await type.write(task, settings, isNew).catch((error) => {
-    if (isNew && isPassing(error)) {
+    if (isNew && isTransient(error)) {
       task.warn(`${type.kind} ${task.id} may exist now: the next apply creates it, or says how to import it`);
     }
     throw error;

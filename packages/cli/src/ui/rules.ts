@@ -8,7 +8,7 @@ import { N3xError } from '@n3x/core/base/errors';
 /** Any port is fine, because `ssh -L` may use another one on the browser's side. */
 const LOOPBACK = /^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/;
 
-/** Throws `N3X_FORBIDDEN` for a name that a stranger's DNS could control, and for a page of another origin. */
+/** Throws `N3X_FORBIDDEN` for a name that an attacker's DNS could control, and for a page of another origin. */
 export function refuseForeign({ host = '', origin }: IncomingHttpHeaders): void {
   if (!LOOPBACK.test(host)) throw new N3xError('N3X_FORBIDDEN', 'open this page as 127.0.0.1 or localhost');
   if (origin !== undefined && origin !== `http://${host}`) {
@@ -34,7 +34,7 @@ function routesAt(method: string, segments: readonly string[]): Route[] {
   });
 }
 
-function onlyLooks({ method, changes, access, answer }: Route): boolean {
+function onlyReads({ method, changes, access, answer }: Route): boolean {
   if (changes || access.action === 'reveal' || answer.type === 'upgrade') return false;
   return method === 'GET' || access.action === 'read';
 }
@@ -48,7 +48,7 @@ export function admit(method: string, path: string, readOnly: boolean): void {
   }
   // A reverse proxy in front of n3xd may decode slashes and resolve dots.
   const resolved = routesAt(method, posix.resolve(segments.join('/')).split('/'));
-  if (readOnly && ![...routes, ...resolved].every(onlyLooks)) throw readOnlyError();
+  if (readOnly && ![...routes, ...resolved].every(onlyReads)) throw readOnlyError();
 }
 
 /** The refusal of a read-only page. */

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { HTTP_STATUS } from '@n3x/core/api/schemas';
-import { N3xError } from '@n3x/core/base/errors';
+import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import { bridge, bridgedAt, tokenOf, type Way } from '@n3x/serve/bridge';
 import { protect, type Site, send } from '@n3x/serve/site';
 import { isRecord } from '../sdk/client/answers.ts';
 import type { ApiClient } from '../sdk/client/api-client.ts';
-import { failureOf } from './failure.ts';
+import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { openFarEnd } from './far-end.ts';
 import { forward, readBody } from './forward.ts';
 import { isOwnUser } from './peer-user.ts';
@@ -113,4 +113,11 @@ export async function serve(options: UiOptions): Promise<UiServer> {
       await closed;
     },
   };
+}
+
+/** Any error with a stable code. */
+function failureOf(error: unknown): ErrorBody {
+  if (error instanceof N3xError) return error.toBody();
+  const message = error instanceof Error ? error.message : String(error);
+  return { code: error instanceof ConnectionError ? 'N3X_UNREACHABLE' : 'N3X_INTERNAL', message };
 }

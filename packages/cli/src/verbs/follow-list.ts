@@ -3,11 +3,11 @@ import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { Deadline, pause } from '../sdk/client/deadline.ts';
-import { FOLLOW_PATIENCE_MS, watch } from '../sdk/client/watch.ts';
+import { RECONNECT_MS, watch } from '../sdk/client/watch.ts';
 import { formatTime } from '../sdk/texts/age.ts';
 import type { Rows } from './listing.ts';
 
-/** A list, and how its changes are told. The name of a row identifies it. */
+/** A list, and how its changes are printed. The name of a row identifies it. */
 export interface Followed<Item> extends Rows<Item> {
   readonly read: () => Promise<{ readonly items: readonly Item[]; readonly index: number }>;
   /** The kinds of objects whose changes may change the list. */
@@ -47,7 +47,7 @@ export async function followList<Item>(context: Context, list: Followed<Item>): 
   try {
     while (!signal.aborted) {
       const query = { from: last.index, kinds: list.kinds().join() };
-      for await (const line of watch(context.client, { query, signal, patienceMs: FOLLOW_PATIENCE_MS })) {
+      for await (const line of watch(context.client, { query, signal, reconnectMs: RECONNECT_MS })) {
         if (line.type === 'bookmark' || ('index' in line && line.index <= last.index)) continue;
         const began = performance.now();
         const next = await list.read();

@@ -16,7 +16,7 @@ export interface Outcome {
 export type Request = (name: string) => Promise<() => Promise<Outcome>>;
 
 /** Errors that concern one VM only. After any other, the next VM would fail in the same way. */
-export function isOfOne(error: unknown): error is N3xError {
+export function concernsOneVm(error: unknown): error is N3xError {
   return error instanceof N3xError && !(error instanceof Interrupted) && error.code !== ERROR_CODES.noQuorum;
 }
 
@@ -36,7 +36,7 @@ export async function forEachVm(context: Context, given: readonly string[], requ
     try {
       return await work();
     } catch (error) {
-      if (!isOfOne(error)) throw error;
+      if (!concernsOneVm(error)) throw error;
       const report = reportOf(error);
       context.terminal.stderr.write(context.options.output === 'json' ? reportJson(report) : reportText(report));
       exitCode = Math.max(exitCode, report.exitCode);

@@ -7,31 +7,30 @@ import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { startProgress } from '../terminal/progress.ts';
-import { poll } from './poll.ts';
-import { judge, type Verdict } from './vm-verdict.ts';
+import { follow } from './poll.ts';
+import { checkGoal, type GoalState } from './vm-goal.ts';
 
-/** Time in ms between two looks. Each one lists all VMs. */
+/** Time in ms between two checks. Each one lists all VMs. */
 const PAUSE_MS = 1000;
-const REACHED: Verdict = { type: 'reached' };
+const REACHED: GoalState = { type: 'reached' };
 
-function ofVm(vm: VmView, index: number): Verdict {
-  // A build can fail before the first look, so the index of the apply decides what came after it.
+function ofVm(vm: VmView, index: number): GoalState {
+  // A build can fail before the first check, so the index of the apply decides what came after it.
   if (vm.revision?.restores !== undefined && vm.revision.index > index) {
     return { type: 'overtaken', text: `it went back to generation ${vm.revision.restores}` };
   }
   const isBuilt = (vm.revision?.state ?? 'ready') === 'ready';
-  return judge(vm.power === 'stopped' ? 'stopped' : isBuilt ? 'running' : 'updated', vm, vm);
+  return checkGoal(vm.power === 'stopped' ? 'stopped' : isBuilt ? 'running' : 'updated', vm, vm);
 }
 
-function ofSet(set: SetView, { fields }: Planned): Verdict {
+function ofSet(set: SetView, { fields }: Planned): GoalState {
   const isUpdated = fields.some(({ path }) => path.startsWith('template.'));
   const revision = set.revisions.findLast(({ number }) => isUpdated || number === set.current);
   if (revision?.outcome === 'failed') return { type: 'overtaken', text: revision.message ?? 'a VM did not get ready' };
   return set.state === 'settled' || set.state === 'stopped' ? REACHED : { type: 'waiting', text: set.waitsFor };
 }
 
-function verdictOn(planned: Planned, found: VmView | SetView | undefined, index: number): Verdict {
+function stateOf(planned: Planned, found: VmView | SetView | undefined, index: number): GoalState {
   if (planned.action === 'delete') return found?.deleting ? { type: 'waiting', text: 'is being deleted' } : REACHED;
   if (found === undefined || found.deleting) return { type: 'overtaken', text: 'someone else deleted it' };
   return found.kind === 'vm' ? ofVm(found, index) : ofSet(found, planned);
@@ -51,35 +50,23 @@ export async function waitForCollection(
   list = () => listGuests(context, deadline),
 ): Promise<void> {
   const wanted = plan.objects.filter(({ kind, action }) => (kind === 'vm' || kind === 'vmset') && action !== 'keep');
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
-  let standing = `collection ${plan.collection}`;
-  const look = async (): Promise<true | undefined> => {
+  let pending = `collection ${plan.collection}`;
+  const check = async (): Promise<true | undefined> => {
     const [vms, sets] = await list();
     const byName = new Map([...vms.items, ...sets.items].map((one) => [`${one.kind} ${one.name}`, one]));
     const waiting = wanted.flatMap((planned) => {
       const what = `${planned.kind} ${planned.name}`;
-      const verdict = verdictOn(planned, byName.get(what), index);
-      if (verdict.type === 'reached') return [];
-      const text = `${what}: ${printable(verdict.text)}`;
-      if (verdict.type === 'waiting') return text;
-      const verb = verdict.type === 'failed' ? `logs${verdict.log === 'build' ? ' --build' : ''}` : 'history';
+      const state = stateOf(planned, byName.get(what), index);
+      if (state.type === 'reached') return [];
+      const text = `${what}: ${printable(state.text)}`;
+      if (state.type === 'waiting') return text;
+      const verb = state.type === 'failed' ? `logs${state.log === 'build' ? ' --build' : ''}` : 'history';
       throw new CommandFailure(ERROR_CODES.driver, text, { hint: `n3xctl vm ${verb} ${planned.name}` });
     });
     if (waiting.length === 0) return true;
-    standing = `${waiting.length} of ${wanted.length} (${waiting[0]})`;
-    progress.update(`waiting for ${standing}`);
+    pending = `${waiting.length} of ${wanted.length} (${waiting[0]})`;
     return undefined;
   };
-  try {
-    const onTrouble = (text: string): void => progress.update(text);
-    await poll(context, {
-      deadline,
-      look,
-      onTrouble,
-      pauseMs: PAUSE_MS,
-      standing: () => ({ what: standing, show: 'n3xctl vm list' }),
-    });
-  } finally {
-    progress.stop();
-  }
+  const waitStatus = () => ({ what: pending, show: 'n3xctl vm list' });
+  await follow(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
 }

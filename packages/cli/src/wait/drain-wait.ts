@@ -6,11 +6,10 @@ import type { Context } from '../invocation/context.ts';
 import { drainLine, stayingText } from '../output/drain-text.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
-import { startProgress } from '../terminal/progress.ts';
-import { tellKills } from './kills.ts';
-import { poll } from './poll.ts';
+import { reportKills } from './kills.ts';
+import { follow } from './poll.ts';
 
-/** For how long, in ms, nothing may move before a drain counts as stuck: a target may only just be away. */
+/** For how long, in ms, nothing may move before a drain counts as stuck: a target may be unreachable for a moment. */
 const STUCK_MS = 3_000;
 
 /** Why a drain that is stuck or has expired is not done, and the way out. */
@@ -33,22 +32,20 @@ function failureOf(name: string, view: DrainView): CommandFailure {
 
 function wayOut({ name, to }: DrainView['vms'][number]): string {
   if (to === null) return `the drain continues when ${name} has a host: see n3xctl vm explain ${name}`;
-  return `the drain continues when ${name} starts: mend ${to}, or run n3xctl host cordon ${to} and n3xctl vm migrate ${name}`;
+  return `the drain continues when ${name} starts: repair ${to}, or run n3xctl host cordon ${to} and n3xctl vm migrate ${name}`;
 }
 
 /** Waits until the host is drained, and gives the last view. Rejects with `CommandFailure` when VMs stay or do not start. */
 export async function waitForDrain(context: Context, name: string, deadline: Deadline): Promise<DrainView> {
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
-  let last: DrainView | undefined;
+  let line = '';
   let firstIndex: number | undefined;
   const names = new Set<string>();
   let stuckSince: number | undefined;
-  const look = async (): Promise<DrainView | undefined> => {
+  const check = async (): Promise<DrainView | undefined> => {
     const view = await context.call('getDrain', { deadline, signal: context.terminal.interrupted, params: { name } });
-    last = view;
+    line = drainLine(view);
     firstIndex ??= view.index;
     for (const vm of view.vms) names.add(vm.name);
-    progress.update(drainLine(view));
     if (view.drain === null) {
       throw new CommandFailure(ERROR_CODES.conflict, `someone else ended the drain of host ${name}`);
     }
@@ -60,18 +57,13 @@ export async function waitForDrain(context: Context, name: string, deadline: Dea
     if (!isStuck && outcome !== 'expired') return undefined;
     throw failureOf(name, view);
   };
+  const waitStatus = () => ({
+    what: `the drain of host ${name}${line === '' ? '' : ` (${line})`}`,
+    show: `n3xctl host show ${name}`,
+  });
   try {
-    return await poll(context, {
-      deadline,
-      look,
-      onTrouble: (text) => progress.update(`${name}: ${text}`),
-      standing: () => ({
-        what: `the drain of host ${name}${last === undefined ? '' : ` (${drainLine(last)})`}`,
-        show: `n3xctl host show ${name}`,
-      }),
-    });
+    return await follow(context, deadline, waitStatus, check, { label: name, line: () => line });
   } finally {
-    progress.stop();
-    if (!context.terminal.interrupted.aborted) await tellKills(context, names, firstIndex ?? 0);
+    if (!context.terminal.interrupted.aborted) await reportKills(context, names, firstIndex ?? 0);
   }
 }

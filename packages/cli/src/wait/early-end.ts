@@ -4,8 +4,8 @@ import type { Context } from '../invocation/context.ts';
 import { CommandFailure, Interrupted } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 
-/** Where the wait stands. */
-export interface Standing {
+/** The status of a wait, for the error that ends it. */
+export interface WaitStatus {
   /** The object with its state, like `vm web (starting on n1)`. */
   readonly what: string;
   /** The command that shows what happens next. */
@@ -15,24 +15,24 @@ export interface Standing {
   readonly details?: Record<string, unknown>;
 }
 
-function hint({ show, needsRepeat }: Standing): string {
+function hint({ show, needsRepeat }: WaitStatus): string {
   if (needsRepeat) return `run the command again to go on, or see: ${show}`;
   return `the cluster continues with it, see: ${show}`;
 }
 
 /** The error for a wait whose time is up. */
-export function timedOut(deadline: Deadline, standing: Standing): CommandFailure {
-  const { what, details } = standing;
+export function timedOut(deadline: Deadline, waitStatus: WaitStatus): CommandFailure {
+  const { what, details } = waitStatus;
   const message = `timed out after ${deadline.spanMs / 1000} s, waiting for ${what}`;
-  return new CommandFailure(ERROR_CODES.timeout, message, { hint: hint(standing), ...(details && { details }) });
+  return new CommandFailure(ERROR_CODES.timeout, message, { hint: hint(waitStatus), ...(details && { details }) });
 }
 
 /** The result of `work`, or at Ctrl-C an immediate `Interrupted`. */
-export async function orInterrupted<T>(context: Context, work: Promise<T>, standing: () => Standing): Promise<T> {
+export async function orInterrupted<T>(context: Context, work: Promise<T>, waitStatus: () => WaitStatus): Promise<T> {
   const { interrupted } = context.terminal;
   const { promise, reject } = Promise.withResolvers<never>();
   const stop = (): void => {
-    const now = standing();
+    const now = waitStatus();
     reject(new Interrupted(`stopped waiting for ${now.what}`, hint(now)));
   };
   if (interrupted.aborted) stop();

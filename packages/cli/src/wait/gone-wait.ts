@@ -10,7 +10,7 @@ const GONE: readonly string[] = [ERROR_CODES.notFound, ERROR_CODES.notInitialise
 export async function waitUntilGone(context: Context, kind: 'host' | 'volume', name: string): Promise<void> {
   const { client, terminal } = context;
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
-  const look = async (): Promise<true | undefined> => {
+  const check = async (): Promise<true | undefined> => {
     const read = { deadline: context.requestDeadline(), signal: terminal.interrupted, query: {} };
     try {
       if (kind === 'host') await client.call('getHost', { ...read, params: { name } });
@@ -21,6 +21,6 @@ export async function waitUntilGone(context: Context, kind: 'host' | 'volume', n
     }
     return undefined;
   };
-  const standing = () => ({ what: `${kind} ${name} to be gone`, show: `n3xctl ${kind} show ${name}` });
-  await follow(context, deadline, standing, look);
+  const waitStatus = () => ({ what: `${kind} ${name} to be gone`, show: `n3xctl ${kind} show ${name}` });
+  await follow(context, deadline, waitStatus, check);
 }

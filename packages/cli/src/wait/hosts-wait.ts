@@ -7,7 +7,7 @@ import { CommandFailure } from '../output/error-report.ts';
 import { Deadline } from '../sdk/client/deadline.ts';
 import { eachHost } from '../sdk/client/each-host.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { follow, isPassing } from './poll.ts';
+import { follow, isTransient } from './poll.ts';
 
 /** The flag of the verbs that wait for hosts. */
 export interface WaitFlag {
@@ -30,7 +30,7 @@ async function ask(
   try {
     return await context.call('getHostProgress', { deadline, signal, params: { name }, query });
   } catch (error) {
-    if (isPassing(error)) return deadline === whole ? undefined : { state: 'working', message: error.message };
+    if (isTransient(error)) return deadline === whole ? undefined : { state: 'working', message: error.message };
     if (!isUnknownRoute(error)) throw error;
     const message = 'the change is accepted, but this n3xd is too old for --wait: upgrade it, or ask another host';
     throw new N3xError(ERROR_CODES.version, message);
@@ -52,13 +52,13 @@ export async function waitForHosts(
     (names ?? (await all())).map((name) => [name, { state: 'working', message: 'it has not answered' }]),
   );
   const title = `${subject.kind === 'backup' ? 'job' : subject.kind} ${subject.object}`;
-  const standing = () => {
+  const waitStatus = () => {
     const named = [...open].slice(0, NAMED_MAX).map(([name, { message }]) => `${name} (${printable(message)})`);
     const more = open.size > NAMED_MAX ? ` and ${open.size - NAMED_MAX} more` : '';
     const details = { hosts: Object.fromEntries(open) };
     return { what: `${title} on ${named.join(', ')}${more}`, show: 'n3xctl host list', details };
   };
-  await follow(context, deadline, standing, async () => {
+  await follow(context, deadline, waitStatus, async () => {
     await eachHost([...open.keys()], async (name) => {
       const progress = await ask(context, deadline, name, subject);
       if (progress?.state === 'done') open.delete(name);
@@ -67,7 +67,7 @@ export async function waitForHosts(
     return [...open.values()].some(({ state }) => state === 'working') ? undefined : true;
   });
   if (open.size === 0) return;
-  const { what, details } = standing();
+  const { what, details } = waitStatus();
   throw new CommandFailure(ERROR_CODES.driver, `the change is accepted, but not confirmed for ${what}`, {
     hint: 'each host follows by itself as soon as it can',
     details,

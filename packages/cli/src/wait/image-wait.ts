@@ -19,12 +19,12 @@ export async function discardImage(context: Context, { name, id }: Pick<ImageVie
 }
 
 /** Gives the image once it is ready. If it fails, this rejects with the reason, and deletes it unless a VM waits for it. */
-export function waitUntilReady(context: Context, asked: ImageView): Promise<ImageView> {
+export function waitForImage(context: Context, asked: ImageView): Promise<ImageView> {
   const { name, id } = asked;
   const deadline = context.deadline(IMAGE_MS);
   let image = asked;
-  const standing = () => ({ what: `image ${name} (${printable(image.message)})`, show: `n3xctl image show ${name}` });
-  return follow(context, deadline, standing, async () => {
+  const waitStatus = () => ({ what: `image ${name} (${printable(image.message)})`, show: `n3xctl image show ${name}` });
+  return follow(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { name }, query: {} };
     image = await context.call('getImage', request);
     if (image.id !== id) throw new CommandFailure(ERROR_CODES.conflict, `image ${name} was replaced meanwhile`);

@@ -11,7 +11,7 @@ const EVENTS_MS = 3_000;
 const EVENTS_MAX = 4096;
 
 /** Writes a note for each of these VMs that a stop has killed since `index`. It reads events, which outlast a deleted VM. */
-export async function tellKills(context: Context, names: ReadonlySet<string>, index: number): Promise<void> {
+export async function reportKills(context: Context, names: ReadonlySet<string>, index: number): Promise<void> {
   const [name, ...others] = names;
   if (name === undefined || context.structured) return;
   try {

@@ -6,13 +6,12 @@ import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { arrivalOf, arrivalText, moveText } from '../sdk/texts/move-text.ts';
-import { startProgress } from '../terminal/progress.ts';
-import { tellKills } from './kills.ts';
-import { poll } from './poll.ts';
-import { stateText } from './vm-verdict.ts';
+import { reportKills } from './kills.ts';
+import { follow } from './poll.ts';
+import { stateText } from './vm-goal.ts';
 
-/** What one state of a VM says of its move, as of which it was `before`. */
-function judge(before: VmView, vm: VmView): 'arrived' | 'moving' | 'stayed' {
+/** How far the move is. `before` is the VM when the move began. */
+function moveState(before: VmView, vm: VmView): 'arrived' | 'moving' | 'stayed' {
   const hasLeft = vm.assignment?.epoch !== before.assignment?.epoch;
   if (!hasLeft) return vm.moving === undefined ? 'stayed' : 'moving';
   if (vm.power === 'stopped') return 'arrived';
@@ -21,29 +20,31 @@ function judge(before: VmView, vm: VmView): 'arrived' | 'moving' | 'stayed' {
   return vm.phase === 'running' ? 'arrived' : 'moving';
 }
 
+function moveLine(before: VmView, vm: VmView): string {
+  const target = vm.movingTo === undefined ? '' : ` -> ${vm.movingTo}`;
+  const how = moveText(vm);
+  // The caller has already printed the reason for a move that began cold.
+  const isNews = how !== undefined && how !== moveText(before);
+  return `${before.name}: ${stateText(vm)}${target}${isNews ? `: ${how}` : ''}`;
+}
+
 /** Waits until the VM runs on another host, and gives its last state. Rejects with `CommandFailure` when it stays. */
 export async function waitForMove(context: Context, before: VmView, deadline: Deadline): Promise<VmView> {
   const { name, moving } = before;
   const isLiveOnly = moving !== undefined && 'step' in moving && moving.live?.only === true;
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   let last = before;
-  const look = async (): Promise<VmView | undefined> => {
+  const check = async (): Promise<VmView | undefined> => {
     const vm = await context.call('getVm', { deadline, signal: context.terminal.interrupted, params: { name } });
     last = vm;
     if (vm.uid !== before.uid || vm.deleting) {
       throw new CommandFailure(ERROR_CODES.conflict, `vm ${name} was deleted by someone else`);
     }
-    const way = vm.movingTo === undefined ? '' : ` -> ${vm.movingTo}`;
-    const how = moveText(vm);
-    // The caller has told why a move was cold from its beginning.
-    const isNews = how !== undefined && how !== moveText(before);
-    progress.update(`${name}: ${stateText(vm)}${way}${isNews ? `: ${how}` : ''}`);
     if (isLiveOnly && arrivalOf(vm)?.state === 'lost' && vm.assignment?.epoch !== before.assignment?.epoch) {
       throw new CommandFailure(ERROR_CODES.driver, `vm ${name} has moved ${arrivalText(vm)}`, {
         hint: `n3xctl vm logs ${name}`,
       });
     }
-    switch (judge(before, vm)) {
+    switch (moveState(before, vm)) {
       case 'arrived':
         return vm;
       case 'moving':
@@ -59,12 +60,8 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
       }
     }
   };
-  const vm = await poll(context, {
-    deadline,
-    look,
-    onTrouble: (text) => progress.update(`${name}: ${text}`),
-    standing: () => ({ what: `vm ${name} to move (${stateText(last)})`, show: `n3xctl vm show ${name}` }),
-  }).finally(() => progress.stop());
-  await tellKills(context, new Set([name]), before.modifiedIndex);
+  const waitStatus = () => ({ what: `vm ${name} to move (${stateText(last)})`, show: `n3xctl vm show ${name}` });
+  const vm = await follow(context, deadline, waitStatus, check, { label: name, line: () => moveLine(before, last) });
+  await reportKills(context, new Set([name]), before.modifiedIndex);
   return vm;
 }

@@ -7,7 +7,7 @@ import { stepsText } from '../output/rollout-text.ts';
 import { startProgress } from '../terminal/progress.ts';
 import { poll } from './poll.ts';
 
-/** Time between two looks, in ms. A host takes at least seconds for each step. */
+/** Time between two checks, in ms. A host takes at least seconds for each step. */
 const PAUSE_MS = 1_000;
 /** Rollouts take as long as their hosts need, so only `--timeout` ends a wait, or this time in ms. */
 const LONGEST_MS = 366 * 86_400_000;
@@ -48,7 +48,7 @@ export async function followRollout(
   const begin = () => startProgress(context.terminal.stderr, context.hidesProgress);
   let progress = begin();
   let last: RolloutDetail | undefined;
-  const look = async (): Promise<RolloutDetail | undefined> => {
+  const check = async (): Promise<RolloutDetail | undefined> => {
     const {
       index: _index,
       stale: _stale,
@@ -71,10 +71,10 @@ export async function followRollout(
   try {
     return await poll(context, {
       deadline,
-      look,
+      check,
       pauseMs: PAUSE_MS,
-      onTrouble: (text) => progress.update(`${name}: ${text}`),
-      standing: () => ({
+      onRetry: (text) => progress.update(`${name}: ${text}`),
+      waitStatus: () => ({
         what: `rollout ${name}${last === undefined ? '' : ` (${last.state}, ${stepsText(last)})`}`,
         show: `n3xctl rollout status ${name}`,
       }),
@@ -103,6 +103,6 @@ export function rolloutFailure(first: RolloutDetail['state'], last: RolloutDetai
   if (bad.length === 0) return undefined;
   const count = bad.length === 1 ? '1 host' : `${bad.length} hosts`;
   if (wasAborted) return fail(`is over, and ${count} did not go back`);
-  const isIll = bad.some(({ ill }) => ill === true);
-  return fail(`is over, and ${count} did not ${isIll ? 'stay healthy with' : 'take'} the new system`);
+  const isUnhealthy = bad.some(({ ill }) => ill === true);
+  return fail(`is over, and ${count} did not ${isUnhealthy ? 'stay healthy with' : 'take'} the new system`);
 }

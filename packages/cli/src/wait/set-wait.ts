@@ -5,9 +5,8 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
-import { startProgress } from '../terminal/progress.ts';
-import { tellKills } from './kills.ts';
-import { poll } from './poll.ts';
+import { reportKills } from './kills.ts';
+import { follow } from './poll.ts';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 
@@ -27,10 +26,9 @@ function failureOf(wanted: SetView, set: SetView): string | undefined {
 
 /** Waits until the set is as it was asked to be. Rejects with `CommandFailure`: timed out, failed, or overtaken. */
 export async function waitForSet(context: Context, wanted: SetView, deadline: Deadline): Promise<SetView> {
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const { name } = wanted;
   let last = wanted;
-  const look = async (): Promise<SetView | undefined> => {
+  const check = async (): Promise<SetView | undefined> => {
     last = await context.call('getSet', {
       deadline,
       signal: context.terminal.interrupted,
@@ -41,48 +39,35 @@ export async function waitForSet(context: Context, wanted: SetView, deadline: De
     if (failure !== undefined) {
       throw new CommandFailure(ERROR_CODES.driver, `set ${name}: ${failure}`, { hint: `n3xctl vm history ${name}` });
     }
-    if (last.state === 'settled' || last.state === 'stopped') return last;
-    progress.update(`${name}: ${last.ready} of ${last.replicas} ready, ${last.updated} updated: ${last.waitsFor}`);
-    return undefined;
+    return last.state === 'settled' || last.state === 'stopped' ? last : undefined;
   };
-  const set = await poll(context, {
-    deadline,
-    look,
-    onTrouble: (text) => progress.update(`${name}: ${text}`),
-    standing: () => ({ what: `set ${name} (${last.waitsFor})`, show: `n3xctl vm show ${name}` }),
-  }).finally(() => progress.stop());
-  await tellKills(context, membersOf(wanted), wanted.modifiedIndex);
+  const waitStatus = () => ({ what: `set ${name} (${last.waitsFor})`, show: `n3xctl vm show ${name}` });
+  const line = () => `${name}: ${last.ready} of ${last.replicas} ready, ${last.updated} updated: ${last.waitsFor}`;
+  const set = await follow(context, deadline, waitStatus, check, { label: name, line });
+  await reportKills(context, membersOf(wanted), wanted.modifiedIndex);
   return set;
 }
 
 /** Waits until the set is gone. `index` is that of the request to delete it. Rejects with `CommandFailure` when time is up. */
 export async function waitForSetGone(context: Context, set: SetView, index: number, deadline: Deadline): Promise<void> {
   const { name } = set;
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
-  const look = async (): Promise<true | undefined> => {
+  let last = set;
+  const check = async (): Promise<true | undefined> => {
     try {
-      const { members } = await context.call('getSet', {
+      last = await context.call('getSet', {
         deadline,
         signal: context.terminal.interrupted,
         params: { name },
         query: LINEARIZABLE,
       });
-      progress.update(`${name}: ${members.length} VMs left`);
       return undefined;
     } catch (error) {
       if (error instanceof N3xError && error.code === ERROR_CODES.notFound) return true;
       throw error;
     }
   };
-  try {
-    await poll(context, {
-      deadline,
-      look,
-      onTrouble: (text) => progress.update(`${name}: ${text}`),
-      standing: () => ({ what: `set ${name} to be gone`, show: `n3xctl vm show ${name}` }),
-    });
-  } finally {
-    progress.stop();
-  }
-  await tellKills(context, membersOf(set), index);
+  const waitStatus = () => ({ what: `set ${name} to be gone`, show: `n3xctl vm show ${name}` });
+  const line = () => `${name}: ${last.members.length} VMs left`;
+  await follow(context, deadline, waitStatus, check, { label: name, line });
+  await reportKills(context, membersOf(set), index);
 }

@@ -10,15 +10,13 @@ import { whileWaiting } from '../sdk/client/revocation.ts';
 import { watch } from '../sdk/client/watch.ts';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { type Progress, startProgress } from '../terminal/progress.ts';
-import { orInterrupted, type Standing, timedOut } from './early-end.ts';
-import { tellKills } from './kills.ts';
-import { judge, stateText, type Verdict, type VmBaseline, type VmGoal } from './vm-verdict.ts';
-
-export type { VmGoal } from './vm-verdict.ts';
+import { orInterrupted, timedOut, type WaitStatus } from './early-end.ts';
+import { reportKills } from './kills.ts';
+import { checkGoal, type GoalState, stateText, type VmBaseline, type VmGoal } from './vm-goal.ts';
 
 /** Lines of a log shown after a failure. */
 const LOG_LINES = 40;
-/** How long, in ms, to look for a log that explains a failure. */
+/** How long, in ms, to wait for a log that explains a failure. */
 const LOG_MS = 3_000;
 
 /** What is waited for. */
@@ -39,25 +37,25 @@ export function waitDeadlines(
 }
 
 /**
- * Waits until the VM has reached its goal and gives its last state; of a VM that went, the last one seen. Rejects
- * with `CommandFailure`: timed out, failed with the end of its log, or overtaken by somebody else's wish.
+ * Waits until the VM has reached its goal and gives its last state; of a deleted VM, the last one seen. Rejects
+ * with `CommandFailure`: timed out, failed with the end of its log, or overtaken by a later change.
  */
 export async function waitForVm(context: Context, wait: VmWait): Promise<VmView> {
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const limit = wait.deadline.signal();
   const signal = AbortSignal.any([limit.signal, context.terminal.interrupted]);
   const follower = new VmFollower(context, wait, progress, signal);
-  const vm = await orInterrupted(context, follower.run(), () => follower.standing()).finally(() => {
+  const vm = await orInterrupted(context, follower.run(), () => follower.waitStatus()).finally(() => {
     limit.stop();
     progress.stop();
   });
   if (wait.goal === 'gone' || vm.status.killed !== undefined) {
-    await tellKills(context, new Set([vm.name]), wait.vm.modifiedIndex);
+    await reportKills(context, new Set([vm.name]), wait.vm.modifiedIndex);
   }
   return vm;
 }
 
-/** With `waits`, a VM that should run as it is once its guest has booted. Otherwise the VM as it is given. */
+/** With `waits`, waits for the boot of a VM that should run. Gives the latest state of the VM. */
 export async function bootedIf(context: Context, waits: boolean | undefined, vm: VmView): Promise<VmView> {
   if (!waits || vm.power !== 'running') return vm;
   return await waitForVm(context, { goal: 'running', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
@@ -88,11 +86,11 @@ class VmFollower {
     } catch (error) {
       throw whileWaiting(error);
     }
-    throw timedOut(this.#wait.deadline, this.standing());
+    throw timedOut(this.#wait.deadline, this.waitStatus());
   }
 
-  /** Where the wait stands now. */
-  standing(): Standing {
+  /** The current status of the wait. */
+  waitStatus(): WaitStatus {
     const { name, phase } = this.#last;
     return {
       what: `vm ${name} to be ${this.#wait.goal} (${stateText(this.#last)})`,
@@ -101,36 +99,36 @@ class VmFollower {
     };
   }
 
-  /** Looks once the watch is open, and after every relevant change. Gives false when the watch must be opened again. */
+  /** Checks once the watch is open, and after every relevant change. Gives false when the watch must be opened again. */
   async #round(): Promise<boolean> {
     const { name } = this.#wait.vm;
     const changes = watch(this.#context.client, {
       query: { kinds: 'vm,host' },
       signal: this.#signal,
-      patienceMs: this.#wait.deadline.remainingMs(),
+      reconnectMs: this.#wait.deadline.remainingMs(),
       onConnection: (connected) => {
         if (!connected) this.#progress.update(`${name}: connection to n3xd lost, looking for another`);
       },
     });
-    let looked = false;
+    let checked = false;
     for await (const line of changes) {
       if (line.type === 'relist') return false;
-      // A bookmark says that the watch stands, also on another host: what changes after this look will be told.
-      const mark = line.type === 'bookmark' || !looked;
-      looked = true;
+      // A bookmark says that the watch is open, perhaps on another host. It reports every change after this check.
+      const mark = line.type === 'bookmark' || !checked;
+      checked = true;
       const own = (line.type === 'changed' || line.type === 'removed') && line.kind === 'vm' && line.name === name;
-      // A change of its host shows in the VM as well: that is how it gets lost.
+      // A VM becomes lost through a change of its host, without a change of its own.
       const host = line.type === 'changed' && line.kind === 'host' && line.name === this.#last.hostName;
-      if ((mark || own || host) && (await this.#look())) return true;
+      if ((mark || own || host) && (await this.#check())) return true;
     }
     return false;
   }
 
-  /** Reads the VM and judges it. Gives true when the goal is reached. */
-  async #look(): Promise<boolean> {
+  /** Reads the VM and compares it with the goal. Gives true when the goal is reached. */
+  async #check(): Promise<boolean> {
     const { goal, deadline } = this.#wait;
     const { name } = this.#wait.vm;
-    let verdict: Verdict;
+    let state: GoalState;
     try {
       const vm = await this.#context.call('getVm', {
         deadline: deadline.passed ? new Deadline(1) : deadline,
@@ -139,44 +137,44 @@ class VmFollower {
         query: { consistency: 'linearizable' },
       });
       if (vm.uid === this.#baseline.uid) this.#last = vm;
-      verdict = judge(goal, this.#baseline, vm);
+      state = checkGoal(goal, this.#baseline, vm);
     } catch (error) {
       if (error instanceof N3xError && error.code === ERROR_CODES.notFound) {
         if (goal === 'gone') return true;
         throw new CommandFailure(ERROR_CODES.notFound, `vm ${name} was deleted by someone else`, { cause: error });
       }
-      // The deadline is told by the one who waits, with the reason.
+      // `run` reports the timeout, with the VM's state.
       if (error instanceof N3xError && error.code === ERROR_CODES.timeout && deadline.passed) return false;
       throw error;
     }
-    switch (verdict.type) {
+    switch (state.type) {
       case 'reached':
         return true;
       case 'waiting':
-        this.#progress.update(`${name}: ${verdict.text}`);
+        this.#progress.update(`${name}: ${state.text}`);
         return false;
       case 'overtaken':
-        throw new CommandFailure(ERROR_CODES.conflict, `stopped waiting for vm ${name}: ${verdict.text}`);
+        throw new CommandFailure(ERROR_CODES.conflict, `stopped waiting for vm ${name}: ${state.text}`);
       case 'failed': {
         const again = this.#last.phase === 'failed' ? 'n3x tries again automatically; ' : '';
-        const why = goal === 'updated' ? await this.#whyReturned() : undefined;
+        const why = goal === 'updated' ? await this.#rollbackReason() : undefined;
         if (why !== undefined) {
-          throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${verdict.text}: ${why}`, {
+          throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${state.text}: ${why}`, {
             details: { phase: this.#last.phase, reason: this.#last.status.reason },
             hint: `n3xctl vm history ${name}; n3xctl vm logs ${name} --build`,
           });
         }
-        throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${verdict.text}`, {
-          ...(await this.#logEnd(verdict.log)),
+        throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${state.text}`, {
+          ...(await this.#logEnd(state.log)),
           details: { phase: this.#last.phase, reason: this.#last.status.reason },
-          hint: `${again}n3xctl vm logs ${name}${verdict.log === 'build' ? ' --build' : ''}`,
+          hint: `${again}n3xctl vm logs ${name}${state.log === 'build' ? ' --build' : ''}`,
         });
       }
     }
   }
 
   /** Why the build that was asked for was given up; undefined if nobody knows. */
-  async #whyReturned(): Promise<string | undefined> {
+  async #rollbackReason(): Promise<string | undefined> {
     const asked = this.#baseline.revision?.generation;
     if (asked === undefined || this.#last.revision?.restores === undefined) return undefined;
     try {
@@ -203,7 +201,7 @@ class VmFollower {
       });
       return { log: await readText(answer) };
     } catch (error) {
-      // The failure itself is what must be told; a log that cannot be had only leaves its explanation out.
+      // An unreadable log must not hide the failure itself.
       if (error instanceof N3xError || error instanceof ConnectionError) return {};
       throw error;
     }

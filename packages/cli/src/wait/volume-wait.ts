@@ -1,22 +1,20 @@
-/** Follows the move of a volume until it is on its new host, or stays where it was. */
+/** Follows a volume while it is moved, restored or enlarged. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { copiedText } from '../output/volume-text.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
-import { startProgress } from '../terminal/progress.ts';
-import { poll } from './poll.ts';
+import { printable } from '../sdk/texts/printable.ts';
+import { follow } from './poll.ts';
 
-/** Waits until `volume`, which moves, is there, and gives it as it is then. Rejects with `CommandFailure` when it is not to be. */
-export async function waitForVolume(context: Context, volume: VolumeView, deadline: Deadline): Promise<VolumeView> {
+/** Gives the volume once it is on its new host. Rejects with `CommandFailure` if the move fails or is cancelled. */
+export async function waitForVolumeMove(context: Context, volume: VolumeView, deadline: Deadline): Promise<VolumeView> {
   const { uid } = volume;
   const to = volume.move?.to ?? '';
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   let last = volume;
-  const look = async (): Promise<VolumeView | undefined> => {
+  const check = async (): Promise<VolumeView | undefined> => {
     last = await context.call('getVolume', { deadline, signal: context.terminal.interrupted, params: { ref: uid } });
-    progress.update(`volume ${uid}: ${copiedText(last)}`);
     if (last.move?.to === to) return undefined;
     if (last.host === to) return last;
     const why = last.moveFailure ?? 'its move was taken back';
@@ -24,17 +22,36 @@ export async function waitForVolume(context: Context, volume: VolumeView, deadli
       details: { uid },
     });
   };
-  try {
-    return await poll(context, {
-      deadline,
-      look,
-      onTrouble: (text) => progress.update(`volume ${uid}: ${text}`),
-      standing: () => ({
-        what: `volume ${uid} to move to ${to} (${copiedText(last)})`,
-        show: `n3xctl volume show ${uid}`,
-      }),
+  const label = `volume ${uid}`;
+  const waitStatus = () => ({
+    what: `${label} to move to ${to} (${copiedText(last)})`,
+    show: `n3xctl volume show ${uid}`,
+  });
+  return await follow(context, deadline, waitStatus, check, { label, line: () => `${label}: ${copiedText(last)}` });
+}
+
+const DONE = { restoring: 'restored', growing: 'enlarged' } as const;
+
+/** Gives the volume once its host has done the work. Rejects with `CommandFailure` when its host reports a problem, or is gone. */
+export function waitForVolumeWork(
+  context: Context,
+  work: keyof typeof DONE,
+  uid: string,
+  deadline: Deadline,
+  done: string = DONE[work],
+): Promise<VolumeView> {
+  const show = `n3xctl volume show ${uid}`;
+  const waitStatus = () => ({ what: `volume ${uid} to be ${done}`, show });
+  return follow(context, deadline, waitStatus, async () => {
+    const request = { deadline, signal: context.terminal.interrupted, params: { ref: uid }, query: {} };
+    const volume = await context.call('getVolume', request);
+    const open = volume[work];
+    if (open === undefined) return volume;
+    const problem = open.problem ?? (volume.reachable ? null : `host ${volume.host} is unreachable`);
+    if (problem === null) return undefined;
+    throw new CommandFailure(ERROR_CODES.driver, `volume ${uid} is not ${done} yet: ${printable(problem)}`, {
+      hint: `n3x tries again, see: ${show}`,
+      details: { uid },
     });
-  } finally {
-    progress.stop();
-  }
+  });
 }

@@ -9,17 +9,16 @@ import { warningText } from '../../output/warning-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { progressText } from '../../sdk/texts/backup-summary.ts';
-import { startProgress } from '../../terminal/progress.ts';
 import { showList } from '../../verbs/listing.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
-import { poll } from '../../wait/poll.ts';
+import { follow } from '../../wait/poll.ts';
 
 /** Default time limits in ms: of a request that reads a repository, and of a job. */
 const REPOSITORY_MS = 180_000;
 const JOB_MS = 72 * 3_600_000;
 
 /** Limits for a request that reads a repository. One host gets all the time, because another would be as slow. */
-export function patiently(context: Context): { readonly deadline: Deadline; readonly pinned: true } {
+export function repositoryLimits(context: Context): { readonly deadline: Deadline; readonly pinned: true } {
   return { deadline: context.deadline(REPOSITORY_MS), pinned: true };
 }
 
@@ -30,24 +29,17 @@ export function projectQuery(context: Context, { allProjects }: { readonly allPr
 
 /** Waits until a job has ended. Rejects with its reason when it has failed. */
 export async function waitForJob(context: Context, first: JobView): Promise<JobView> {
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const { name } = first;
-  try {
-    const job = await poll(context, {
-      deadline: context.deadline(JOB_MS),
-      look: async () => {
-        const now = await context.call('getBackupJob', { params: { name } });
-        progress.update(`${jobSubject(now)}: ${progressText(now)}`);
-        return now.endedAtMs === undefined ? undefined : now;
-      },
-      onTrouble: (text) => progress.update(text),
-      standing: () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup job list' }),
-    });
-    if (job.state === 'done') return job;
-    throw new CommandFailure(ERROR_CODES.driver, `${jobSubject(job)} failed: ${job.message}`, { details: { job } });
-  } finally {
-    progress.stop();
-  }
+  let job = first;
+  const check = async () => {
+    job = await context.call('getBackupJob', { params: { name } });
+    return job.endedAtMs === undefined ? undefined : true;
+  };
+  const waitStatus = () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup job list' });
+  const line = () => `${jobSubject(job)}: ${progressText(job)}`;
+  await follow(context, context.deadline(JOB_MS), waitStatus, check, { line });
+  if (job.state === 'done') return job;
+  throw new CommandFailure(ERROR_CODES.driver, `${jobSubject(job)} failed: ${job.message}`, { details: { job } });
 }
 
 /** `backup job list`. */

@@ -8,9 +8,9 @@ import { Interrupted, reportOf } from '../../output/error-report.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { type Restored, restoreSummary } from '../../output/restore-text.ts';
 import { parseDuration } from '../../sdk/requests/duration.ts';
-import { isOfOne } from '../../verbs/several.ts';
+import { concernsOneVm } from '../../verbs/several.ts';
 import { type Flags, newVmOf } from './flags.ts';
-import { patiently, waitForJob } from './jobs.ts';
+import { repositoryLimits, waitForJob } from './jobs.ts';
 import { type Coming, inRestoreOrder, lastOfEach, namesakes, ofClusters } from './restore-choice.ts';
 
 /** Most jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
@@ -40,7 +40,7 @@ class Run {
     try {
       await step();
     } catch (error) {
-      if (!isOfOne(error)) throw error;
+      if (!concernsOneVm(error)) throw error;
       const { code, message, exitCode } = reportOf(error);
       this.note(backup, 'failed', { error: { code, message, exitCode } });
     }
@@ -67,7 +67,7 @@ class Run {
     for (const backup of backups) {
       await this.attempt(backup, async () => {
         const query = { backup: backup.id, target: backup.target };
-        const { spec } = await context.call('getBackupManifest', { ...patiently(context), query });
+        const { spec } = await context.call('getBackupManifest', { ...repositoryLimits(context), query });
         const name = projectOf(backup.vm);
         if (!projects.has(name)) {
           await context.call('createProject', { body: { name } });
@@ -81,7 +81,7 @@ class Run {
       await this.waitUntil(JOBS_MAX - 1);
       await this.attempt(backup, async () => {
         const body = { backup: backup.id, target: backup.target, ...newVmOf(this.#flags) };
-        const { job, notes } = await context.call('restoreBackup', { ...patiently(context), body });
+        const { job, notes } = await context.call('restoreBackup', { ...repositoryLimits(context), body });
         context.warn(notes.map((text) => `${backup.vm}: ${text}`));
         this.note(backup, 'restoring', { notes });
         this.follow(backup, job);
@@ -104,7 +104,7 @@ function takenError({ name, deleting }: VmView): N3xError {
 
 /** The backups of the chosen cluster. Throws when there are none, or when a newer one may be missing. */
 async function backupsOf(context: Context, { target, cluster, force }: Flags): Promise<BackupView[]> {
-  const { items, problems } = await context.call('listBackups', { ...patiently(context), query: { target } });
+  const { items, problems } = await context.call('listBackups', { ...repositoryLimits(context), query: { target } });
   if (problems.length > 0 && !force) {
     const wayOut = 'Choose a target with --target, or restore the listed backups with --force';
     throw new N3xError(ERROR_CODES.driver, `the list of backups is not complete: ${problems.join('; ')}. ${wayOut}`);

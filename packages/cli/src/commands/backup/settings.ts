@@ -14,7 +14,7 @@ import {
 } from '../../sdk/requests/schedule-request.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
 import { showList } from '../../verbs/listing.ts';
-import { patiently, projectQuery } from './jobs.ts';
+import { projectQuery, repositoryLimits } from './jobs.ts';
 
 type TargetFlags = { readonly keyFile: string } & Partial<
   Record<'credentialsFile' | 'caFile' | 'sshKeyFile' | 'knownHostsFile', string>
@@ -28,7 +28,7 @@ export async function addTarget(
 ): Promise<void> {
   context.refuseStale();
   const answer = await context.call('addBackupTarget', {
-    ...patiently(context),
+    ...repositoryLimits(context),
     params: { name },
     body: { repository, ...flags },
   });

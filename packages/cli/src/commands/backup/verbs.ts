@@ -9,10 +9,10 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { showList } from '../../verbs/listing.ts';
 import { type Flags, newVmOf } from './flags.ts';
-import { patiently, projectQuery, waitForJob } from './jobs.ts';
+import { projectQuery, repositoryLimits, waitForJob } from './jobs.ts';
 import { restoreAll } from './restore-all.ts';
 
-/** Starts a job, waits for it unless told not to, and shows it. */
+/** Starts a job, waits for it unless `--no-wait` is given, and shows it. */
 async function run(context: Context, flags: Flags, start: () => Promise<RouteResult<'createBackup'>>): Promise<void> {
   context.refuseStale();
   const { job: started, notes } = await start();
@@ -38,7 +38,7 @@ export async function list(context: Context, [vm]: readonly string[], flags: Fla
     ...(vm === undefined ? projectQuery(context, flags) : { ...context.consistency, vm }),
     target: flags.target,
   };
-  const answer = await context.call('listBackups', { ...patiently(context), query });
+  const answer = await context.call('listBackups', { ...repositoryLimits(context), query });
   await showList(context, answer, { name: ({ id }) => id.slice(0, 8), table: backupTable });
   if (answer.problems.length > 0)
     throw new N3xError(ERROR_CODES.driver, `the list is not complete: ${answer.problems.join('; ')}`);
@@ -60,13 +60,13 @@ export function restore(context: Context, args: readonly string[], flags: Flags)
   }
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
   const body = { ...chosen(context, args, flags), as, ...newVmOf(flags) };
-  return run(context, flags, () => context.call('restoreBackup', { ...patiently(context), body }));
+  return run(context, flags, () => context.call('restoreBackup', { ...repositoryLimits(context), body }));
 }
 
 /** `backup test BACKUP`. */
 export function test(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   const body = { ...chosen(context, args, flags), host: flags.to, pool: flags.pool };
-  return run(context, flags, () => context.call('testBackup', { ...patiently(context), body }));
+  return run(context, flags, () => context.call('testBackup', { ...repositoryLimits(context), body }));
 }
 
 /** A request about the named target, or the only one. */
@@ -83,7 +83,7 @@ export function verify(context: Context, args: readonly string[], flags: Flags):
   return run(context, flags, async () => {
     const { client } = context;
     if (args.length > 0)
-      return await client.call('verifyBackup', { ...patiently(context), body: chosen(context, args, flags) });
+      return await client.call('verifyBackup', { ...repositoryLimits(context), body: chosen(context, args, flags) });
     const request = await wholeTarget(context, flags, 'name a VM, a backup, or a target with --target');
     return await client.call('verifyBackupTarget', request);
   });
@@ -102,6 +102,6 @@ export async function remove(context: Context, args: readonly string[], flags: F
   // Scripts of earlier releases have no --yes here.
   await agree(context, `Deleting backup ${id}.`, id, flags.yes === true || context.terminal.stdin.isTTY !== true);
   return run(context, flags, () =>
-    context.call('deleteBackup', { ...patiently(context), body: chosen(context, args, flags) }),
+    context.call('deleteBackup', { ...repositoryLimits(context), body: chosen(context, args, flags) }),
   );
 }

@@ -9,7 +9,7 @@ import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { follow, isPassing } from '../../wait/poll.ts';
+import { follow, isTransient } from '../../wait/poll.ts';
 
 /** Hosts or VMs named in one line. */
 const SHOWN = 8;
@@ -89,7 +89,7 @@ async function check(context: Context): Promise<{ status: ClusterStatus; ready: 
       throw new N3xError(ERROR_CODES.refused, `host ${name} ${printable(problem)}`);
     } catch (error) {
       // A host that has just died still counts as reachable.
-      if (isPassing(error)) return [];
+      if (isTransient(error)) return [];
       throw error;
     }
   };
@@ -125,8 +125,8 @@ async function powerOff(context: Context, { host: { name }, bootId }: Ready): Pr
 }
 
 async function waitForSilence(context: Context): Promise<void> {
-  const standing = () => ({ what: 'the guests to shut down', show: 'n3xctl vm list --stale' });
-  await follow(context, context.deadline(WAIT_TIMEOUT_MS), standing, async () => {
+  const waitStatus = () => ({ what: 'the guests to shut down', show: 'n3xctl vm list --stale' });
+  await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
     try {
       await context.call('getLocal', { deadline: new Deadline(SILENCE_MS) });
       return undefined;

@@ -48,7 +48,7 @@ async function isSkipped(directory: string, name: string): Promise<boolean> {
   );
 }
 
-/** A failed `nix eval` prints nothing, also into a file of a directory. That must not look like a wish to prune. */
+/** A failed `nix eval` prints nothing, also into a file of a directory. That must not count as a request to prune everything. */
 async function readDocuments({ terminal }: Context, file: string, isNamed: boolean): Promise<Found[]> {
   const text = await readText(terminal, file, undefined, (loose) => documentsIn(file, loose));
   const documents = documentsIn(inputName(file), text);

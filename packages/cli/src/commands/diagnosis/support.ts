@@ -50,7 +50,7 @@ async function write(path: string, bytes: Buffer, flags: Flags): Promise<void> {
   }
 }
 
-function sizeText(bytes: number): string {
+function kilobytes(bytes: number): string {
   return `${Math.ceil(bytes / 1000)} kB`;
 }
 
@@ -58,7 +58,7 @@ function contentsText({ files, missing }: Manifest): string {
   const table = renderTable<Manifest['files'][number]>(
     [
       { head: 'FILE', cell: ({ path }) => path },
-      { head: 'SIZE', cell: ({ bytes }) => sizeText(bytes) },
+      { head: 'SIZE', cell: ({ bytes }) => kilobytes(bytes) },
     ],
     files,
     false,
@@ -87,7 +87,9 @@ export async function support(context: Context, [file = '']: readonly string[], 
   const bytes = archive('n3x-support', files);
   interrupted.throwIfAborted();
   if (!isDry) await write(path, bytes, flags);
-  const done = isDry ? 'nothing was written' : `wrote ${file} (${sizeText(bytes.length)}); read it before you share it`;
+  const done = isDry
+    ? 'nothing was written'
+    : `wrote ${file} (${kilobytes(bytes.length)}); read it before you share it`;
   await context.show(
     { file, written: !isDry, bytes: bytes.length, ...manifest },
     { names: isDry ? [] : [file], text: () => `\n${done}\n` },

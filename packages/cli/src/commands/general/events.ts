@@ -5,7 +5,7 @@ import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
-import { FOLLOW_PATIENCE_MS, watch } from '../../sdk/client/watch.ts';
+import { RECONNECT_MS, watch } from '../../sdk/client/watch.ts';
 import { parseSince } from '../../sdk/requests/duration.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
@@ -46,7 +46,7 @@ function isEvent(object: unknown): object is ClusterEvent {
   return typeof object === 'object' && object !== null && 'kind' in object && object.kind === 'event';
 }
 
-/** `events`. With `--follow` it lists, then watches from the list's index on, so nothing is missed or told twice. */
+/** `events`. With `--follow` it lists, then watches from the list's index on, so nothing is missed or shown twice. */
 export async function events(context: Context, _args: readonly string[], given: EventsOptions): Promise<void> {
   const { kind, name } = given;
   const options = kind === 'vm' && name !== undefined ? { ...given, name: vmNameIn(context.project, name) } : given;
@@ -85,7 +85,7 @@ async function follow(context: Context, options: EventsOptions, list: RouteResul
       const changes = watch(context.client, {
         query: { from, kinds: 'event', ...projectFilter(context) },
         signal,
-        patienceMs: FOLLOW_PATIENCE_MS,
+        reconnectMs: RECONNECT_MS,
         onConnection: (connected) => context.note(connected ? 'n3xctl: connected again' : 'n3xctl: connection lost'),
       });
       for await (const line of changes) {

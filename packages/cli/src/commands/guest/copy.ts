@@ -160,7 +160,7 @@ async function download(context: Context, options: LoginOptions, guest: GuestPat
   }
 }
 
-async function copyEitherWay(
+async function copyInOrOut(
   context: Context,
   options: LoginOptions,
   sources: readonly string[],
@@ -192,7 +192,7 @@ export async function copy(context: Context, args: readonly string[], options: L
     throw new UsageError('name a source and a target, for example: n3xctl vm copy ./site web:/srv');
   const sources = args.slice(0, -1);
   const target = args.at(-1) ?? '';
-  const { files, bytes } = await copyEitherWay(context, options, sources, target).catch((error: Error) => {
+  const { files, bytes } = await copyInOrOut(context, options, sources, target).catch((error: Error) => {
     throw readable(error);
   });
   const text = () =>

@@ -12,7 +12,7 @@ import { throwIfRevoked } from '../../sdk/client/revocation.ts';
 import { GUEST_STARTED_HEADER, TUNNEL_UPGRADE } from '../../sdk/operations/operations.ts';
 import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
 import { findEither, isSet } from '../../verbs/vm-or-set.ts';
-import { stateText } from '../../wait/vm-verdict.ts';
+import { stateText } from '../../wait/vm-goal.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { knownGuest } from './known-guests.ts';
 import { SSH_FAILED } from './programs.ts';
@@ -63,9 +63,9 @@ export async function openLogin(
 ): Promise<Login> {
   const { stream, startedAt } = await reach(context, vm, deadline);
   const known = knownGuest(context.terminal.env, vm.uid, startedAt);
-  const way = await relay(stream);
+  const proxy = await relay(stream);
   const settings = {
-    ProxyCommand: way.proxyCommand,
+    ProxyCommand: proxy.proxyCommand,
     HostKeyAlias: known.alias,
     UserKnownHostsFile: `"${known.file.replaceAll('%', '%%')}"`,
     GlobalKnownHostsFile: '/dev/null',
@@ -84,7 +84,7 @@ export async function openLogin(
       ...(options.identity === undefined ? [] : ['-i', options.identity, '-o', 'IdentitiesOnly=yes']),
       ...[...flags, '--', vm.name, ...command],
     ],
-    close: way.close,
+    close: proxy.close,
   };
 }
 

@@ -59,8 +59,8 @@ async function listen(server: Server, address: string, { localPort, guestPort }:
   return typeof bound === 'object' && bound !== null ? bound.port : localPort;
 }
 
-/** Logs in if that is wanted and possible. Returns the way. */
-async function chooseWay(
+/** Logs in if that is wanted and possible. Returns the transport. */
+async function chooseTransport(
   context: Context,
   vm: VmView,
   ports: GuestPorts,
@@ -143,7 +143,7 @@ export async function portForward(
       forwards.push({ ...one, localPort: await listen(server, address, one) });
       server.on('error', (error) => note(`a connection failed: ${describeError(error)}`));
     }
-    const via = await chooseWay(context, vm, ports, options);
+    const via = await chooseTransport(context, vm, ports, options);
     chosen.resolve();
     if (!/^(127\.|::1$)/.test(address)) context.warn([`everyone who reaches ${address} can use these ports`]);
     const line = ({ localPort, guestPort }: Forward): string => {

@@ -39,8 +39,8 @@ function pairs(flag: string, form: string, texts: readonly string[] = []): Recor
 async function untilMember(context: Context, name: string, peerId: string, deadline: Deadline): Promise<void> {
   let now = 'is accepted';
   const options = { deadline, signal: context.terminal.interrupted };
-  const standing = () => ({ what: `${name} (${now})`, show: 'n3xctl host list --discovered' });
-  await follow(context, deadline, standing, async () => {
+  const waitStatus = () => ({ what: `${name} (${now})`, show: 'n3xctl host list --discovered' });
+  await follow(context, deadline, waitStatus, async () => {
     const install = (await context.call('getDiscovery', options)).installs.find((one) => one.peerId === peerId);
     now = install === undefined ? 'joins' : installText(install);
     if (install?.step === 'failed')

@@ -26,8 +26,8 @@ interface Flags {
 
 /** Waits until all reachable boot servers have tried, and one of them serves. */
 function untilServed(context: Context, name: string, deadline: Deadline): Promise<[ImageHolder, Discovery['servers']]> {
-  const standing = () => ({ what: `the boot servers to build ${name}`, show: 'n3xctl host list --discovered' });
-  return follow(context, deadline, standing, async () => {
+  const waitStatus = () => ({ what: `the boot servers to build ${name}`, show: 'n3xctl host list --discovered' });
+  return follow(context, deadline, waitStatus, async () => {
     const { installers, servers } = await context.call('getDiscovery', {
       deadline,
       signal: context.terminal.interrupted,

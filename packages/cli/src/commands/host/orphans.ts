@@ -20,8 +20,8 @@ interface HostOrphans {
   readonly left: readonly LeftVolumeView[];
 }
 
-/** Looking through a host, and stopping what is left on it, takes its time. */
-const LOOK_TIMEOUT_MS = 30_000;
+/** Time limit in ms for scanning a host, or for stopping its orphans. */
+const SCAN_TIMEOUT_MS = 30_000;
 const CLEAN_TIMEOUT_MS = 120_000;
 
 const KINDS: Readonly<Record<OrphanView['kind'], string>> = {
@@ -88,8 +88,8 @@ function leftTable(hosts: readonly HostOrphans[]): string {
   return `\n${table}`;
 }
 
-async function look(context: Context, host: string): Promise<HostOrphans> {
-  const deadline = context.deadline(LOOK_TIMEOUT_MS);
+async function scanHost(context: Context, host: string): Promise<HostOrphans> {
+  const deadline = context.deadline(SCAN_TIMEOUT_MS);
   const params = { name: host };
   const orphans = await context.call('listOrphans', { deadline, params });
   const unmanaged = await context.call('listFound', { deadline, params });
@@ -102,12 +102,12 @@ export async function orphans(context: Context, [name]: readonly string[]): Prom
   context.refuseStale();
   const hosts: HostOrphans[] = [];
   if (name !== undefined) {
-    hosts.push(await look(context, name));
+    hosts.push(await scanHost(context, name));
   } else {
     const query = context.consistency;
     const all = await context.call('listHosts', { query });
     for (const host of all.items) {
-      if (host.reachable) hosts.push(await look(context, host.name));
+      if (host.reachable) hosts.push(await scanHost(context, host.name));
       else context.note(`host ${host.name} is unreachable and was not searched`);
     }
   }
@@ -147,7 +147,7 @@ export async function clean(context: Context, args: readonly string[], options: 
   if (what.length > 0) return cleanLeft(context, name, what, options);
   const all = options.force === true;
   const found = await context.call('listOrphans', {
-    deadline: context.deadline(LOOK_TIMEOUT_MS),
+    deadline: context.deadline(SCAN_TIMEOUT_MS),
     params: { name },
   });
   const goes = found.items.filter(({ ours }) => ours || all);

@@ -10,7 +10,7 @@ import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { waitForDrain } from '../../wait/drain-wait.ts';
-import { follow, isPassing } from '../../wait/poll.ts';
+import { follow, isTransient } from '../../wait/poll.ts';
 
 /** VMs named in one note. */
 const SHOWN_VMS = 8;
@@ -75,7 +75,7 @@ async function powerOf(context: Context, name: string): Promise<HostPowerView> {
   try {
     return await context.call('getHostPower', { params });
   } catch (error) {
-    if (!(error instanceof N3xError) || !isPassing(error)) throw error;
+    if (!(error instanceof N3xError) || !isTransient(error)) throw error;
     // Without an answer, the first error says enough.
     const host = await context.call('getHost', { params, query }).catch(() => undefined);
     if (host?.shutdownIndex === undefined) throw error;
@@ -153,8 +153,8 @@ async function fatesOf(context: Context, name: string): Promise<{ fates: string[
 async function waitForBoot(context: Context, name: string, formerBootId: string): Promise<void> {
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
   let step = 'to shut down';
-  const standing = () => ({ what: `host ${name} ${step}`, show: `n3xctl host show ${name}` });
-  await follow(context, deadline, standing, async () => {
+  const waitStatus = () => ({ what: `host ${name} ${step}`, show: `n3xctl host show ${name}` });
+  await follow(context, deadline, waitStatus, async () => {
     const request = { deadline, params: { name }, signal: context.terminal.interrupted };
     const { reachable, shutdownIndex } = await context.call('getHost', { ...request });
     if (!reachable) step = 'to come back';

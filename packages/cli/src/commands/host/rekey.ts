@@ -24,16 +24,16 @@ export async function rekey(
   let pins: readonly string[] = [];
   const peerId = await poll(context, {
     deadline,
-    look: async () => {
+    check: async () => {
       const host = await context.call('getHost', { deadline, params });
       pins = host.facts?.api?.pins ?? [];
       why = host.reachable ? 'its journal has the reason' : 'it is unreachable';
       return host.peerId === asked.formerPeerId ? undefined : host.peerId;
     },
-    onTrouble: (text) => {
+    onRetry: (text) => {
       why = text;
     },
-    standing: () => ({ what: `host ${name} to replace its keys (${why})`, show: `n3xctl host show ${name}` }),
+    waitStatus: () => ({ what: `host ${name} to replace its keys (${why})`, show: `n3xctl host show ${name}` }),
   });
   const text = () => `host ${name}: keys replaced, its peer id is now ${printable(peerId)}\n`;
   await context.show({ name, ...asked, peerId }, { names: [name], text });

@@ -25,8 +25,8 @@ export interface ShapeFlags {
 function confirmed(context: Context, name: string, index: number): Promise<string | null> {
   const deadline = context.deadline(CONFIRM_MS);
   const what = `host ${name} to confirm it (a bad link may keep it from that until its time is over)`;
-  const standing = () => ({ what, show: `n3xctl host show ${name} --stale` });
-  return follow(context, deadline, standing, async () => {
+  const waitStatus = () => ({ what, show: `n3xctl host show ${name} --stale` });
+  return follow(context, deadline, waitStatus, async () => {
     const request = { deadline, params: { name }, signal: context.terminal.interrupted };
     const { shape } = await context.call('getHost', request);
     if (shape?.step === 'failed' && shape.index <= index)

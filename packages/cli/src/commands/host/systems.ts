@@ -57,7 +57,7 @@ export async function diff(context: Context, args: readonly string[], options: F
 /** One host, or why nothing is known of it. */
 export type DriftRow = HostDrift | { readonly host: string; readonly problem: string };
 
-async function look(context: Context, name: string, query: FlakeOption): Promise<DriftRow> {
+async function driftRow(context: Context, name: string, query: FlakeOption): Promise<DriftRow> {
   try {
     const deadline = context.deadline(EVALUATION_MS);
     return await context.call('getHostDrift', { deadline, params: { name }, query });
@@ -85,7 +85,9 @@ export async function drift(context: Context, args: readonly string[], options: 
   const rows: DriftRow[] = [];
   for (let at = 0; at < wanted.length; at += PARALLEL) {
     const some = wanted.slice(at, at + PARALLEL);
-    rows.push(...(await Promise.all(some.map((one) => (typeof one === 'string' ? look(context, one, query) : one)))));
+    rows.push(
+      ...(await Promise.all(some.map((one) => (typeof one === 'string' ? driftRow(context, one, query) : one)))),
+    );
   }
   const drifted = rows.filter((row) => 'items' in row && row.items.length > 0);
   await context.show(

@@ -12,7 +12,7 @@ import { reasonOf } from '../../sdk/errors/file-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { startProgress } from '../../terminal/progress.ts';
-import { discardImage, waitUntilReady } from '../../wait/image-wait.ts';
+import { discardImage, waitForImage } from '../../wait/image-wait.ts';
 
 /** Time in ms between two lines of progress. */
 const PROGRESS_MS = 200;
@@ -105,7 +105,7 @@ async function upload(
   }
   // `--timeout` does not count the time for sending.
   context.restartClock();
-  return wait === false ? image : await waitUntilReady(context, image);
+  return wait === false ? image : await waitForImage(context, image);
 }
 
 /** Adds an image, and resolves when it is ready. If the upload breaks or the host refuses the file, no image remains. */

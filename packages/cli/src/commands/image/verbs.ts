@@ -13,7 +13,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseDigest, urlOf } from '../../sdk/requests/image-source.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { readingVerbs, showList } from '../../verbs/listing.ts';
-import { waitUntilReady } from '../../wait/image-wait.ts';
+import { waitForImage } from '../../wait/image-wait.ts';
 import { uploadImage } from './upload.ts';
 
 /** A version has no letters, so a mistyped path is reported as a path. */
@@ -66,7 +66,7 @@ export async function create(
     image = await uploadImage(context, { ...request, name, from, sha256: source.sha256, wait });
   else {
     ({ image } = await context.call('createImage', { params: { name }, body: { ...request, source } }));
-    if (wait) image = await waitUntilReady(context, image);
+    if (wait) image = await waitForImage(context, image);
   }
   const result = image.state === 'ready' ? `ready, ${contentText(image)}` : `accepted, see: n3xctl image show ${name}`;
   await context.show(image, { names: [name], text: () => `image ${name}: ${result}\n` });

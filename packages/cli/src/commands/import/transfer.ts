@@ -110,9 +110,9 @@ export async function chooseHost(
 function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView> {
   const deadline = context.deadline(VOLUMES_MS);
   let trouble = '';
-  let patience = new Deadline(TROUBLE_MS);
-  const standing = () => ({ what: `the volumes of ${name}${trouble && ` (${trouble})`}`, show: 'n3xctl vm list' });
-  return follow(context, deadline, standing, async () => {
+  let retryDeadline = new Deadline(TROUBLE_MS);
+  const waitStatus = () => ({ what: `the volumes of ${name}${trouble && ` (${trouble})`}`, show: 'n3xctl vm list' });
+  return follow(context, deadline, waitStatus, async () => {
     const vm = await findVm(context, name, context.requestDeadline());
     if (vm?.uid !== uid || vm.deleting)
       throw new N3xError(ERROR_CODES.conflict, `VM ${name} was deleted during its import`);
@@ -123,8 +123,9 @@ function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView
         : vm.phase === 'building'
           ? ''
           : vm.status.message;
-    if (trouble === '') patience = new Deadline(TROUBLE_MS);
-    if (patience.passed) throw new N3xError(ERROR_CODES.storage, `VM ${name} does not get its volumes: ${trouble}`);
+    if (trouble === '') retryDeadline = new Deadline(TROUBLE_MS);
+    if (retryDeadline.passed)
+      throw new N3xError(ERROR_CODES.storage, `VM ${name} does not get its volumes: ${trouble}`);
     return undefined;
   });
 }

@@ -12,9 +12,8 @@ import { CommandFailure } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { nameInProject } from '../../sdk/requests/project-name.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { startProgress } from '../../terminal/progress.ts';
-import { poll } from '../../wait/poll.ts';
-import { stateText } from '../../wait/vm-verdict.ts';
+import { follow } from '../../wait/poll.ts';
+import { stateText } from '../../wait/vm-goal.ts';
 import { openLogin, UNATTENDED } from '../guest/login.ts';
 import { finished, SSH_FAILED, start } from '../guest/programs.ts';
 import { clusterName, namesOf, ROLES, type Role, setOf } from './parts.ts';
@@ -192,16 +191,13 @@ export class K3s {
   /** Asks until `waitsFor` names nothing any more. */
   async until(waitsFor: () => Promise<string | undefined>): Promise<void> {
     const { context, deadline, name } = this;
-    const progress = startProgress(context.terminal.stderr, context.hidesProgress);
     let what: string | undefined = `k3s ${name}`;
-    const look = async () => {
+    const check = async () => {
       what = await waitsFor();
-      if (what !== undefined) progress.update(`waiting for ${what}`);
       return what === undefined || undefined;
     };
-    const standing = () => ({ what: what ?? name, show: `n3xctl k3s status ${name}`, needsRepeat: true });
-    const onTrouble = (text: string) => progress.update(text);
-    await poll(context, { deadline, look, standing, onTrouble, pauseMs: PAUSE_MS }).finally(() => progress.stop());
+    const waitStatus = () => ({ what: what ?? name, show: `n3xctl k3s status ${name}`, needsRepeat: true });
+    await follow(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
   }
 
   /** Waits until all VMs of a role are ready and up to date. Rejects if that has failed. */
@@ -215,7 +211,7 @@ export class K3s {
       }
       if (state === 'settled') return undefined;
       const late = (await this.nodes([role])).find(({ vm }) => vm.phase !== 'running');
-      return late === undefined ? `the ${role}s (${waitsFor})` : onItsWay(late);
+      return late === undefined ? `the ${role}s (${waitsFor})` : startingNodeText(late);
     });
   }
 
@@ -231,7 +227,7 @@ export class K3s {
 }
 
 /** Names a node that is not up yet. Throws if it needs help. */
-export function onItsWay({ vm }: K3sNode): string {
+export function startingNodeText({ vm }: K3sNode): string {
   const text = `${vm.name} (${stateText(vm)})`;
   if (vm.status.reason === 'NoHostFits')
     throw new CommandFailure(ERROR_CODES.refused, `${text} has no place: add a host`);

@@ -2,7 +2,7 @@
 
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { CommandFailure } from '../../output/error-report.ts';
-import { type K3s, onItsWay } from './cluster.ts';
+import { type K3s, startingNodeText } from './cluster.ts';
 import { dnsName } from './parts.ts';
 
 /** Attempts of the first server to reach all others, whose names and ports may come a little after their logins. */
@@ -22,7 +22,7 @@ export async function foundIfNew(k3s: K3s): Promise<boolean> {
     if (first === undefined || servers.length < replicas) return `the servers (${waitsFor})`;
     for (const server of servers) {
       const state = await k3s.state(server);
-      if (state !== 'empty') return state === 'silent' ? onItsWay(server) : undefined;
+      if (state !== 'empty') return state === 'silent' ? startingNodeText(server) : undefined;
     }
     try {
       await k3s.run(first, ['init', ...servers.map(({ vm }) => dnsName(k3s.name, vm.name))]);

@@ -2,7 +2,7 @@
 
 import type { Context } from '../../invocation/context.ts';
 import { nameInProject } from '../../sdk/requests/project-name.ts';
-import { K3s, type K3sFlags, type K3sNode, onItsWay } from './cluster.ts';
+import { K3s, type K3sFlags, type K3sNode, startingNodeText } from './cluster.ts';
 import { foundIfNew } from './found.ts';
 import { namesOf, ROLES } from './parts.ts';
 
@@ -57,7 +57,7 @@ export async function repair(context: Context, args: readonly string[], flags: K
       if (state !== 'ready') repaired.push(name);
       seen.add(name);
     }
-    return silent && onItsWay(silent);
+    return silent && startingNodeText(silent);
   });
   await k3s.finish(repaired.length === 0 ? 'nothing to repair' : `repaired ${repaired.join(', ')}`);
 }

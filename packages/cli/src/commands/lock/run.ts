@@ -15,8 +15,8 @@ import { type ClaimFlags, type ClaimRequest, claim, defaultHolder, type HeldClai
 
 /** How long, in ms, to try to give a lock back that could not be renewed. */
 const LAST_RELEASE_MS = 1_000;
-/** Bounds, in ms, of the pause between two looks at the time. */
-const LOOK_MS = [20, 1_000] as const;
+/** Bounds, in ms, of the pause between two checks of the clock. */
+const TICK_MS = [20, 1_000] as const;
 
 /**
  * Ms of a clock that goes on while the host is suspended, which the process's own monotonic clock does not: a
@@ -99,8 +99,8 @@ class LockRun {
   #renewing = false;
   /** Why the command may not go on. */
   #lost: string | undefined;
-  /** Whether it was asked to end. */
-  #told = false;
+  /** Whether the command got SIGTERM. */
+  #sentTerm = false;
   /** Whether the claim is known to have ended. */
   #gone = false;
 
@@ -129,23 +129,23 @@ class LockRun {
       return error.exitCode;
     }
     this.#signals.passTo(child);
-    // What came while it was started is its as well.
+    // Pass on a signal that arrived while the command was starting.
     if (this.#signals.first !== undefined) child.signal(this.#signals.first);
-    const everyMs = Math.min(LOOK_MS[1], Math.max(LOOK_MS[0], ttlMs / 50));
-    const looks = setInterval(() => this.#look(child), everyMs);
+    const everyMs = Math.min(TICK_MS[1], Math.max(TICK_MS[0], ttlMs / 50));
+    const timer = setInterval(() => this.#tick(child), everyMs);
     const code = await child.ended;
-    clearInterval(looks);
+    clearInterval(timer);
     // The command has ended. The other processes of its group must end too.
-    if (this.#told) child.signal('SIGKILL');
-    if (!this.#gone) await this.#release(this.#told ? LAST_RELEASE_MS : REQUEST_TIMEOUT_MS);
+    if (this.#sentTerm) child.signal('SIGKILL');
+    if (!this.#gone) await this.#release(this.#sentTerm ? LAST_RELEASE_MS : REQUEST_TIMEOUT_MS);
     if (this.#lost === undefined) return code;
     this.#context.note(`n3xctl: ${this.#lost}`);
-    // What it did at the end it may have done without the lock: that must not look like success.
-    return this.#told || code === 0 ? EXIT_CODES.lockLost : code;
+    // The command may have run without the lock at the end, so this is no success.
+    return this.#sentTerm || code === 0 ? EXIT_CODES.lockLost : code;
   }
 
-  /** Does what the time asks for: a renewal, a request to end, an end. */
-  #look(child: LockChild): void {
+  /** Renews the claim when that is due. If the claim runs out, sends SIGTERM and then SIGKILL. */
+  #tick(child: LockChild): void {
     const { ttlMs } = this.#request;
     const left = this.#endMs - this.#clock();
     // A sixth of the session for an orderly end, and a fiftieth for the kernel to carry out a hard one.
@@ -158,8 +158,8 @@ class LockRun {
       return;
     }
     if (left <= ttlMs / 50) child.signal('SIGKILL');
-    if (this.#told) return;
-    this.#told = true;
+    if (this.#sentTerm) return;
+    this.#sentTerm = true;
     child.signal('SIGTERM');
     // A stopped process gets the signal only when it continues.
     child.signal('SIGCONT');

@@ -7,7 +7,7 @@ import { checkTable } from '../../output/network-check-text.ts';
 
 /** A host looks for the largest packet by trying, which takes up to half a minute. */
 const CHECK_MS = 60_000;
-/** Hosts that look at the same time. */
+/** Hosts that are checked at the same time. */
 const PARALLEL = 8;
 const TROUBLE = 1;
 
@@ -17,7 +17,7 @@ export async function check(context: Context, [network = '']: readonly string[])
   await context.call('getNetwork', { params: { name: network } });
   const { items: hosts } = await context.call('listHosts');
   const deadline = context.deadline(CHECK_MS * Math.max(1, Math.ceil(hosts.length / PARALLEL)));
-  const look = async ({ name, reachable, facts }: (typeof hosts)[number]): Promise<NetworkCheck> => {
+  const checkHost = async ({ name, reachable, facts }: (typeof hosts)[number]): Promise<NetworkCheck> => {
     const failed = (problem: string) => ({ host: name, items: [], problems: [problem], notes: [] });
     if (!reachable) return failed('unreachable');
     try {
@@ -30,7 +30,7 @@ export async function check(context: Context, [network = '']: readonly string[])
   };
   const rows: NetworkCheck[] = [];
   for (let at = 0; at < hosts.length; at += PARALLEL) {
-    rows.push(...(await Promise.all(hosts.slice(at, at + PARALLEL).map(look))));
+    rows.push(...(await Promise.all(hosts.slice(at, at + PARALLEL).map(checkHost))));
   }
   const hasProblem = ({ problems, items }: NetworkCheck) =>
     problems.length > 0 || items.some((one) => one.problem !== '');

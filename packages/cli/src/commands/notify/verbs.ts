@@ -63,8 +63,8 @@ export async function test(context: Context, [name = '']: readonly string[], { w
   context.refuseStale();
   const answer = await context.call('testChannel', { params: { name } });
   if (!wait) return context.show({ name, ...answer }, { names: [name], text: () => `channel ${name}: test queued\n` });
-  const standing = () => ({ what: `the test of channel ${name}`, show: 'n3xctl notify list' });
-  const channel = await follow(context, context.deadline(TEST_MS), standing, async () => {
+  const waitStatus = () => ({ what: `the test of channel ${name}`, show: 'n3xctl notify list' });
+  const channel = await follow(context, context.deadline(TEST_MS), waitStatus, async () => {
     const found = (await context.call('listChannels')).items.find((one) => one.name === name);
     if (found === undefined) throw new CommandFailure(ERROR_CODES.notFound, `channel ${name} was deleted meanwhile`);
     return (found.last?.index ?? 0) > answer.index ? found : undefined;

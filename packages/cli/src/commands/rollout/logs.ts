@@ -1,14 +1,12 @@
 /** `rollout logs`: what a rollout did on a host. Following goes on while the host, or its n3xd, restarts. */
-import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
+import { N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
-import { CommandFailure } from '../../output/error-report.ts';
-import { Deadline, pause } from '../../sdk/client/deadline.ts';
+import { pause } from '../../sdk/client/deadline.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
-import { ControlFilter } from '../../sdk/texts/control-filter.ts';
+import { LINES_MAX, type LogReader, readLog, TRANSIENT } from '../../verbs/log-reader.ts';
 
-const LINES_MAX = 100_000;
 /** Time limit in ms for a read of the rollout. */
 const READ_MS = 12_000;
 const PAUSE_MS = 1_000;
@@ -37,116 +35,70 @@ export async function logs(context: Context, args: readonly string[], options: L
   const lines = parseWholeNumber('--lines', options.lines, 0, LINES_MAX);
   const host = args.at(-1) ?? '';
   const name = args.length > 1 ? (args[0] ?? '') : await lastWith(context, host);
-  const follow = options.follow === true;
-  const { interrupted } = context.terminal;
-  const limitMs = context.timeoutMs ?? (follow ? undefined : context.requestDeadline().spanMs);
-  const limit = limitMs === undefined ? undefined : new Deadline(limitMs).signal();
-  const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
-  try {
-    await new LogReader(context, { name, host }, signal).run(lines, follow);
-  } finally {
-    limit?.stop();
-  }
-  if (limit?.signal.aborted !== true || interrupted.aborted) return;
-  throw new CommandFailure(ERROR_CODES.timeout, `stopped reading the log of ${host} after ${(limitMs ?? 0) / 1000} s`);
+  await readLog(context, host, options.follow === true, (reader) => printLog(reader, name, host, lines));
 }
 
-/** Errors that pass while a host or its n3xd restarts. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
-  ERROR_CODES.unreachable,
-  ERROR_CODES.timeout,
-  ERROR_CODES.noQuorum,
-  ERROR_CODES.overloaded,
-]);
-
-function mayPass(error: unknown): boolean {
-  return error instanceof ConnectionError || (error instanceof N3xError && PASSING.has(error.code));
+function mayRetry(error: unknown): boolean {
+  return error instanceof ConnectionError || (error instanceof N3xError && TRANSIENT.has(error.code));
 }
 
-class LogReader {
-  readonly #context: Context;
-  readonly #params: { readonly name: string; readonly host: string };
-  readonly #signal: AbortSignal;
-  readonly #filter: ControlFilter | undefined;
-  /** Time of the last line from the journal, and the lines with this time. They are not shown again. */
-  #lastTime = '';
-  #lastLines = new Set<string>();
-  #wasOpened = false;
-  #isLost = false;
-
-  constructor(context: Context, params: { readonly name: string; readonly host: string }, signal: AbortSignal) {
-    this.#context = context;
-    this.#params = params;
-    this.#signal = signal;
-    this.#filter = context.terminal.stdout.isTTY === true ? new ControlFilter() : undefined;
-  }
-
-  async run(lines: number, follow: boolean): Promise<void> {
-    while (!this.#signal.aborted) {
-      try {
-        // After a loss, the whole log shows what happened meanwhile.
-        return await this.#read(this.#wasOpened ? LINES_MAX : lines, follow);
-      } catch (error) {
-        if (this.#signal.aborted) return;
-        if (!follow || !this.#wasOpened || !mayPass(error) || (await this.#isOver())) throw error;
-        if (!this.#isLost) this.#context.note(`n3xctl: lost ${this.#params.host}, waiting for it`);
-        this.#isLost = true;
-      }
-      await pause(PAUSE_MS, this.#signal);
-    }
-  }
-
-  /** Whether the host's part is over, so that nothing more will come. False while nobody can tell. */
-  async #isOver(): Promise<boolean> {
-    const { name, host } = this.#params;
+async function printLog(reader: LogReader, name: string, host: string, lines: number): Promise<void> {
+  const { context, signal } = reader;
+  const isNew = newLineFilter();
+  let wasOpened = false;
+  while (!signal.aborted) {
     try {
-      const read = { deadline: this.#context.deadline(READ_MS), query: { consistency: 'stale' as const } };
-      const { hosts, state } = await this.#context.call('getRollout', { ...read, params: { name } });
-      return (state === 'done' || state === 'aborted') && hosts.some((one) => one.host === host && !one.reachable);
+      // After a loss, the whole log shows what happened meanwhile.
+      const body = await reader.open('getRolloutLog', {
+        params: { name, host },
+        query: { lines: wasOpened ? LINES_MAX : lines },
+      });
+      wasOpened = true;
+      return await reader.print(filterLines(body, isNew));
     } catch (error) {
-      if (mayPass(error)) return false;
-      throw error;
+      if (signal.aborted) return;
+      if (!reader.follows || !wasOpened || !mayRetry(error) || (await isOver(context, name, host))) throw error;
+      reader.reportOutage(`lost ${host}, waiting for it`);
     }
+    await pause(PAUSE_MS, signal);
   }
+}
 
-  async #read(lines: number, follow: boolean): Promise<void> {
-    const answer = await this.#context.client.stream('getRolloutLog', {
-      params: this.#params,
-      query: { lines, follow },
-      signal: this.#signal,
-    });
-    if (this.#isLost) this.#context.note('n3xctl: connected again');
-    this.#isLost = false;
-    this.#wasOpened = true;
-    let rest = '';
-    const decoder = new TextDecoder();
-    try {
-      for await (const chunk of answer.body) {
-        const parts = (rest + decoder.decode(chunk, { stream: true })).split('\n');
-        rest = parts.pop() ?? '';
-        await this.#write(parts.filter((line) => this.#isNew(line)).map((line) => `${line}\n`));
-      }
-    } catch (cause) {
-      throw new ConnectionError('the connection broke while reading the log', { connected: true, cause });
-    }
-    if (rest !== '') await this.#write([rest]);
+/** Whether the host's part is over, so that nothing more will come. False while no host answers. */
+async function isOver(context: Context, name: string, host: string): Promise<boolean> {
+  try {
+    const read = { deadline: context.deadline(READ_MS), query: { consistency: 'stale' as const } };
+    const { hosts, state } = await context.call('getRollout', { ...read, params: { name } });
+    return (state === 'done' || state === 'aborted') && hosts.some((one) => one.host === host && !one.reachable);
+  } catch (error) {
+    if (mayRetry(error)) return false;
+    throw error;
   }
+}
 
-  #isNew(line: string): boolean {
+async function* filterLines(body: AsyncIterable<Buffer>, keep: (line: string) => boolean): AsyncGenerator<Buffer> {
+  const decoder = new TextDecoder();
+  let rest = '';
+  for await (const chunk of body) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n');
+    rest = lines.pop() ?? '';
+    const kept = lines.filter(keep);
+    if (kept.length > 0) yield Buffer.from(`${kept.join('\n')}\n`);
+  }
+  if (rest !== '') yield Buffer.from(rest);
+}
+
+/** Makes a filter that passes each line of the journal once. It remembers the last time, and the lines with that time. */
+function newLineFilter(): (line: string) => boolean {
+  let lastTime = '';
+  const lastLines = new Set<string>();
+  return (line) => {
     const [, time] = TIMED.exec(line) ?? [];
-    if (time === undefined) return this.#lastTime === '';
-    if (time < this.#lastTime || (time === this.#lastTime && this.#lastLines.has(line))) return false;
-    if (time !== this.#lastTime) this.#lastLines = new Set();
-    this.#lastTime = time;
-    this.#lastLines.add(line);
+    if (time === undefined) return lastTime === '';
+    if (time < lastTime || lastLines.has(line)) return false;
+    if (time !== lastTime) lastLines.clear();
+    lastTime = time;
+    lastLines.add(line);
     return true;
-  }
-
-  async #write(lines: readonly string[]): Promise<void> {
-    if (lines.length === 0) return;
-    const { stdout } = this.#context.terminal;
-    const bytes = Buffer.from(lines.join(''));
-    if (stdout.write(this.#filter?.push(bytes) ?? bytes)) return;
-    await new Promise((resolve) => stdout.once('drain', resolve));
-  }
+  };
 }

@@ -91,8 +91,8 @@ async function startPlanned(context: Context, args: readonly string[], flags: Ro
   } catch (error) {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
     // The name may belong to a host.
-    const way = 'name the flake to start a new one: n3xctl rollout start --flake REF [HOST...]';
-    throw new N3xError(error.code, `rollout ${name} does not exist: ${way}`, { cause: error });
+    const hint = 'name the flake to start a new one: n3xctl rollout start --flake REF [HOST...]';
+    throw new N3xError(error.code, `rollout ${name} does not exist: ${hint}`, { cause: error });
   }
 }
 

@@ -58,7 +58,7 @@ async function finish(
 
 function waitForData(context: Context, vm: string, ref: string, deadline: Deadline): Promise<true> {
   const show = `n3xctl vm show ${vm}`;
-  const look = async (): Promise<true | undefined> => {
+  const check = async (): Promise<true | undefined> => {
     const { restoring } = await context.call('getVolume', {
       deadline,
       signal: context.terminal.interrupted,
@@ -69,7 +69,7 @@ function waitForData(context: Context, vm: string, ref: string, deadline: Deadli
       hint: show,
     });
   };
-  return follow(context, deadline, () => ({ what: `the data of vm ${vm}`, show }), look);
+  return follow(context, deadline, () => ({ what: `the data of vm ${vm}`, show }), check);
 }
 
 /** `vm clone VM NEW`. */

@@ -86,7 +86,7 @@ function carry(
     });
     console.once('end', () => finish('closed'));
     console.once('close', () => finish('closed'));
-    // An error of the connection is its end, which 'close' tells.
+    // 'close' follows every error, and ends the console.
     console.on('error', () => console.destroy());
     signal.addEventListener('abort', stopped);
     stdin.on('data', typed);

@@ -7,7 +7,8 @@ import type { Deadline } from '../../sdk/client/deadline.ts';
 import { forEachVm } from '../../verbs/several.ts';
 import { either, refuseSet } from '../../verbs/vm-or-set.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
-import { type VmGoal, waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
+import type { VmGoal } from '../../wait/vm-goal.ts';
+import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 
 /** Flags of these verbs. */
 export interface PowerOptions {

@@ -11,8 +11,8 @@ import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { parseVolume, smallDiskNotes } from '../../sdk/requests/volume.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { follow } from '../../wait/poll.ts';
-import { waitForImage } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { show } from './attach.ts';
 
 /** Flags of `volume create`. */
@@ -24,7 +24,7 @@ export interface CreateFlags {
 /** Waits until the host of a running VM has done all that it can without a restart. */
 function waitForDisk(context: Context, name: string, uid: string, deadline: Deadline): Promise<true> {
   const hint = `n3xctl vm show ${name}`;
-  const look = async (): Promise<true | undefined> => {
+  const check = async (): Promise<true | undefined> => {
     const vm = await context.call('getVm', { deadline, signal: context.terminal.interrupted, params: { name } });
     const { phase, reason, message, observedGeneration } = vm.status;
     if (observedGeneration < vm.generation && phase !== 'lost') return undefined;
@@ -37,7 +37,7 @@ function waitForDisk(context: Context, name: string, uid: string, deadline: Dead
     const isAtWork = reason === ADDING_VOLUME || (vm.revision?.state === 'pending' && vm.power === 'running');
     return volume?.created === false || (isPlugged && isAtWork) ? undefined : true;
   };
-  return follow(context, deadline, () => ({ what: `volume ${uid} of vm ${name}`, show: hint }), look);
+  return follow(context, deadline, () => ({ what: `volume ${uid} of vm ${name}`, show: hint }), check);
 }
 
 async function createAlone(
@@ -54,7 +54,7 @@ async function createAlone(
   const answer = await context.call('createDetachedVolume', { deadline, body });
   const volume =
     wait && answer.volume
-      ? await waitForImage(context, 'restoring', answer.volume.uid, whole, 'created')
+      ? await waitForVolumeWork(context, 'restoring', answer.volume.uid, whole, 'created')
       : answer.volume;
   await show(context, name, { ...answer, volume }, `created as ${name} on ${volume?.host}, without a VM`);
 }

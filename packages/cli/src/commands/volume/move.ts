@@ -3,7 +3,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { waitForVolume } from '../../wait/volume-wait.ts';
+import { waitForVolumeMove } from '../../wait/volume-wait.ts';
 
 /** Flags of `volume move`. */
 export interface MoveFlags {
@@ -39,6 +39,6 @@ export async function move(context: Context, [ref = '']: readonly string[], flag
   if (flags.wait !== true || volume === null || volume.move === null) {
     return await show(context, answer, ref, answer.changed ? `moves to ${to}` : 'unchanged');
   }
-  const moved = await waitForVolume(context, volume, deadlines.whole);
+  const moved = await waitForVolumeMove(context, volume, deadlines.whole);
   await show(context, { ...answer, volume: moved }, ref, `moved to ${moved.host ?? to}`);
 }

@@ -5,8 +5,8 @@ import { clockText, replacedNotes } from '../../output/replica-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { findEither, isSet } from '../../verbs/vm-or-set.ts';
-import { waitForImage } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { findSnapshot } from './snapshots.ts';
 
 /** Flags of `volume snapshot restore`. */
@@ -42,7 +42,8 @@ export async function restore(context: Context, args: readonly string[], flags: 
   const body = { snapshot: snapshot.id, ...(flags.as === undefined ? {} : { as: flags.as }) };
   const answer = await context.call('restoreVolume', { deadline: deadlines.request, params: { ref }, body });
   const made = answer.volume;
-  const volume = waits && made !== null ? await waitForImage(context, 'restoring', made.uid, deadlines.whole) : made;
+  const volume =
+    waits && made !== null ? await waitForVolumeWork(context, 'restoring', made.uid, deadlines.whole) : made;
   const uid = volume?.uid ?? ref;
   const title = volume === null ? uid : `${volume.vm === null ? '' : `${volume.vm}/`}${volume.name} (${uid})`;
   const text = () => `volume ${title}: ${waits ? 'restored' : 'restore requested'} ${fromText(snapshot)}\n`;
@@ -67,7 +68,7 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
   };
   const answer = await context.call('restoreVm', { deadline: deadlines.request, params: { name }, body });
   context.warn(answer.notes ?? []);
-  for (const { uid } of answer.vm.volumes ?? []) await waitForImage(context, 'restoring', uid, deadlines.whole);
+  for (const { uid } of answer.vm.volumes ?? []) await waitForVolumeWork(context, 'restoring', uid, deadlines.whole);
   const vm = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
   const text = () => vmLine(vm, `restored ${fromText(answer.snapshot)}`);
   await context.show({ ...answer, vm }, { names: [name], text });

@@ -9,8 +9,8 @@ import { parseSize } from '../../sdk/requests/volume.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { showList } from '../../verbs/listing.ts';
-import { waitForImage } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 
 /** Time in ms for each host to answer. It is a little longer than the host's limit for one pool. */
 const POOL_WAIT_MS = 4_000;
@@ -29,7 +29,7 @@ export async function grow(
   const { uid } = before;
   const sizeMib = size.startsWith('+') ? before.sizeMib + mib : mib;
   const answer = await context.call('growVolume', { deadline, params: { ref: uid }, body: { sizeMib } });
-  const volume = waits ? await waitForImage(context, 'growing', uid, whole) : answer.volume;
+  const volume = waits ? await waitForVolumeWork(context, 'growing', uid, whole) : answer.volume;
   const sizes = `from ${formatMemory(before.sizeMib)} to ${formatMemory(sizeMib)}`;
   const done = answer.changed ? `${waits ? 'grown' : 'grows'} ${sizes}` : 'unchanged';
   if (answer.changed && before.vm !== null && !context.structured && !context.quiet) {

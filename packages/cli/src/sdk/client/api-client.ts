@@ -32,7 +32,7 @@ const ONLY_ATTEMPT_MS = 10_000;
 const SERVER_SHARE = 0.85;
 /** Once the API has said why it cannot answer, the least time, in ms, that another attempt is worth. */
 const LAST_ATTEMPT_MS = 100;
-/** Shortest and longest time, in ms, that the server takes orders about. */
+/** Shortest and longest time limit, in ms, that the server accepts. */
 const SERVER_MS = [100, 600_000] as const;
 /** Number of short attempts over TLS. Later ones are long, because the link or the request may just be slow. */
 const SHORT_ATTEMPTS = 2;
@@ -74,13 +74,13 @@ export interface StreamOptions {
   readonly openMs?: number;
 }
 
-/** One call that is waited for. */
-export interface Patience {
+/** Gets the events of one call, to show its progress. */
+export interface CallObserver {
   /** The API has answered, with an error after which it is asked again. */
   answered(code: ErrorCode): void;
   /** n3xd could not be reached, or did not answer. */
   lost(): void;
-  /** The call is over: the line goes. */
+  /** The call is over. */
   end(): void;
 }
 
@@ -99,6 +99,26 @@ export interface ClientOptions {
 type Message = Pick<HttpRequest, 'method' | 'path' | 'body'>;
 type Limits = Pick<CallOptions<ClientOperation>, 'deadline' | 'repeats' | 'pinned' | 'signal'>;
 type Open<T> = (connection: Connection, signal: AbortSignal) => Promise<T>;
+type Failure = ConnectionError | N3xError;
+
+/** What a call remembers from one attempt to the next. */
+interface CallState {
+  /** Undefined for a read. */
+  requestId: string | undefined;
+  attempts: number;
+  pauses: number;
+  /** Hosts that have failed since the API last answered. */
+  hostsLost: number;
+  staysOnHost: boolean;
+  /** Whether an attempt may have taken effect. */
+  isInDoubt: boolean;
+  /** The last error from the API itself. */
+  answered?: N3xError;
+}
+
+function isRetried(error: unknown): error is Failure {
+  return error instanceof ConnectionError || (error instanceof N3xError && RETRIED.has(error.code));
+}
 
 /** Runs `work` with a signal that follows `outer`. It also aborts if the work takes longer than `ms`. */
 async function within<T>(
@@ -117,15 +137,15 @@ async function within<T>(
 /** Calls the API of one cluster. One object serves one run of the program. */
 export class ApiClient {
   readonly #dialer: Dialer;
-  readonly #onCall: (() => Patience) | undefined;
+  readonly #onCall: (() => CallObserver) | undefined;
   readonly #options: ClientOptions;
   /** Whether any host has answered in this run. */
   #reached = false;
   #lastGood: HttpAnswer | undefined;
   #sawNewKey = false;
 
-  /** `to` is a dialer, or sockets in the order of preference. `onCall` is told how each call goes. */
-  constructor(to: Dialer | readonly string[], onCall?: () => Patience, options: ClientOptions = {}) {
+  /** `to` is a dialer, or sockets in the order of preference. `onCall` makes an observer for each call. */
+  constructor(to: Dialer | readonly string[], onCall?: () => CallObserver, options: ClientOptions = {}) {
     this.#dialer = 'connect' in to ? to : new SocketDialer(to);
     this.#onCall = onCall;
     this.#options = options;
@@ -195,7 +215,7 @@ export class ApiClient {
   }
 
   /**
-   * Calls an operation that answers one JSON document. Lost connections and answers that ask for patience are
+   * Calls an operation that answers one JSON document. Lost connections and transient errors are
    * tried again until the deadline. Rejects with `N3xError` as the API gave it, or with `ConnectionError`; when
    * nothing has answered yet and every socket refuses, immediately.
    */
@@ -204,11 +224,11 @@ export class ApiClient {
     const path = operationPath(operation, options.params, { ...queryValues(options.query), dryRun: options.dryRun });
     const body = options.body === undefined ? {} : { body: JSON.stringify(options.body) };
     // A progress line would overwrite a question of ssh.
-    const patience = this.via === 'ssh' && !this.#reached ? undefined : this.#onCall?.();
+    const observer = this.via === 'ssh' && !this.#reached ? undefined : this.#onCall?.();
     try {
-      return (await this.#call({ method, path, ...body }, options, answerDocument, patience)) as RouteResult<Id>;
+      return (await this.#call({ method, path, ...body }, options, answerDocument, observer)) as RouteResult<Id>;
     } finally {
-      patience?.end();
+      observer?.end();
     }
   }
 
@@ -221,62 +241,84 @@ export class ApiClient {
     message: Message,
     options: Limits,
     read: (answer: HttpAnswer) => Promise<T>,
-    waits: Patience | undefined,
+    observer: CallObserver | undefined,
   ): Promise<T> {
-    const { deadline, pinned = false } = options;
-    const dialer = this.#dialer;
-    let requestId = message.method === 'GET' ? undefined : randomUUID();
-    let answered: N3xError | undefined;
-    let pauses = 0;
-    let refusals = 0;
-    let stay = false;
-    let isInDoubt = false;
-    const verdict = () =>
-      isInDoubt && requestId !== undefined && answered !== undefined ? inDoubt(answered) : answered;
-    for (let attempts = 0; ; attempts++) {
-      const isShort = dialer.count > 1 && (dialer.type === 'socket' || attempts < SHORT_ATTEMPTS);
-      let lost: ConnectionError | undefined;
-      let askedMs = 0;
+    const state: CallState = {
+      requestId: message.method === 'GET' ? undefined : randomUUID(),
+      attempts: 0,
+      pauses: 0,
+      hostsLost: 0,
+      staysOnHost: false,
+      isInDoubt: false,
+    };
+    for (; ; state.attempts++) {
       try {
-        const connection = await within(deadline.remainingMs(), options.signal, (signal) =>
-          dialer.connect(signal, stay),
-        );
-        const remaining = deadline.remainingMs();
-        const attempt = pinned ? remaining : Math.min(remaining, isShort ? ATTEMPT_MS : ONLY_ATTEMPT_MS);
-        const headers = this.#headers(attempt, requestId);
-        return await within(attempt, options.signal, (signal) =>
-          this.#exchange(connection, { ...message, headers, signal }).then(read),
-        );
+        return await this.#attempt(message, options, state, read);
       } catch (error) {
-        if (error instanceof ConnectionError) lost = error;
-        else if (error instanceof N3xError && RETRIED.has(error.code)) {
-          answered = error;
-          askedMs = retryAfterMs(error);
-          refusals = 0;
-          waits?.answered(error.code);
-        } else throw error;
+        if (!isRetried(error)) throw error;
+        this.#recordFailure(error, options, state, observer);
+        await this.#prepareRetry(error, options, state);
       }
-      isInDoubt ||= lost?.connected === true || answered?.details?.['outcome'] === 'unknown';
-      if (options.signal?.aborted === true) throw lost ?? verdict() ?? this.#outOfTime(lost, deadline);
-      if (lost !== undefined) {
-        refusals += this.#hostsLost(lost);
-        if (this.#reached) waits?.lost();
-        this.#reached ||= lost.connected;
-        if (!this.#reached && refusals >= dialer.count) throw dialer.unreached(lost);
-      }
-      // Only the host that may have taken a pinned call knows its result.
-      stay ||= pinned && (lost === undefined || lost.connected);
-      const wait = backoffDelay(pauses + 1, [PAUSE_LEAST_MS, PAUSE_MOST_MS]);
-      const pauseMs = lost === undefined || stay || refusals >= dialer.count ? Math.max(wait, askedMs) : 0;
-      // Another short attempt would tell nothing new, so the last error is the answer.
-      const left = deadline.remainingMs() - pauseMs;
-      if (left <= (answered === undefined ? 0 : LAST_ATTEMPT_MS)) throw verdict() ?? this.#outOfTime(lost, deadline);
-      if (!stay && askedMs === 0) dialer.moveOn();
-      if (options.repeats === true) requestId = randomUUID();
-      if (pauseMs > 0) {
-        await pause(pauseMs, options.signal);
-        pauses += 1;
-      }
+    }
+  }
+
+  /** Sends the request once, to one host. */
+  async #attempt<T>(
+    message: Message,
+    options: Limits,
+    state: CallState,
+    read: (answer: HttpAnswer) => Promise<T>,
+  ): Promise<T> {
+    const { deadline, pinned } = options;
+    const dialer = this.#dialer;
+    const isShort = dialer.count > 1 && (dialer.type === 'socket' || state.attempts < SHORT_ATTEMPTS);
+    const connection = await within(deadline.remainingMs(), options.signal, (signal) =>
+      dialer.connect(signal, state.staysOnHost),
+    );
+    const remainingMs = deadline.remainingMs();
+    const limitMs = pinned ? remainingMs : Math.min(remainingMs, isShort ? ATTEMPT_MS : ONLY_ATTEMPT_MS);
+    const headers = this.#headers(limitMs, state.requestId);
+    return await within(limitMs, options.signal, (signal) =>
+      this.#exchange(connection, { ...message, headers, signal }).then(read),
+    );
+  }
+
+  /** Records a failed attempt. Throws if the call was aborted, or if all hosts have failed and none was ever reached. */
+  #recordFailure(error: Failure, { signal }: Limits, state: CallState, observer: CallObserver | undefined): void {
+    if (error instanceof ConnectionError) {
+      if (signal?.aborted) throw error;
+      state.isInDoubt ||= error.connected;
+      state.hostsLost += this.#hostsLost(error);
+      if (this.#reached) observer?.lost();
+      this.#reached ||= error.connected;
+      if (!this.#reached && state.hostsLost >= this.#dialer.count) throw this.#dialer.unreached(error);
+      return;
+    }
+    state.answered = error;
+    state.isInDoubt ||= error.details?.['outcome'] === 'unknown';
+    state.hostsLost = 0;
+    observer?.answered(error.code);
+    if (signal?.aborted) throw lastAnswer(state);
+  }
+
+  /** Chooses the host of the next attempt, and backs off. Throws if the deadline leaves no time for that attempt. */
+  async #prepareRetry(error: Failure, options: Limits, state: CallState): Promise<void> {
+    const { deadline, pinned = false } = options;
+    const lost = error instanceof ConnectionError ? error : undefined;
+    const askedMs = error instanceof ConnectionError ? 0 : retryAfterMs(error);
+    // Only the host that may have taken a pinned call knows its result.
+    state.staysOnHost ||= pinned && (lost === undefined || lost.connected);
+    const hasUntriedHost = lost !== undefined && !state.staysOnHost && state.hostsLost < this.#dialer.count;
+    const backoffMs = backoffDelay(state.pauses + 1, [PAUSE_LEAST_MS, PAUSE_MOST_MS]);
+    const pauseMs = hasUntriedHost ? 0 : Math.max(backoffMs, askedMs);
+    // Another short attempt would tell nothing new, so the last error is the answer.
+    const neededMs = state.answered === undefined ? 0 : LAST_ATTEMPT_MS;
+    if (deadline.remainingMs() - pauseMs <= neededMs) throw lastAnswer(state) ?? this.#outOfTime(lost, deadline);
+    if (!state.staysOnHost && askedMs === 0) this.#dialer.moveOn();
+    if (options.repeats === true) state.requestId = randomUUID();
+    if (pauseMs > 0) {
+      await pause(pauseMs, options.signal);
+      state.pauses += 1;
     }
   }
 
@@ -318,8 +360,8 @@ export class ApiClient {
     for (let tried = 0; tried < dialer.count && !signal.aborted; ) {
       try {
         const connection = await within(limitMs, signal, (limit) => dialer.connect(limit, false));
-        const isPatient = tried === dialer.count - 1 && this.#options.timeoutMs !== undefined;
-        const usualMs = isPatient ? Math.max(OPEN_MS, deadline.remainingMs()) : OPEN_MS;
+        const usesTimeout = tried === dialer.count - 1 && this.#options.timeoutMs !== undefined;
+        const usualMs = usesTimeout ? Math.max(OPEN_MS, deadline.remainingMs()) : OPEN_MS;
         const opened = await within(openMs ?? usualMs, signal, (limit) => open(connection, limit));
         this.#reached = true;
         return opened;
@@ -352,8 +394,9 @@ export class ApiClient {
   }
 }
 
-/** The last answer to a change whose other attempts may have reached the log. n3xd speaks only for the attempt that it got. */
-function inDoubt(last: N3xError): N3xError {
+/** The API's last error. If that says that nothing was changed, it covers one attempt only: another may have reached the log. */
+function lastAnswer({ answered: last, isInDoubt, requestId }: CallState): N3xError | undefined {
+  if (last === undefined || !isInDoubt || requestId === undefined) return last;
   if (last.details?.['outcome'] !== 'none') return last;
   const what = last.code === ERROR_CODES.noQuorum ? 'no quorum' : 'the cluster did not answer in time';
   const message = `${what}; the request may still take effect: check whether it did`;

@@ -15,6 +15,8 @@ export type WatchLine = RouteResult<'watch'>;
 const LINE_LENGTH_MAX = 16 * 1024 * 1024;
 /** A bookmark comes at least every 10 s; after this long without any line the connection is taken for dead. */
 export const SILENCE_MS = 25_000;
+/** How long, in ms, to look for an n3xd that answers after a stream is lost. */
+export const RECONNECT_MS = 60_000;
 const OPEN_MS = 2_500;
 const PAUSE_MS = 300;
 
@@ -46,40 +48,67 @@ export function watchError({ code, message }: Extract<WatchLine, { type: 'error'
   return isDenial(error) ? cutOff(error) : error;
 }
 
+/** The changes and bookmarks of one connection. Ends if n3xd is busy or has no quorum, and throws its other errors. */
+async function* changesOf(body: IncomingMessage): AsyncGenerator<Exclude<WatchLine, { type: 'error' }>> {
+  for await (const text of readLines(body, SILENCE_MS)) {
+    if (text === '') continue;
+    const line = JSON.parse(text) as WatchLine;
+    if (line.type !== 'error') yield line;
+    else if (line.error.code === ERROR_CODES.overloaded || line.error.code === ERROR_CODES.noQuorum) return;
+    else throw watchError(line.error);
+  }
+}
+
+/** Tracks since when a watch has had no connection. */
+class Outage {
+  readonly #options: WatchOptions;
+  #sinceMs: number | undefined;
+
+  constructor(options: WatchOptions) {
+    this.#options = options;
+  }
+
+  /** Throws `error` unless it is a lost connection and there is time left to reconnect. */
+  tolerate(error: unknown): void {
+    if (!(error instanceof ConnectionError)) throw error;
+    if (this.#sinceMs === undefined) {
+      this.#sinceMs = performance.now();
+      this.#options.onConnection?.(false);
+    }
+    if (performance.now() - this.#sinceMs > this.#options.reconnectMs) throw error;
+  }
+
+  end(): void {
+    if (this.#sinceMs !== undefined) this.#options.onConnection?.(true);
+    this.#sinceMs = undefined;
+  }
+}
+
 /** Where a watch begins and what it is about. */
 export interface WatchOptions {
   readonly query: RouteQueryInput<'watch'>;
   /** Ends the watch. */
   readonly signal: AbortSignal;
   /** How long, in ms, to go on looking for an n3xd that answers after the stream is lost. */
-  readonly patienceMs: number;
+  readonly reconnectMs: number;
   /** Called when the stream is lost and when it is there again. */
   readonly onConnection?: (connected: boolean) => void;
 }
 
 /**
  * Gives every change after `query.from`, through reconnects, until `signal` aborts. `relist` means that changes
- * may be missing: list again and begin a new watch. Throws `N3xError`, or `ConnectionError` when patience ends.
+ * may be missing: list again and begin a new watch. Throws `N3xError`, or `ConnectionError` after `reconnectMs`.
  */
 export async function* watch(client: ApiClient, options: WatchOptions): AsyncGenerator<WatchLine | { type: 'relist' }> {
   const { signal } = options;
   let from = options.query?.from;
-  let lostAt: number | undefined;
+  const outage = new Outage(options);
   while (!signal.aborted) {
     try {
       const query = { ...options.query, from: typeof from === 'number' ? from : undefined };
       const answer = await client.stream('watch', { query, signal, openMs: OPEN_MS });
-      if (lostAt !== undefined) options.onConnection?.(true);
-      lostAt = undefined;
-      for await (const text of readLines(answer.body, SILENCE_MS)) {
-        if (text === '') continue;
-        const line = JSON.parse(text) as WatchLine;
-        if (line.type === 'error') {
-          if (line.error.code === ERROR_CODES.overloaded || line.error.code === ERROR_CODES.noQuorum) break;
-          if (line.error.code !== ERROR_CODES.compacted) throw watchError(line.error);
-          yield { type: 'relist' };
-          return;
-        }
+      outage.end();
+      for await (const line of changesOf(answer.body)) {
         from = line.index;
         yield line;
       }
@@ -89,17 +118,9 @@ export async function* watch(client: ApiClient, options: WatchOptions): AsyncGen
         yield { type: 'relist' };
         return;
       }
-      if (!(error instanceof ConnectionError)) throw error;
-      if (lostAt === undefined) {
-        lostAt = performance.now();
-        options.onConnection?.(false);
-      }
-      if (performance.now() - lostAt > options.patienceMs) throw error;
+      outage.tolerate(error);
     }
     // Also after an orderly end: a daemon that stops closes its streams, and its successor needs a moment.
     await pause(PAUSE_MS, signal);
   }
 }
-
-/** How long, in ms, to look for an n3xd that answers after a stream is lost. */
-export const FOLLOW_PATIENCE_MS = 60_000;

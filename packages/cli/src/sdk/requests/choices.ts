@@ -37,7 +37,7 @@ export const DOMAINS = ['host', 'zone'] as const;
 export const SYSTEMS = ['x86_64-linux', 'aarch64-linux'] as const;
 /** What `top` sorts by. */
 export const USAGE_ORDERS = ['cpu', 'memory', 'disk', 'network', 'name'] as const;
-/** What `vm explain` speaks of. */
+/** The topics of `vm explain`. */
 export const EXPLAINED_AS_OF = ['now', 'decision'] as const;
 /** What an event may be about. */
 export const EVENT_KINDS = [

@@ -6,23 +6,10 @@ import { parseDuration, parseSeconds } from './duration.ts';
 
 /** Numbers of voters that there may be. */
 const VOTERS = ['1', '3', '5', '7'] as const;
-/** What can be set, with how it is written. */
-export const KEYS = [
-  'voters',
-  'replace-after',
-  'strategy',
-  'overcommit.vcpu',
-  'lease-ttl',
-  'restart-lease',
-  'outage-wait',
-  'clock-error',
-  'fence-margin',
-  'address',
-] as const;
 /** Shortest and longest silence after which a voter is replaced, in seconds. */
 const REPLACE_AFTER_SECONDS = [5, 604_800] as const;
 
-/** What of a cluster's settings is to change, as the API takes it. */
+/** A change of a cluster's settings, as the API takes it. */
 export interface ClusterSettingsChange {
   voters?: 1 | 3 | 5 | 7;
   replaceAfterSeconds?: number;
@@ -91,32 +78,42 @@ function parseClusterAddress(text: string): string {
   return formatAddress(address);
 }
 
-/** Reads `voters=N`, `replace-after=DURATION`, `strategy=STRATEGY` and the figures of leases. Throws `UsageError` naming what is neither. */
+/** The parser of each setting, by its name on the command line. */
+const PARSERS = new Map<string, (text: string) => ClusterSettingsChange>([
+  ['voters', (text) => ({ voters: parseVoters(text) })],
+  ['replace-after', (text) => ({ replaceAfterSeconds: parseReplaceAfter(text) })],
+  ['strategy', (text) => ({ strategy: parseChoice('strategy', text, STRATEGIES) })],
+  ['overcommit.vcpu', (text) => ({ vcpuOvercommit: parseOvercommit(text) })],
+  ['lease-ttl', (text) => ({ leaseTtlSeconds: parseLeaseTtl(text) })],
+  ['restart-lease', (text) => ({ restartLeaseSeconds: parseWait('restart-lease', text) })],
+  ['outage-wait', (text) => ({ outageWaitSeconds: parseWait('outage-wait', text) })],
+  ['clock-error', (text) => ({ clockErrorPercent: parseClockError(text) })],
+  ['fence-margin', (text) => ({ fenceMarginMs: parseFenceMargin(text) })],
+  ['address', (text) => ({ address: parseClusterAddress(text) })],
+]);
+
+/** The names of all settings. */
+export const KEYS: readonly string[] = [...PARSERS.keys()];
+
+function unknownSetting(key: string): UsageError {
+  const near = nearest(key, KEYS);
+  const hint = near === undefined ? `the settings are ${KEYS.join(', ')}` : `did you mean ${near}?`;
+  return new UsageError(`"${key}" is not a cluster setting: ${hint}`);
+}
+
+/** Reads arguments of the form `KEY=VALUE`. Throws `UsageError` for an unknown or repeated key, or a wrong value. */
 export function parseClusterSettings(texts: readonly string[]): ClusterSettingsChange {
   const change: ClusterSettingsChange = {};
   const seen = new Set<string>();
   for (const text of texts) {
     const equals = text.indexOf('=');
     const key = equals < 0 ? text : text.slice(0, equals);
-    const value = equals < 0 ? '' : text.slice(equals + 1);
-    const near = nearest(key, KEYS);
-    if (!KEYS.some((one) => one === key)) {
-      const hint = near === undefined ? `the settings are ${KEYS.join(', ')}` : `did you mean ${near}?`;
-      throw new UsageError(`"${key}" is not a cluster setting: ${hint}`);
-    }
+    const parse = PARSERS.get(key);
+    if (parse === undefined) throw unknownSetting(key);
     if (equals < 0) throw new UsageError(`"${text}" has no value: write ${key}=VALUE`);
     if (seen.has(key)) throw new UsageError(`"${key}" is given twice`);
     seen.add(key);
-    if (key === 'voters') change.voters = parseVoters(value);
-    else if (key === 'strategy') change.strategy = parseChoice('strategy', value, STRATEGIES);
-    else if (key === 'overcommit.vcpu') change.vcpuOvercommit = parseOvercommit(value);
-    else if (key === 'lease-ttl') change.leaseTtlSeconds = parseLeaseTtl(value);
-    else if (key === 'restart-lease') change.restartLeaseSeconds = parseWait(key, value);
-    else if (key === 'outage-wait') change.outageWaitSeconds = parseWait(key, value);
-    else if (key === 'clock-error') change.clockErrorPercent = parseClockError(value);
-    else if (key === 'address') change.address = parseClusterAddress(value);
-    else if (key === 'fence-margin') change.fenceMarginMs = parseFenceMargin(value);
-    else change.replaceAfterSeconds = parseReplaceAfter(value);
+    Object.assign(change, parse(text.slice(equals + 1)));
   }
   return change;
 }

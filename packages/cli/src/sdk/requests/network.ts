@@ -17,7 +17,7 @@ const KEYWORDS = ['user', 'tap', 'bridge', 'macvtap', 'none'];
 /** With `mac=auto`, n3x chooses. */
 const AUTO_MAC = 'auto';
 
-/** What stands behind the commas: where an address is from. */
+/** The options after the commas, which say where an address comes from. */
 interface NetworkOptions extends Partial<NetworkChoice> {
   readonly routed?: true;
   readonly mac?: string;

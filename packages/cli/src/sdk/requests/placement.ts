@@ -5,9 +5,9 @@ import { DOMAINS, parseChoice } from './choices.ts';
 import { parseSeconds } from './duration.ts';
 import { parseWholeNumber } from './number.ts';
 
-/** Weight of a wish that names none: half of what the strategy has. */
+/** Default weight of a preference: half of the strategy's weight. */
 const DEFAULT_WEIGHT = 50;
-/** The greatest weight of a wish. */
+/** The greatest weight of a preference. */
 export const WEIGHT_MAX = 1000;
 
 /** `KEY=VALUE`. */
@@ -27,7 +27,7 @@ export function parsePrefer(flag: string, text: string): { label: string; weight
 }
 
 /** `KEY=VALUE[:host|zone][:WEIGHT]`. */
-export function parseCompany(flag: string, text: string): { label: string; per: 'host' | 'zone'; weight: number } {
+export function parseAffinity(flag: string, text: string): { label: string; per: 'host' | 'zone'; weight: number } {
   const [label = '', ...rest] = text.split(':');
   parsePair(flag, label, 'app=web');
   const [first, second, ...more] = rest;

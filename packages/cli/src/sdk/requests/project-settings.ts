@@ -6,7 +6,7 @@ import { parseChoice, STRATEGIES } from './choices.ts';
 import { parseWholeNumber } from './number.ts';
 import { parseSize } from './volume.ts';
 
-/** What a quota can be over, as it is written. */
+/** The resources that a quota can limit, as users write them. */
 const RESOURCES: Readonly<Record<string, QuotaResource>> = {
   vcpu: 'vcpu',
   memory: 'memoryMib',
@@ -20,10 +20,10 @@ const AMOUNT_MAX = 1_000_000_000;
 
 type Strategy = (typeof STRATEGIES)[number];
 
-/** What of a project's settings is to change, as the API takes it. */
+/** A change of a project's settings, as the API takes it. */
 export interface ProjectSettingsChange {
   quotas: QuotaChanges;
-  /** Null: the cluster's way again. */
+  /** Null returns to the cluster's default. */
   strategy?: Strategy | null;
 }
 
@@ -50,7 +50,7 @@ function parseQuota(key: string, text: string): { guaranteed?: number; maximum?:
   return { ...(guaranteed === undefined ? {} : { guaranteed }), ...(maximum === undefined ? {} : { maximum }) };
 }
 
-/** Reads settings. Throws `UsageError` naming what is none. */
+/** Reads settings. Throws `UsageError` for an unknown one. */
 export function parseProjectSettings(texts: readonly string[]): ProjectSettingsChange {
   const quotas: { [resource in QuotaResource]?: NonNullable<QuotaChanges[QuotaResource]> } = {};
   let strategy: Strategy | null | undefined;

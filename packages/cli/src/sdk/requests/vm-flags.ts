@@ -9,7 +9,7 @@ import { parseLabels } from './labels.ts';
 import { parseModule, parseSshKeys, parseWholeFlake, readUserData } from './local-input.ts';
 import { parseForward, parseInterfaces } from './network.ts';
 import {
-  parseCompany,
+  parseAffinity,
   parseLimit,
   parseMaxLoss,
   parsePair,
@@ -222,10 +222,10 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('placement', 'prefer', each(parsePrefer))
       .removedBy('none'),
     flag('--spread <label>', 'prefer to spread VMs with this label: KEY=VALUE[:host|zone][:WEIGHT]')
-      .sets('placement', 'spread', each(parseCompany))
+      .sets('placement', 'spread', each(parseAffinity))
       .removedBy('none'),
     flag('--pack <label>', 'prefer to pack VMs with this label together, written like --spread')
-      .sets('placement', 'pack', each(parseCompany))
+      .sets('placement', 'pack', each(parseAffinity))
       .removedBy('none'),
     flag('--cost-weight <weight>', 'prefer cheap hosts, 1 to 1000')
       .sets('placement', 'costWeight', whole(1, WEIGHT_MAX))

@@ -24,7 +24,7 @@ const TEXT: State = { at: 'text' };
 export class ControlFilter {
   #state: State = TEXT;
 
-  /** What of `bytes` may be shown. */
+  /** The part of `bytes` that may be shown. */
   push(bytes: Uint8Array): Uint8Array {
     const shown: number[] = [];
     for (const byte of bytes) this.#state = this.#step(byte, shown);

@@ -2,7 +2,7 @@
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
-import type { Standing } from '../../wait/early-end.ts';
+import type { WaitStatus } from '../../wait/early-end.ts';
 import { poll } from '../../wait/poll.ts';
 import type { Values } from '../values/paths.ts';
 
@@ -15,7 +15,7 @@ export interface ClusterOptions {
   readonly formerClusterId?: string | undefined;
 }
 
-/** Time in ms between two looks. Ten waits together stay below the rate limit of a key. */
+/** Time in ms between two checks. Ten waits together stay below the rate limit of a key. */
 const PAUSE_MS = 500;
 
 /** One cluster. All its reads are linearizable. */
@@ -81,12 +81,12 @@ export class Cluster {
   }
 
   /** Waits for a condition. Rejects as {@link poll} does. */
-  async until(standing: Standing, holds: () => Promise<boolean>): Promise<void> {
+  async until(waitStatus: WaitStatus, holds: () => Promise<boolean>): Promise<void> {
     await poll(this.context, {
       deadline: this.deadline(),
-      look: async () => (await holds()) || undefined,
-      onTrouble: (text) => this.context.note(text),
-      standing: () => standing,
+      check: async () => (await holds()) || undefined,
+      onRetry: (text) => this.context.note(text),
+      waitStatus: () => waitStatus,
       pauseMs: PAUSE_MS,
     });
   }

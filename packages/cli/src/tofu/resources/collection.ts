@@ -8,7 +8,7 @@ import { backoffDelay } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import { pause } from '../../sdk/client/deadline.ts';
-import { isPassing } from '../../wait/poll.ts';
+import { isTransient } from '../../wait/poll.ts';
 import type { Cluster } from './cluster.ts';
 import { existsAlready, type Preview, type Task } from './resource.ts';
 
@@ -71,7 +71,7 @@ async function settle(cluster: Cluster, changes: readonly Change[]): Promise<voi
   } catch (error) {
     // A refusal has changed nothing, and must reach only the resource that has caused it.
     for (const change of changes) {
-      if (changes.length === 1 || isPassing(error)) change.reject(error);
+      if (changes.length === 1 || isTransient(error)) change.reject(error);
       else await settle(cluster, [change]);
     }
   }

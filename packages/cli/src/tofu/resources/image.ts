@@ -1,7 +1,7 @@
 /** `n3x_image`. */
 import { shownSource } from '@n3x/core/model/image';
 import type { z } from 'zod';
-import { waitUntilReady } from '../../wait/image-wait.ts';
+import { waitForImage } from '../../wait/image-wait.ts';
 import { WrongAttribute } from '../values/check.ts';
 import { valueAt } from '../values/paths.ts';
 import { DECLARED, declared, findInProject } from './declared.ts';
@@ -19,7 +19,7 @@ export const IMAGE: Resource<Settings> = {
     ({ id }, { project: _project, ...rest }) => ({ ...rest, kind: 'image', name: id }),
     ({ cluster: { context }, id }) =>
       async () =>
-        waitUntilReady(context, await context.call('getImage', { params: { name: id } })),
+        waitForImage(context, await context.call('getImage', { params: { name: id } })),
   ),
   checkNew(config) {
     const path = ['source', 'type'];

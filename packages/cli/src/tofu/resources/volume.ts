@@ -5,7 +5,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { DEFAULT_POOL, lineOf } from '@n3x/core/model/volume';
 import { z } from 'zod';
-import { waitForImage } from '../../wait/snapshot-wait.ts';
+import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { existsAlready, IN_PROJECT, type Resource, type Task, type Written } from './resource.ts';
 
 const schema = VOLUME_ROUTES.createDetachedVolume.body.extend({ ...IN_PROJECT, deleteData: z.boolean().optional() });
@@ -49,7 +49,7 @@ async function create({ cluster, id: name }: Task, { sizeMib, fsType, pool, host
   const id = volume.uid;
   if (!changed) throw existsAlready('volume', id);
   cluster.forget();
-  return { id, finish: () => waitForImage(cluster.context, 'restoring', id, cluster.deadline(), 'created') };
+  return { id, finish: () => waitForVolumeWork(cluster.context, 'restoring', id, cluster.deadline(), 'created') };
 }
 
 async function grow(task: Task, settings: Settings): Promise<Written> {
@@ -58,7 +58,7 @@ async function grow(task: Task, settings: Settings): Promise<Written> {
     await cluster.context.call('growVolume', { params: { ref: id }, body: { sizeMib: settings.sizeMib } });
     cluster.forget();
   }
-  return { finish: () => waitForImage(cluster.context, 'growing', id, cluster.deadline()) };
+  return { finish: () => waitForVolumeWork(cluster.context, 'growing', id, cluster.deadline()) };
 }
 
 /** A volume that begins without a VM. Its id is its uid. */

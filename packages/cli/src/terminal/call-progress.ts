@@ -1,16 +1,16 @@
 /** Says on a terminal what a call waits for, once that takes a while: it may wait long for a leader with a quorum. */
 import { ERROR_CODES, type ErrorCode } from '@n3x/core/base/errors';
-import type { Patience } from '../sdk/client/api-client.ts';
+import type { CallObserver } from '../sdk/client/api-client.ts';
 import type { Progress } from './progress.ts';
 import type { OutputStream } from './terminal.ts';
 
 /** How long, in ms, a call may take before anything is said of it. */
-const UNTOLD_MS = 1_500;
+const SILENT_MS = 1_500;
 
-const SILENT: Patience = { answered: () => undefined, lost: () => undefined, end: () => undefined };
+const SILENT: CallObserver = { answered: () => undefined, lost: () => undefined, end: () => undefined };
 
 /** Begins to wait; says nothing where `stream` is no terminal or `quiet` is set. */
-export function startPatience(stream: OutputStream, quiet: boolean): Patience {
+export function showCallProgress(stream: OutputStream, quiet: boolean): CallObserver {
   if (quiet || stream.isTTY !== true) return SILENT;
   let text = 'waiting for n3xd to answer';
   let progress: Progress | undefined;
@@ -26,7 +26,7 @@ export function startPatience(stream: OutputStream, quiet: boolean): Patience {
     progress = startProgress(stream, quiet);
     progress.update(text);
   };
-  const timer = setTimeout(() => void begin(), UNTOLD_MS);
+  const timer = setTimeout(() => void begin(), SILENT_MS);
   return {
     answered: (code) => say(textOf(code)),
     lost: () => say('n3xd does not answer: trying again'),

@@ -1,0 +1,103 @@
+/** Whether a VM is where a command wants it. */
+import type { VmView } from '@n3x/core/api/schemas';
+import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/boot-limits';
+import { CHANGING_KEYS } from '@n3x/core/model/guest-keys';
+import { reasonText } from '../output/vm-text.ts';
+import { vmWork } from '../sdk/texts/work.ts';
+
+/** The state that a wait is for. */
+export type VmGoal = 'running' | 'stopped' | 'gone' | 'updated';
+
+/** What one state of a VM means for the goal. */
+export type GoalState =
+  | { readonly type: 'reached' }
+  /** Not yet; `text` describes its state. */
+  | { readonly type: 'waiting'; readonly text: string }
+  /** It will not get there, or not without help. */
+  | { readonly type: 'failed'; readonly text: string; readonly log: 'build' | 'console' }
+  /** A later change has replaced this one. */
+  | { readonly type: 'overtaken'; readonly text: string };
+
+/** The VM as it was when the command changed it. */
+export type VmBaseline = Pick<VmView, 'uid' | 'generation' | 'restarts' | 'revision'> & {
+  readonly status?: Pick<VmView['status'], 'phase' | 'sinceMs'>;
+};
+
+/** Reasons of a failure that the console explains and the build does not. */
+const PROCESS_REASONS: ReadonlySet<string> = new Set(['Exited', 'GaveUp', 'StartFailed', 'StopFailed']);
+
+/** The state of a VM, in a few words. */
+export function stateText(vm: VmView): string {
+  const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
+  const why = reasonText(vm.status);
+  // Until its host has stopped it, the phase would say the opposite of what was asked for.
+  const work = vmWork(vm);
+  const state = work === 'stopping' || (work === 'deleting' && vm.phase === 'running') ? work : vm.phase;
+  return `${state}${where}${why === '' || vm.phase === 'running' ? '' : `: ${why}`}`;
+}
+
+/** Checks the build that a change needs. Undefined if it needs none, or the build has succeeded. */
+function checkBuild({ revision: wanted }: VmBaseline, vm: VmView): GoalState | undefined {
+  const { revision } = vm;
+  if (wanted === undefined || revision === undefined) return undefined;
+  if (revision.generation > wanted.generation) {
+    // A newer revision that restores an older one is n3x's automatic rollback.
+    if (revision.restores === undefined) return { type: 'overtaken', text: 'someone else changed it' };
+    const text = `the new build failed, and the VM went back to generation ${revision.restores}`;
+    return { type: 'failed', text, log: 'build' };
+  }
+  if (revision.state === 'failed')
+    return { type: 'failed', text: revision.message ?? 'its build failed', log: 'build' };
+  return revision.state === 'pending' ? { type: 'waiting', text: stateText(vm) } : undefined;
+}
+
+/** Compares one state of a VM with the goal. */
+export function checkGoal(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalState {
+  const waiting: GoalState = { type: 'waiting', text: stateText(vm) };
+  if (goal === 'gone') return vm.uid === baseline.uid ? waiting : { type: 'reached' };
+  const conflict = conflictText(goal, baseline, vm);
+  if (conflict !== undefined) return { type: 'overtaken', text: conflict };
+  const build = goal === 'updated' ? checkBuild(baseline, vm) : undefined;
+  return build ?? checkStatus(goal, baseline, vm) ?? waiting;
+}
+
+/** The change by another user that has made the goal unreachable, if any. */
+function conflictText(goal: VmGoal, baseline: VmBaseline, vm: VmView): string | undefined {
+  if (vm.uid !== baseline.uid) return 'someone else deleted it and created another one';
+  if (vm.deleting) return 'someone else is deleting it';
+  const shouldRun = goal !== 'stopped';
+  return (vm.power === 'running') === shouldRun ? undefined : `someone else set it to ${vm.power}`;
+}
+
+/** What the host's report means for the goal. Undefined if it decides nothing, as a report from before the change does. */
+function checkStatus(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalState | undefined {
+  const { status } = vm;
+  const sawChange = status.observedGeneration >= baseline.generation;
+  const sawRestart = status.observedRestarts >= baseline.restarts;
+  // A stop may cancel a restart, so it does not wait for one. A VM without a host gets no report.
+  if (goal === 'stopped' && vm.phase === 'stopped' && (sawChange || vm.assignment === null)) return { type: 'reached' };
+  // After a restart is requested, the status still shows the earlier failure. A new failure has another time.
+  const isOldFailure = status.phase === 'failed' && status.sinceMs === baseline.status?.sinceMs;
+  if (!sawChange || (isOldFailure && !sawRestart)) return undefined;
+  // This does not wait for the restart, because the restart itself may have failed.
+  if (vm.phase === 'failed') {
+    const log = PROCESS_REASONS.has(status.reason) ? 'console' : 'build';
+    return { type: 'failed', text: reasonText(status) || 'it failed', log };
+  }
+  if (goal === 'stopped' || !sawRestart) return undefined;
+  return goal === 'updated' ? checkUpdated(vm) : checkRunning(vm);
+}
+
+function checkUpdated({ phase, status }: VmView): GoalState | undefined {
+  if ([CHANGING_CDROM, CHANGING_KEYS].includes(status.reason)) return { type: 'waiting', text: status.message };
+  if (status.reason === CDROM_FAILED) return { type: 'failed', text: status.message, log: 'console' };
+  return phase === 'running' ? { type: 'reached' } : undefined;
+}
+
+function checkRunning({ phase, status }: VmView): GoalState | undefined {
+  if (phase === 'running') return { type: 'reached' };
+  // The guest may still get ready after its time limit, but the wait fails now.
+  if (phase === 'unhealthy')
+    return { type: 'failed', text: reasonText(status) || 'its guest is not ready', log: 'console' };
+  return status.halt === undefined ? undefined : { type: 'failed', text: reasonText(status), log: 'console' };
+}
