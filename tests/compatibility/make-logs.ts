@@ -6,6 +6,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { recordKey } from '@n3x/core/machine/state/record-codec';
+import { HashSum, hashWithoutWording } from '@n3x/core/machine/state/record-hash';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Recording } from './recording.ts';
 import { commitArgument, sourcesOf } from './sources.ts';
 
@@ -22,6 +25,13 @@ const { resolveRequest }: typeof import('@n3x/sim/commands/run-options') = await
 const { apply } = Replica.prototype;
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
+/** Today's hash of the released build's state. Before command format 7, its own hash included the wording. */
+function hashOf(state: ClusterState): string {
+  const sum = new HashSum();
+  for (const object of state.objects()) sum.add(hashWithoutWording(recordKey(object), object));
+  return sum.digest();
+}
+
 /** Notes each entry when the first host applies it. */
 function record(run: string): Recording {
   const [workload = '', seed = '1', profile = 'default'] = run.split(':');
@@ -34,7 +44,7 @@ function record(run: string): Recording {
     const changes = apply.call(this, entry, confState);
     if (entry.index === start.index + entries.length + 1 && entries.length < ENTRIES_MAX) {
       entries.push([entry.term, entry.type === 'confChange' ? (confState ?? '') : base64(entry.data)]);
-      hashes.push([entry.index, state.hash()]);
+      hashes.push([entry.index, hashOf(state)]);
     }
     return changes;
   };

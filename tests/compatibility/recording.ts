@@ -7,6 +7,6 @@ export interface Recording {
   readonly records: readonly (readonly [string, string])[];
   /** Term, and a proposal or a configuration. */
   readonly entries: readonly (readonly [number, string | ConfState])[];
-  /** Hash of the state at some of the indexes, the last one among them. */
+  /** Hash of the state, without its wording, at some of the indexes, the last one among them. */
   readonly hashes: readonly (readonly [number, string])[];
 }

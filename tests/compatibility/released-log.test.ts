@@ -1,6 +1,6 @@
 /**
  * Logs of earlier builds, applied by this one. Hosts of both apply the same entries while a cluster is upgraded, so each
- * state must be the same to the last bit. The logs come from simulated clusters that ran those builds.
+ * state must be the same, apart from its wording. The logs come from simulated clusters that ran those builds.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

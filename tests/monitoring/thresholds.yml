@@ -12,6 +12,8 @@ tests:
       - { series: 'up{job="fine",instance="not-n3x"}', values: 0+0x40 }
       - { series: 'n3x_raft_peer_behind{job="bad",host="a",peer="c",cause="disk"}', values: 0 1 1 1 0x30 }
       - { series: 'n3x_raft_peer_behind{job="fine",host="a",peer="c",cause="disk"}', values: 0 1 1 0x30 }
+      - { series: 'n3x_state_differs{job="bad",host="a",peer="c"}', values: 0 1 0x30 }
+      - { series: 'n3x_state_differs{job="fine",host="a",peer="c"}', values: 0x30 }
       - { series: 'n3x_host_vms_frozen{job="bad",host="a"}', values: 0 2 2 0x30 }
       - { series: 'n3x_host_vms_frozen{job="fine",host="a"}', values: 0 2 0x30 }
       - { series: 'n3x_spare_voters{job="bad"}', values: 0+0x15 1 }
@@ -65,6 +67,7 @@ tests:
           - { labels: '{job="bad",alertname="N3xNoLeader"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xHostDown"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xHostBehind"}', value: 1 }
+          - { labels: '{job="bad",alertname="N3xStateDiffers"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xVmsFrozen"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xNoSpareVoter"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xLeaderChanges"}', value: 1 }

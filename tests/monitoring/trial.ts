@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { loopDisk } from '../compliance/pools/loop-disk.ts';
+import { restartAltered } from '../e2e/altered-state.ts';
 import { Cluster, type Host, until } from '../e2e/cluster.ts';
 import { delaySyncs } from '../e2e/slow-disk.ts';
 import { type Prometheus, promtool, startPrometheus } from './prometheus.ts';
@@ -134,6 +135,10 @@ async function otherAlerts(cluster: Cluster, alerts: AlertWatch): Promise<void> 
   say('the leader restarts five times');
   await changeLeaders(cluster);
   await alerts.haveFired(['N3xLeaderChanges']);
+  say('a record of n2 changes');
+  await restartAltered(cluster.host(1));
+  await alerts.haveFired(['N3xStateDiffers']);
+  await n1.ok(['host', 'resync', 'n2'], { timeoutMs: 150_000 });
   const slowing = await breakThings(cluster);
   const later = ['N3xHostBehind', 'N3xNoLeader', 'N3xVmsFrozen'];
   const others = ALERTS.map(({ alert }) => alert).filter((name) => !later.includes(name));

@@ -42,6 +42,16 @@ groups:
           runbook: docs/operations/alerts.md#n3xhostbehind
           help: n3xctl manual docs/operations/alerts.md#n3xhostbehind
 
+      - alert: N3xStateDiffers
+        expr: max by (job, peer) (last_over_time(n3x_state_differs[60s])) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The state of host {{ $labels.peer }} differs."
+          description: It has applied the same log as other hosts, with another result. It may answer and act wrongly.
+          runbook: docs/operations/alerts.md#n3xstatediffers
+          help: n3xctl manual docs/operations/alerts.md#n3xstatediffers
+
       - alert: N3xVmsFrozen
         expr: max by (job, host) (n3x_host_vms_frozen) > 0
         for: 1m

@@ -52,6 +52,7 @@ export class StorageModel {
     entries = [...entries.filter((entry) => entry.index < first), ...(write.entries ?? [])];
     hardState = write.hardState ?? hardState;
     applied = write.applied?.meta ?? applied;
+    if (write.applied?.replacesAll) records.clear();
     for (const [name, value] of write.applied?.changes ?? []) {
       if (value === null) records.delete(name);
       else records.set(name, value);

@@ -205,6 +205,21 @@ export function storageSuite({ test, factory, supports, runs }: StorageSuiteOpti
     t.same(await afterReopen(t, ...groups), wanted);
   });
 
+  test('all records can be replaced, while the log and the vote stay', async (t) => {
+    const hardState = { term: 1, vote: 2, commit: 2 };
+    const log = [{ sync: true, entries: [1, 2, 3].map((index) => normal(index, 1)), hardState }];
+    const meta = metaAt(2, 1);
+    const old = ['vm/a', 'vm/b', requestKey(2)].map((name) => [name, bytes('old')] as const);
+    const changes = ['vm/b', requestKey(1)].map((name) => [name, bytes('new')] as const);
+    const replaced = await afterReopen(
+      t,
+      log,
+      [{ sync: true, applied: { meta, changes: old } }],
+      [{ sync: true, applied: { meta, changes, replacesAll: true } }],
+    );
+    t.same(replaced, await afterReopen(t, log, [{ sync: true, applied: { meta, changes } }]));
+  });
+
   test('what a write holds may change once write has returned', async (t) => {
     const place = await factory();
     t.teardown(() => place.dispose());

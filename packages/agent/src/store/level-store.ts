@@ -310,6 +310,7 @@ export class LevelStore implements StoragePort {
     if (hardState !== undefined) positions.hardState = { ...hardState };
     if (applied !== undefined) {
       assert(applied.meta.index >= positions.applied.index, `applied index moves back to ${applied.meta.index}`);
+      if (applied.replacesAll) this.#records.clear(batch);
       this.#records.change(batch, applied.changes, this.#mayJoin);
       positions.applied = copyMeta(applied.meta);
     }

@@ -204,6 +204,11 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['Remote API', facts?.api === undefined ? undefined : printable(facts.api.urls.join(', '))],
     ['Pins', facts?.api?.pins.join(',') || undefined],
     ['Peer id', printable(host.peerId)],
+    [
+      'Cluster state',
+      host.divergence &&
+        `differs since index ${host.divergence.index}${host.divergence.resync ? ', and a fresh one was asked for' : ''}`,
+    ],
     ['Keys', host.rekeyIndex === undefined ? undefined : 'the host was asked to replace them'],
     ['Modified', `index ${host.modifiedIndex}`],
     ['Joined', `${formatTime(host.createdAtMs)} (${formatAge(host.createdAtMs, nowMs)} ago)`],

@@ -77,6 +77,19 @@ export const HOST_ROUTES = routeTable('hosts', {
     answer: { type: 'json', schema: changeResponseSchema.extend({ formerPeerId: z.string() }) },
     errors: [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'],
   },
+  resyncHost: {
+    method: 'POST',
+    path: '/v1/hosts/:name/resync',
+    summary: 'Give a host whose state differs a fresh one',
+    description:
+      'Answers without waiting. It is done when the host has no `divergence`. Without a majority, `from` must name ' +
+      'the server to trust. Nothing is done unless `differs` is true.',
+    access: { action: 'govern', resource: 'host', verb: 'resync' },
+    params: nameParams,
+    body: z.strictObject({ from: nameSchema.optional() }),
+    answer: { type: 'json', schema: changeResponseSchema.extend({ differs: z.boolean() }) },
+    errors: [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'],
+  },
   getHostAnnotations: annotations.read,
   annotateHost: annotations.change,
 });

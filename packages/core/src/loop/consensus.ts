@@ -4,6 +4,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import type { RecordChange } from '../machine/state/record.ts';
 import type { ObjectRecordChange, RecordObject } from '../machine/state/record-codec.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { StorageOutcome, StorageWrite, StoredState } from '../ports/storage.ts';
@@ -56,8 +57,8 @@ export interface ConsensusHost {
   isAwaited(): boolean;
   /** Whether a peer was heard from recently. */
   isHeard(peer: NodeId): boolean;
-  /** For each agent that has this host as its relay, the index after which it needs the log. */
-  relayNeeds(): readonly LogIndex[];
+  /** The indexes after which the log is still needed: by the agents of this relay, and for a resync. */
+  logNeeds(): readonly LogIndex[];
 }
 
 /** Peer messages for the consensus. */
@@ -105,6 +106,8 @@ export class Consensus {
   #commitToWrite: HardState | undefined;
   /** A complete snapshot, from its arrival until the next flush. */
   #arrived: ReceivedSnapshot | null = null;
+  /** Token of a write of {@link replaceRecords} that is not durable yet. */
+  #replacing: number | undefined;
   #nextToken = 1;
   #applied: SnapshotMeta;
   #leader: NodeId = NONE;
@@ -190,6 +193,18 @@ export class Consensus {
   appliedAfter(index: LogIndex, maxBytes: number): readonly Entry[] | undefined {
     if (index + 1 < this.#mirror.firstIndex()) return undefined;
     return this.#mirror.entries(index + 1, this.#applied.index + 1, maxBytes);
+  }
+
+  /** Whether a write that replaces all records is not durable yet. */
+  get isReplacingState(): boolean {
+    return this.#replacing !== undefined || [...this.#writes.values()].some(({ snapshot }) => snapshot !== null);
+  }
+
+  /** Stores other records at the applied index, in one write. The log, the term and the vote stay. */
+  replaceRecords(changes: readonly RecordChange[]): void {
+    // The waiting changes are of the former state.
+    this.#appliedWrites.clear();
+    this.#replacing = this.#write({ applied: { meta: this.#applied, changes, replacesAll: true }, sync: true });
   }
 
   /** Sets the clock for leases; see `HostLoop.clock`. */
@@ -288,6 +303,7 @@ export class Consensus {
       this.#ports.journal.fatal('storage.failed', { reason: outcome.reason, message: outcome.message });
       return;
     }
+    if (token === this.#replacing) this.#replacing = undefined;
     const write = this.#writes.get(token);
     if (write === undefined) return;
     this.#writes.delete(token);
@@ -474,7 +490,7 @@ export class Consensus {
       const has = state === 'snapshot' ? Math.max(match, pendingSnapshot) : match;
       if (has + 1 >= first) least = Math.min(least, has);
     }
-    for (const sent of this.#host.relayNeeds()) if (sent + 1 >= first) least = Math.min(least, sent);
+    for (const sent of this.#host.logNeeds()) if (sent + 1 >= first) least = Math.min(least, sent);
     return least;
   }
 }

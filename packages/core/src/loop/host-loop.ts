@@ -22,9 +22,10 @@ import type { Ports } from '../ports/ports.ts';
 import type { StoredState } from '../ports/storage.ts';
 import type { RaftStatus } from '../raft/status.ts';
 import type { NodeId, SnapshotMeta } from '../raft/types.ts';
-import type { LeaseRenewMessage } from '../wire/peer-message.ts';
+import type { LeaseRenewMessage, ResyncMessage } from '../wire/peer-message.ts';
 import { Alone } from './alone.ts';
 import { NOTICE_MS } from './commit-notices.ts';
+import { Comparisons } from './comparisons.ts';
 import { requestPrefix, screenOwn } from './confinement.ts';
 import { Consensus } from './consensus.ts';
 import type { LoopInput } from './input.ts';
@@ -39,6 +40,7 @@ import { propose } from './propose.ts';
 import { QuorumView } from './quorum-view.ts';
 import { Relays } from './relay/relays.ts';
 import { Replica } from './replica.ts';
+import { type ResyncParts, ResyncSource, ResyncTarget } from './resync.ts';
 import { type Arrived, Screening } from './screening.ts';
 import type { LoopStatus } from './status.ts';
 import { Succession } from './succession.ts';
@@ -77,6 +79,9 @@ export class HostLoop {
   readonly #screening: Screening;
   readonly #alone: Alone;
   readonly #relays: Relays;
+  readonly #comparisons: Comparisons;
+  readonly #resyncSource: ResyncSource;
+  readonly #resyncTarget: ResyncTarget;
   #nowMs = 0;
   #wallMs = 0;
   #readSequence = 1;
@@ -105,15 +110,29 @@ export class HostLoop {
     this.#workers = new Workers({ id: options.hostId, ports, offer });
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
     this.#succession = new Succession(options, ports);
-    this.#consensus = new Consensus(options, ports, stored, {
+    this.#comparisons = new Comparisons({
+      hostId: options.hostId,
+      state: () => this.state,
+      offer,
+      renewLease: () => this.#leases.hurry(),
+      handOver: () => this.handle({ type: 'handOver' }),
+    });
+    const transport: Ports['transport'] = {
+      send: (to, message) => ports.transport.send(to, this.#comparisons.attach(to, message)),
+      setPeers: (peers, dialling) => ports.transport.setPeers(peers, dialling),
+    };
+    this.#consensus = new Consensus(options, { ...ports, transport }, stored, {
       encode: (key, object) => codec.encode(key, object),
-      applyEntry: (entry, confState) => this.#replica.apply(entry, confState),
+      applyEntry: (entry, confState) => {
+        this.#comparisons.capture();
+        return this.#replica.apply(entry, confState);
+      },
       batchApplied: (meta) => this.#batchApplied(meta),
       restore: ({ snapshot, records }) => this.#restore(snapshot, records),
       records: () => this.state.records(),
       readConfirmed: (read) => this.#readConfirmed(read.context, read.index),
       isAwaited: () => this.#commands.size + this.#reads.size > 0,
-      relayNeeds: () => this.#relays.needs(),
+      logNeeds: () => [...this.#relays.needs(), ...this.#resyncTarget.needs()],
       leadershipChanged: (leader, isLeader) => this.#leadershipChanged(leader, isLeader),
       isHeard: (peer) =>
         this.#nowMs - (this.#heard.at(peer) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs,
@@ -138,7 +157,7 @@ export class HostLoop {
         directHosts: options.directHosts,
         consensus,
         journal,
-        transport: ports.transport,
+        transport,
         random: ports.random.fork('relay'),
         state: () => this.state,
         readable: (data) => replica.readable(data),
@@ -155,6 +174,18 @@ export class HostLoop {
       },
       introductions,
     );
+    const resync: ResyncParts = {
+      hostId: options.hostId,
+      consensus,
+      replica,
+      transport,
+      journal,
+      offer,
+      isRelayOf: (id) => this.#relays.isRelayOf(id),
+      replaced: () => this.#replaced(consensus.applied),
+    };
+    this.#resyncSource = new ResyncSource(resync);
+    this.#resyncTarget = new ResyncTarget(resync);
     this.#introductions.update(this.state);
   }
 
@@ -342,6 +373,9 @@ export class HostLoop {
     this.#control.look(this.state, nowMs, view.noQuorumSinceMs, this.#consensus.node.term);
     if (this.#consensus.isLeader) this.#control.tick();
     this.#workers.tick();
+    this.#comparisons.tick(this.#consensus, nowMs);
+    this.#resyncSource.tick(nowMs);
+    this.#resyncTarget.tick(nowMs);
   }
 
   #asked(input: Extract<LoopInput, { type: 'command' }>): void {
@@ -357,6 +391,7 @@ export class HostLoop {
       return;
     }
     const passed = this.#screening.pass(arrived, this.#nowMs);
+    if (passed !== undefined && 'compareAt' in passed) this.#comparisons.named(passed.compareAt);
     const message = passed && this.#relays.receive(from, passed);
     if (message === undefined) return;
     // A host whose answers are all dropped gets no lease. It must not count as reachable, or it would get VMs.
@@ -372,10 +407,17 @@ export class HostLoop {
     if (message.type === 'leaseRenew') this.#renewal(from, message);
     else if (message.type === 'leaseGrant') this.#leases.received(from, message);
     else if (message.type === 'slowLeader') this.#succession.slow.received(from, message);
+    else if (message.type === 'resync') this.#resync(from, message);
     else this.#consensus.receive(from, message);
   }
 
+  #resync(from: NodeId, { message }: ResyncMessage): void {
+    if (message.type === 'snapshotChunk') this.#resyncTarget.received(from, message);
+    else this.#resyncSource.acknowledged(from, message);
+  }
+
   #renewal(from: NodeId, message: LeaseRenewMessage): void {
+    if (message.stateHash !== undefined) this.#comparisons.reported(from, message.stateHash);
     this.#control.keepingUp.told(from, message.isDiskSlow === true);
     // A host that lags behind the log cannot use a lease, but each grant would delay the failover of its VMs.
     if (this.#control.keepingUp.isBehind(from)) return;
@@ -469,6 +511,10 @@ export class HostLoop {
   #restore(meta: SnapshotMeta, records: Iterable<readonly [string, Uint8Array]>): void {
     this.#replica.restore(meta.index, records);
     this.#ports.journal.log('info', 'snapshot.restored', { index: meta.index });
+    this.#replaced(meta);
+  }
+
+  #replaced(meta: SnapshotMeta): void {
     this.#ports.client.reset(meta.index);
     this.#batchApplied(meta);
   }

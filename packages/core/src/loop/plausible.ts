@@ -28,6 +28,8 @@ export function isPlausible(message: PeerMessage, term: Term, index: LogIndex): 
       return message.index <= index + LEAP_MAX;
     case 'follow':
       return message.applied <= index + LEAP_MAX;
+    case 'resync':
+      return isPlausible(message.message, term, index);
     case 'reports':
     case 'grants':
     case 'slowLeader':

@@ -13,6 +13,7 @@ import { writtenIn } from '../machine/fields-since.ts';
 import { reads } from '../machine/format-range.ts';
 import { type DecodedProposal, encodeProposal } from '../machine/proposal-codec.ts';
 import { STATE_LIMITS } from '../machine/state/history.ts';
+import type { RecordChange } from '../machine/state/record.ts';
 import type { ObjectRecordChange } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import type { Changes } from '../machine/state/transaction.ts';
@@ -23,6 +24,7 @@ import type { AuditPort } from '../ports/audit.ts';
 import type { JournalPort } from '../ports/journal.ts';
 import type { TracePort } from '../ports/trace.ts';
 import type { ConfState, Entry } from '../raft/types.ts';
+import { AppliedWrites } from './applied-writes.ts';
 import type { LoopOptions } from './options.ts';
 
 /** What a replica needs from its loop. */
@@ -73,6 +75,34 @@ export class Replica {
   restore(index: number, records: Iterable<readonly [string, Uint8Array]>): void {
     this.#parts.audit?.skipped(this.#state.index, index);
     this.#state = this.#load(index, records);
+    this.#changes = [];
+  }
+
+  /**
+   * Applies `entries` to a snapshot, without any effect on this replica, its clients or the audit log. `changes` lead from
+   * no records to the new state. No entry may be a configuration change.
+   */
+  rebuild(
+    index: number,
+    records: readonly (readonly [string, Uint8Array])[],
+    entries: readonly Entry[],
+  ): { readonly state: ClusterState; readonly changes: readonly RecordChange[] } | { readonly problem: string } {
+    const { options, codec, journal } = this.#parts;
+    try {
+      const copy = new Replica({ options, codec, journal, answer: () => undefined }, index, records);
+      const writes = new AppliedWrites((key, object) => codec.encode(key, object));
+      for (const entry of entries) writes.add(copy.apply(entry, null), 0);
+      return { state: copy.state, changes: [...records, ...writes.take()] };
+    } catch (error) {
+      if (error instanceof N3xError && error.code === ERROR_CODES.corrupt) return { problem: error.message };
+      throw error;
+    }
+  }
+
+  /** Goes on with another state at the same index. */
+  replace(state: ClusterState): void {
+    assert(state.index === this.#state.index, `a state at ${state.index} replaces the one at ${this.#state.index}`);
+    this.#state = state;
     this.#changes = [];
   }
 

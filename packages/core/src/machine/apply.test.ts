@@ -8,6 +8,7 @@ import { arbitraryBackupHistory } from './backup/test-histories.ts';
 import { playChannels } from './channel/test-cluster.ts';
 import { COMMAND_FORMATS, type Command, commandSchema, type Proposal } from './command.ts';
 import { playDevices } from './device/test-cluster.ts';
+import { playDivergence } from './host/test-divergence.ts';
 import { playImages } from './image/test-cluster.ts';
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
 import { arbitraryMirrorHistory } from './mirror/test-arbitrary.ts';
@@ -155,7 +156,7 @@ t.test('the random commands have every kind of effect', (t) => {
     for (const type of play().effects) effects.add(type);
   }
   for (const type of [...playChannels(), ...playDevices(), ...playImages(), ...playLiveMove()]) effects.add(type);
-  for (const type of playNetboot()) effects.add(type);
+  for (const type of [...playNetboot(), ...playDivergence()]) effects.add(type);
   if (invitesDevice()) effects.add('keyInvite');
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

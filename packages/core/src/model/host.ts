@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { hostNetbootSchema } from './boot-image.ts';
 import { BRIDGES_MAX } from './bridge.ts';
+import { divergenceSchema } from './divergence.ts';
 import { drainSchema } from './drain.ts';
 import { endpointSchema } from './endpoint.ts';
 import { hostHardwareSchema } from './hardware.ts';
@@ -165,6 +166,8 @@ export const hostSchema = z.strictObject({
   shutdownIndex: z.int().min(1).optional(),
   /** Set once all its guests have ended in that shutdown. No fenced VM starts there while it is set. */
   guestsOff: z.literal(true).optional(),
+  /** Set while its state is known to differ from the state of others. */
+  divergence: divergenceSchema.optional(),
   /** How other hosts switch its power. Absent until a user sets it. */
   powerMethod: powerMethodSchema.optional(),
   /** Set while its traffic with other hosts may be shaped, and after that has failed. */

@@ -7,6 +7,7 @@ export const WARNING_CODES = {
   HostUnreachable: 'error',
   HostBehind: 'error',
   HostLost: 'error',
+  StateDiffers: 'error',
   HostOff: 'warning',
   DrainStuck: 'warning',
   DrainExpired: 'warning',

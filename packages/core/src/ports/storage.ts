@@ -21,9 +21,13 @@ export interface StorageWrite {
   readonly hardState?: HardState;
   /**
    * Changes of the applied state, up to and including the entry at `index`, in their order. Results of requests are added
-   * and deleted in the order of their indexes, and never replaced.
+   * and deleted in the order of their indexes, and never replaced. With `replacesAll`, all records are deleted first.
    */
-  readonly applied?: { readonly meta: SnapshotMeta; readonly changes: readonly RecordChange[] };
+  readonly applied?: {
+    readonly meta: SnapshotMeta;
+    readonly changes: readonly RecordChange[];
+    readonly replacesAll?: true;
+  };
   /** Deletes the entries up to and including `index`; `term` is the term of the entry at `index`. */
   readonly compact?: { readonly index: LogIndex; readonly term: number };
 }

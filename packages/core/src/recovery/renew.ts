@@ -69,6 +69,8 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   const index = Math.max(state.index, options.lastIndex) + INDEX_GAP;
   state.advance(index);
   const tx = new Transaction(state, index, options.atMs);
+  // All hosts of the new cluster begin with this state.
+  for (const { divergence, ...host } of [...state.hosts()]) if (divergence !== undefined) tx.put(host);
   const own = putSuccessor(tx, cluster, options);
   const lost = loseOthers(tx, own);
   holdBack(tx, own, options.holdBack ?? new Map());

@@ -85,7 +85,13 @@ const raft: fc.Arbitrary<Message> = fc.oneof(
   fc.record({ type: fc.constantFrom('MsgForgetLeader'), ...head }, plain),
 );
 const renewal = fc.record(
-  { type: fc.constant('leaseRenew'), bootId: fc.string(), sequence: count, isDiskSlow: fc.constant(true) },
+  {
+    type: fc.constant('leaseRenew'),
+    bootId: fc.string(),
+    sequence: count,
+    isDiskSlow: fc.constant(true),
+    stateHash: fc.record({ index: count, hash: fc.string({ maxLength: 16 }) }, plain),
+  },
   { ...plain, requiredKeys: ['type', 'bootId', 'sequence'] },
 );
 const grant = fc.record(
@@ -115,6 +121,7 @@ const relay: fc.Arbitrary<PeerMessage> = fc.oneof(
     plain,
   ),
 );
+const snapshotAck = fc.record({ type: fc.constant('snapshotAck'), index: count, term: count, next: count }, plain);
 const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
   { weight: 5, arbitrary: fc.record({ type: fc.constant('raft'), message: raft }, plain) },
   { weight: 3, arbitrary: relay },
@@ -130,7 +137,10 @@ const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
     },
     plain,
   ),
-  fc.record({ type: fc.constant('snapshotAck'), index: count, term: count, next: count }, plain),
+  snapshotAck,
+  fc.record({ type: fc.constant('resync'), message: snapshotAck }, plain),
+  fc.record({ type: fc.constant('raft'), message: raft, compareAt: id }, plain),
+  fc.record({ type: fc.constant('feed'), term: count, after: count, entries: fc.array(entry), compareAt: id }, plain),
   fc.record(
     {
       type: fc.constant('members'),

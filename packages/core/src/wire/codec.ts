@@ -5,7 +5,7 @@
 import { Packr } from 'msgpackr';
 import { unreachable } from '../base/assert.ts';
 import type { ConfChange, ConfState, Entry, Message, ProposedEntry, SnapshotMeta } from '../raft/types.ts';
-import type { PeerMessage } from './peer-message.ts';
+import type { LeaseRenewMessage, PeerMessage } from './peer-message.ts';
 import { WANTS } from './peer-message.ts';
 import { CHANGE_TYPES, MESSAGE_CODES, TRANSITIONS } from './schema.ts';
 import { WireError } from './wire-error.ts';
@@ -25,7 +25,8 @@ const PACKER = new Packr({ useRecords: false, moreTypes: false });
  * a bug in the caller.
  */
 export function encodePeerMessage(message: PeerMessage): Uint8Array {
-  return PACKER.pack(fieldsOf(message));
+  const fields = fieldsOf(message);
+  return PACKER.pack('compareAt' in message ? [MESSAGE_CODES.compareAt, message.compareAt, ...fields] : fields);
 }
 
 function fieldsOf(message: PeerMessage): readonly Field[] {
@@ -45,6 +46,8 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
       ];
     case 'snapshotAck':
       return [MESSAGE_CODES.snapshotAck, message.index, message.term, message.next];
+    case 'resync':
+      return [MESSAGE_CODES.resync, ...fieldsOf(message.message)];
     case 'members':
       return [
         message.isRelayed ? MESSAGE_CODES.relays : MESSAGE_CODES.members,
@@ -53,7 +56,7 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
         ...(message.leaders === undefined ? [] : [message.leaders]),
       ];
     case 'leaseRenew':
-      return [MESSAGE_CODES.leaseRenew, message.bootId, message.sequence, ...(message.isDiskSlow ? [true] : [])];
+      return [MESSAGE_CODES.leaseRenew, message.bootId, message.sequence, ...renewalNews(message)];
     case 'leaseGrant':
       return [
         MESSAGE_CODES.leaseGrant,
@@ -81,6 +84,11 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
     default:
       return unreachable(message);
   }
+}
+
+function renewalNews({ isDiskSlow, stateHash }: LeaseRenewMessage): readonly Field[] {
+  if (stateHash !== undefined) return [isDiskSlow === true, stateHash.index, stateHash.hash];
+  return isDiskSlow ? [true] : [];
 }
 
 function raftFields(m: Message): readonly Field[] {

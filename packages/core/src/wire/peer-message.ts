@@ -1,8 +1,20 @@
 /** Messages between the loops of two hosts. `frame.ts` has the encoding and its limits. */
 import type { Entry, LogIndex, Message, NodeId, SnapshotMeta, Term } from '../raft/types.ts';
 
+/** A message that can tell its receiver of later commits. */
+interface Leading {
+  /** The index at which the receiver should hash its state. Sent only from command format 7 on. */
+  readonly compareAt?: LogIndex;
+}
+
+/** The hash of a host's state at an index. */
+export interface StateHash {
+  readonly index: LogIndex;
+  readonly hash: string;
+}
+
 /** A Raft message. Messages that are local to a host are excluded. */
-export interface RaftPeerMessage {
+export interface RaftPeerMessage extends Leading {
   readonly type: 'raft';
   readonly message: Message;
 }
@@ -31,6 +43,12 @@ export interface SnapshotAck {
   readonly index: number;
   readonly term: number;
   readonly next: number;
+}
+
+/** The transfer of a snapshot to a host whose state differs, apart from Raft. Sent only from command format 7 on. */
+export interface ResyncMessage {
+  readonly type: 'resync';
+  readonly message: SnapshotChunk | SnapshotAck;
 }
 
 /** The addresses of a member, and the key that proves its identity. */
@@ -63,6 +81,8 @@ export interface LeaseRenewMessage {
   readonly sequence: number;
   /** A write to the host's log has been waiting for long. Sent only from command format 6 on. */
   readonly isDiskSlow?: true;
+  /** The answer to the last `compareAt`. */
+  readonly stateHash?: StateHash;
 }
 
 /**
@@ -100,7 +120,7 @@ export interface FollowMessage {
 }
 
 /** The answer to a heartbeat or a read. `index` covers everything that was committed when they reached the relay. */
-export interface ConfirmMessage {
+export interface ConfirmMessage extends Leading {
   readonly type: 'confirm';
   readonly beat: number;
   readonly read: string;
@@ -109,7 +129,7 @@ export interface ConfirmMessage {
 }
 
 /** Committed entries for an agent. A feed without entries shows whether the one before it has arrived. */
-export interface FeedMessage {
+export interface FeedMessage extends Leading {
   readonly type: 'feed';
   /** The relay's term. */
   readonly term: Term;
@@ -152,6 +172,7 @@ export type PeerMessage =
   | RaftPeerMessage
   | SnapshotChunk
   | SnapshotAck
+  | ResyncMessage
   | MembersMessage
   | LeaseMessage
   | RelayMessage

@@ -53,6 +53,9 @@ export const MESSAGE_CODES = {
   reports: 73,
   grants: 74,
   slowLeader: 75,
+  // These two are prefixes. The code and the fields of another message follow.
+  compareAt: 76,
+  resync: 77,
 } as const;
 
 /** Ways to leave a joint configuration, in the order of their codes. Part of the wire format. */
@@ -73,6 +76,8 @@ export const WIRE_LIMITS = {
   contextBytes: 1_024,
   /** Bytes of a boot id. */
   bootIdBytes: 64,
+  /** Bytes of the hash of a state. */
+  hashBytes: 16,
   /** Records of one piece of a snapshot. */
   records: 65_536,
   /** Bytes of a record's key. */
@@ -93,7 +98,7 @@ export function decodePeerMessage(payload: Uint8Array): PeerMessage {
   const reader = new PayloadReader(payload);
   const fields = reader.arrayLength(16);
   if (fields === 0) throw new WireError('malformed', 'a message has no fields');
-  const message = readMessage(reader, reader.uint(), fields - 1);
+  const message = readPrefixed(reader, reader.uint(), fields - 1);
   reader.end();
   return message;
 }
@@ -109,6 +114,20 @@ export function checkAddressing(message: PeerMessage, sender: NodeId, receiver: 
   if (to !== receiver) throw new WireError('wrongReceiver', `${type} is for host ${to}, but this is ${receiver}`);
   if (from === sender || type === 'MsgProp' || type === 'MsgReadIndex' || type === 'MsgTransferLeader') return;
   throw new WireError('wrongSender', `${type} claims to be from host ${from} but comes from ${sender}`);
+}
+
+function readPrefixed(r: PayloadReader, code: number, fields: number): PeerMessage {
+  if (code === MESSAGE_CODES.compareAt) {
+    const compareAt = r.positive();
+    const message = readMessage(r, r.uint(), fields - 2);
+    if (message.type === 'raft' || message.type === 'feed' || message.type === 'confirm')
+      return { ...message, compareAt };
+    throw new WireError('malformed', `${message.type} names no index to compare`);
+  }
+  if (code !== MESSAGE_CODES.resync) return readMessage(r, code, fields);
+  const message = readMessage(r, r.uint(), fields - 1);
+  if (message.type === 'snapshotChunk' || message.type === 'snapshotAck') return { type: 'resync', message };
+  throw new WireError('malformed', `${message.type} is no part of a resync`);
 }
 
 function readMessage(r: PayloadReader, code: number, fields: number): PeerMessage {
@@ -156,9 +175,10 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
 }
 
 function readRenewal(r: PayloadReader, fields: number): LeaseRenewMessage {
-  if (fields !== 3) expectFields(fields, 2);
+  if (fields !== 3 && fields !== 5) expectFields(fields, 2);
   const renew = { type: 'leaseRenew', bootId: r.string(WIRE_LIMITS.bootIdBytes), sequence: r.uint() } as const;
-  return fields === 3 && r.bool() ? { ...renew, isDiskSlow: true } : renew;
+  const renewal: LeaseRenewMessage = fields > 2 && r.bool() ? { ...renew, isDiskSlow: true } : renew;
+  return fields === 5 ? { ...renewal, stateHash: { index: r.uint(), hash: r.string(WIRE_LIMITS.hashBytes) } } : renewal;
 }
 
 function readGrant(r: PayloadReader, fields: number): LeaseGrantMessage {
@@ -173,7 +193,7 @@ function readSlowLeader(r: PayloadReader, fields: number): PeerMessage {
 }
 
 function readReport(r: PayloadReader): AgentReport {
-  const fields = r.arrayLength(5);
+  const fields = r.arrayLength(7);
   const id = r.positive();
   const applied = r.uint();
   return fields === 2 ? { id, applied } : { id, applied, renewal: readRenewal(r, fields - 2) };

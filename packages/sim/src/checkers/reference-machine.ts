@@ -25,6 +25,7 @@ import { RawNode } from '@n3x/core/raft/raw-node';
 import type { Entry, LogIndex } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { COMMITTED_AGREE, type CommittedLog } from './committed-log.ts';
+import { isAltered } from './divergence.ts';
 
 /** Names of the rules. */
 export const ACKNOWLEDGED = 'S2 acknowledged-writes';
@@ -112,7 +113,7 @@ export class ReferenceMachine {
     }
     const expected = this.#hashes.get(appliedIndex);
     const actual = host.loop?.state.hash();
-    if (expected !== undefined && actual !== expected) {
+    if (expected !== undefined && actual !== expected && !isAltered(host.loop?.state.cluster)) {
       throw new Violation(
         COMMITTED_AGREE,
         `the state of ${host.name} at index ${appliedIndex} is ${actual}, not ${expected}`,

@@ -13,6 +13,7 @@ import { AgentRules } from './agents.ts';
 import { CollectionRules } from './collections.ts';
 import { CommittedLog } from './committed-log.ts';
 import { ConfigurationChanges } from './configuration-changes.ts';
+import { DivergenceAlarms } from './divergence.ts';
 import { DurablePromises } from './durable-promises.ts';
 import { ElectionSafety } from './election-safety.ts';
 import { LockRules } from './locks.ts';
@@ -50,6 +51,7 @@ export class SafetyCheckers implements WorldObserver {
   readonly agents = new AgentRules();
   /** Compares applies with their plans. */
   readonly collections = new CollectionRules();
+  readonly #alarms = new DivergenceAlarms();
   readonly #upkeep = new UpkeepRules();
   readonly #moved = new MovedVmRules();
   readonly #protected = new ProtectedVmRules();
@@ -84,6 +86,7 @@ export class SafetyCheckers implements WorldObserver {
         if (proposal !== undefined) {
           this.access.applied(proposal);
           this.agents.applied(proposal);
+          if (this.#reference !== undefined) this.#alarms.applied(proposal.proposal.command, this.#reference.state);
           if (this.#reference !== undefined) this.collections.applied(proposal, this.#reference.state);
         }
         this.locks.applied(changes);
@@ -131,6 +134,7 @@ export class SafetyCheckers implements WorldObserver {
   settled(host: ObservedHost, status: LoopStatus): void {
     const { loop } = host;
     if (loop === undefined) return;
+    this.#alarms.settled(host);
     const before = this.#seen.get(host.id);
     if (before?.loop === loop && unmoved(before.status, status)) return;
     this.#seen.set(host.id, { loop, status });

@@ -11,6 +11,7 @@ import { COMMITTED_AGREE, LEADER_COMPLETENESS } from '../checkers/committed-log.
 import { CAUGHT_UP, ONE_CHANGE } from '../checkers/configuration-changes.ts';
 import { CONVERGENCE } from '../checkers/convergence.ts';
 import { DEVICE_ONCE } from '../checkers/devices.ts';
+import { DIVERGENCE_NAMED, NO_FALSE_ALARM, RESYNC_DURABLE } from '../checkers/divergence.ts';
 import { DURABLE_PROMISES } from '../checkers/durable-promises.ts';
 import { ELECTION_SAFETY } from '../checkers/election-safety.ts';
 import { FAILS_OVER } from '../checkers/failover-time.ts';
@@ -168,6 +169,9 @@ export const RULES: Readonly<Record<string, string>> = {
   [NEVER_BUILDS]: 'a failover goes to a ready host if one fits, and that host has the runner',
   [IMAGE_CONTENT]: 'copies, new volumes and CD-ROMs have the content that the log records for their image',
   [NOTIFIED_ONCE]: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
+  [NO_FALSE_ALARM]: 'a comparison of states blames no host whose state is right',
+  [DIVERGENCE_NAMED]: 'without other faults, a host with a changed record is named within a minute',
+  [RESYNC_DURABLE]: 'a host reports a fresh state only when its disk has it',
   [SHAPING_ENDS]: 'an order shapes its host for no longer than its time, also across restarts',
   [SHAPING_SHOWN]: 'while a host is shaped, the state says so',
   [GUEST_MEMORY]: 'after one side of a live move has executed the guest, the other side never does',

@@ -336,6 +336,22 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'The other hosts are left without a quorum. Look at the configuration when the host got its turn.',
     shows: ['entries', 'applies'],
   },
+  'no-false-divergence': {
+    promise: 'A comparison names only hosts whose state is wrong.',
+    broken: 'The leader compared different indexes, or trusted the wrong hosts. Look at what each host had applied.',
+    shows: ['entries', 'applies'],
+  },
+  'divergence-named': {
+    promise: 'The cluster finds a host whose state differs.',
+    broken:
+      'The host did not learn the index, or its hash did not reach the leader. Look at the renewals of its lease.',
+    shows: ['entries', 'applies'],
+  },
+  'resync-durable': {
+    promise: 'A fresh state survives a power cut once its host has reported it.',
+    broken: 'The report came before the end of the write. Look at the last entries about that host.',
+    shows: ['entries', 'applies'],
+  },
   'shaping-ends': {
     promise: 'An order shapes a host for no longer than its time.',
     broken: 'A host began the order again, or with too much time. Look at the restarts of its daemon.',

@@ -9,6 +9,7 @@ import { CLONE_MUTATIONS } from './clones.ts';
 import { COLLECTION_MUTATIONS } from './collections.ts';
 import { CONFIGURATION_MUTATIONS } from './configurations.ts';
 import { DEVICE_MUTATIONS } from './devices.ts';
+import { DIVERGENCE_MUTATIONS } from './divergence.ts';
 import { DURABILITY_MUTATIONS } from './durability.ts';
 import { ELECTION_MUTATIONS } from './elections.ts';
 import { HOST_MUTATIONS } from './hosts.ts';
@@ -94,6 +95,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
   ...SHAPING_MUTATIONS,
+  ...DIVERGENCE_MUTATIONS,
   ...LOAD_MUTATIONS,
   ...RELAY_MUTATIONS,
   ...DEVICE_MUTATIONS,

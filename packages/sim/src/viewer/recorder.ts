@@ -239,6 +239,8 @@ function contentOf(peer: PeerMessage): Pick<Row<'messages'>, 'term' | 'index' | 
       return { term: 0, index: peer.snapshot.index, a: peer.offset, b: peer.last ? 1 : 0 };
     case 'snapshotAck':
       return { term: 0, index: peer.index, a: peer.next, b: 0 };
+    case 'resync':
+      return contentOf(peer.message);
     case 'members':
       return { term: 0, index: peer.index, a: peer.members.length, b: 0 };
     case 'leaseRenew':

@@ -117,6 +117,8 @@ export interface Workload {
   readonly removals?: true;
   /** Links slow down gradually. */
   readonly congestion?: true;
+  /** A record changes on some hosts. */
+  readonly divergence?: true;
   /** In a cluster with more hosts, agents follow relays. Default: as in n3xd. */
   readonly directHosts?: number;
   /** The hosts always work as they do under load. */

@@ -8,6 +8,7 @@ import { BackupParts } from './backups.ts';
 import { burstParts } from './bursts.ts';
 import { congestionParts } from './congestion.ts';
 import { deviceParts } from './devices.ts';
+import { DivergenceParts } from './divergence.ts';
 import { ImageParts } from './images.ts';
 import { InstallParts } from './installs.ts';
 import { LiveParts } from './live-moves.ts';
@@ -49,5 +50,9 @@ export function partsOf(
   if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), isCalm));
   if (workload.uplink) parts.push(uplinkParts(world, random.fork('uplink'), isCalm));
   if (workload.congestion) parts.push(congestionParts(world, random.fork('congestion'), isCalm));
+  if (workload.divergence) {
+    const mayCrash = profile.name !== 'calm' && profile.oneByOne !== true;
+    parts.push(new DivergenceParts(world, random.fork('divergence'), isCalm, mayCrash));
+  }
   return parts;
 }

@@ -714,6 +714,16 @@ function loaded(like: string): Record<string, Workload> {
   };
 }
 
+const DIVERGENCE: Workload = {
+  name: 'divergence',
+  summary: 'a record changes on one host, which then gets a fresh state',
+  clients: 2,
+  pauseMs: 400,
+  membership: false,
+  divergence: true,
+  next: (source) => vmWrite(source, 'running'),
+};
+
 /** All workloads by name. */
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
   ...OF_SMALL_CLUSTERS,
@@ -736,4 +746,12 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   ...relayed('relay-rollouts', 'rollouts'),
   // Joins and leaves take this cluster across the limit, in both directions.
   ...relayed('relay-limit', 'membership', { agents: 2, directHosts: 5 }),
+  divergence: DIVERGENCE,
+  'relay-divergence': {
+    ...DIVERGENCE,
+    name: 'relay-divergence',
+    summary: 'like divergence, with agents behind relays, which may all get the same change',
+    agents: 4,
+    directHosts: 3,
+  },
 };

@@ -211,6 +211,18 @@ export class SimulatedDisk {
     return rot.key;
   }
 
+  /** The record that would survive a power cut now. */
+  record(key: string): Uint8Array | undefined {
+    return this.#synced.records.get(key);
+  }
+
+  /** Changes a stored record so that no checksum notices it, as a bug would. */
+  alter(key: string, change: (value: Uint8Array) => Uint8Array): void {
+    this.#sync();
+    const value = this.record(key);
+    if (value !== undefined) this.#synced.records.set(key, change(value));
+  }
+
   /** Fills an unused disk with `snapshot`, or with nothing, synced and immediately. For the setup of a host. */
   reset(snapshot?: StorageWrite['snapshot']): void {
     assert(this.#onStored === undefined, 'the disk is in use');
@@ -307,7 +319,7 @@ function frozen({ token, sync, snapshot, entries, hardState, applied, compact }:
     snapshot: snapshot && { meta: snapshot.meta, records: [...snapshot.records] },
     entries: entries?.slice(),
     hardState,
-    applied: applied && { meta: applied.meta, changes: [...applied.changes] },
+    applied: applied && { ...applied, changes: [...applied.changes] },
     compact,
   };
 }
@@ -332,6 +344,7 @@ function applyWrite(image: Image, { snapshot, entries, hardState, applied, compa
   if (applied !== undefined) {
     assert(applied.meta.index >= image.applied.index, `applied index moves back to ${applied.meta.index}`);
     image.applied = applied.meta;
+    if (applied.replacesAll) image.records.clear();
     for (const [name, value] of applied.changes) {
       if (value === null) image.records.delete(name);
       else image.records.set(name, value);

@@ -23,6 +23,8 @@ export function messageBytes(message: PeerMessage): number {
       for (const [key, value] of message.records) bytes += key.length + value.length + 6;
       return bytes;
     }
+    case 'resync':
+      return messageBytes(message.message);
     case 'members':
       return BASE_BYTES + message.members.length * MEMBER_BYTES;
     case 'feed':

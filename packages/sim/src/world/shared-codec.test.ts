@@ -1,7 +1,7 @@
 import { encodeProposal } from '@n3x/core/machine/proposal-codec';
 import { requestKey } from '@n3x/core/machine/state/record';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
-import { recordHash } from '@n3x/core/machine/state/record-hash';
+import { hashWithoutWording } from '@n3x/core/machine/state/record-hash';
 import { STATE_CODEC } from '@n3x/core/machine/state-codec';
 import t from 'tap';
 import { SharedCodec } from './shared-codec.ts';
@@ -51,5 +51,5 @@ t.test('a host whose record differs gets another hash', async (t) => {
   const key = requestKey(1);
   const read = codec.record(key, codec.encode(key, request(1)));
   for (const object of [read, request(1), renamed(request(1)), { ...request(1), digest: 1 }, request(1), read])
-    t.equal(codec.hash?.(key, object), recordHash(key, object));
+    t.equal(codec.hash?.(key, object), hashWithoutWording(key, object));
 });

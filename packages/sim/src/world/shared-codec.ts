@@ -10,7 +10,7 @@ import type { DecodedProposal } from '@n3x/core/machine/proposal-codec';
 import { same } from '@n3x/core/machine/state/difference';
 import { hasParts } from '@n3x/core/machine/state/in-order';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
-import { recordHash } from '@n3x/core/machine/state/record-hash';
+import { hashWithoutWording } from '@n3x/core/machine/state/record-hash';
 import { STATE_CODEC, type StateCodec } from '@n3x/core/machine/state-codec';
 
 /** Number of records that are remembered. Up-to-date hosts write a record within seconds of each other. */
@@ -26,7 +26,7 @@ interface Value<Kind = object> {
 
 /** The codec of one world. */
 export class SharedCodec implements StateCodec {
-  readonly hash?: typeof recordHash;
+  readonly hash?: typeof hashWithoutWording;
   readonly #proposals = new WeakMap<Uint8Array, DecodedProposal>();
   readonly #values = new Map<string, Value>();
   readonly #records = new WeakMap<Uint8Array, Value<RecordObject>>();
@@ -67,7 +67,7 @@ export class SharedCodec implements StateCodec {
 
   #hash(key: string, object: object): number {
     const value = this.#lastRead?.object === object ? this.#lastRead : this.#valueOf(key, object);
-    value.hash ??= recordHash(key, object);
+    value.hash ??= hashWithoutWording(key, object);
     return value.hash;
   }
 

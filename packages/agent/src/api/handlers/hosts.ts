@@ -76,6 +76,12 @@ async function rekeyHost(call: Call<'rekeyHost'>): Promise<RouteResult<'rekeyHos
   return { changed, index, formerPeerId: String(values?.['peerId']) };
 }
 
+/** `POST /v1/hosts/:name/resync` */
+async function resyncHost(call: Call<'resyncHost'>): Promise<RouteResult<'resyncHost'>> {
+  const { changed, index, values } = await call.command({ type: 'hostResync', name: call.params.name, ...call.body });
+  return { changed, index, differs: values?.['differs'] === 1 };
+}
+
 /** `DELETE /v1/hosts/:name`: answers once the host has left the cluster. */
 async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'removeHost'>> {
   if (call.query.compromised)
@@ -118,4 +124,4 @@ async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEv
 }
 
 /** Handlers for hosts and events, by operation id. */
-export const HOST_HANDLERS = { listHosts, getHost, setHost, removeHost, rekeyHost, listEvents };
+export const HOST_HANDLERS = { listHosts, getHost, setHost, removeHost, rekeyHost, resyncHost, listEvents };

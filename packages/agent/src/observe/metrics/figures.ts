@@ -104,6 +104,7 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
   const troubles = ({ name, trouble }: Host): Series[] =>
     hostTroubleSchema.options.map((cause) => [Number(trouble === cause), name, cause]);
   yield ['n3x_raft_peer_behind', peers.flatMap(troubles)];
+  yield ['n3x_state_differs', hosts.map(({ name, divergence }) => [Number(divergence !== undefined), name])];
   yield ['n3x_raft_peer_lag_entries', peers.map(({ id, name }) => [lagOf(id), name])];
   yield ['n3x_raft_peer_round_trip_seconds', peers.map(({ id, name }) => [meter.roundTrips.get(id)?.durations, name])];
   yield* vmCounts(state, wallMs);

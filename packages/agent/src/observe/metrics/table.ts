@@ -35,6 +35,7 @@ export const METRICS = {
     'peer',
     'cause',
   ),
+  n3x_state_differs: gauge('1 if the state of a host differs from the state of others. Leader only.', 'peer'),
   n3x_raft_peer_round_trip_seconds: histogram('Time until another host answers a heartbeat. Leader only.', 'peer'),
   n3x_store_sync_duration_seconds: histogram('Time until a write of the log is durable.'),
   n3x_store_size_bytes: gauge('Size of the database with the log and the state.'),

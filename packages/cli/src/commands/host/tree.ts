@@ -153,6 +153,18 @@ function addMaintenance(add: AddVerb): void {
     load: async () => (await import('./rekey.ts')).rekey,
   }).argument(...HOST);
   add({
+    name: 'resync',
+    description: 'give a host whose state differs a fresh one, while its VMs keep running',
+    destructive: true,
+    aboutHosts: true,
+    work: { until: 'a comparison confirms the new state', waits: true },
+    examples: ['n3xctl host resync n3', 'n3xctl host resync n2 --from n1'],
+    notes: 'Run it on another host. A host that is away takes the state when it returns.',
+    load: async () => (await import('./resync.ts')).resync,
+  })
+    .argument(...HOST)
+    .option('--from <host>', 'the server to trust, if no majority says which state is right');
+  add({
     name: 'delete',
     description: 'delete a lost host, with its VMs and their data',
     destructive: true,

@@ -53,6 +53,7 @@ export const OPERATIONS = {
   setHost: { method: 'POST', path: '/v1/hosts/:name/settings' },
   removeHost: { method: 'DELETE', path: '/v1/hosts/:name' },
   rekeyHost: { method: 'POST', path: '/v1/hosts/:name/rekey' },
+  resyncHost: { method: 'POST', path: '/v1/hosts/:name/resync' },
   getHostAnnotations: { method: 'GET', path: '/v1/hosts/:name/annotations' },
   annotateHost: { method: 'POST', path: '/v1/hosts/:name/annotations' },
   getHostPower: { method: 'GET', path: '/v1/hosts/:name/power' },

@@ -60,6 +60,11 @@ export class Relays {
     return this.#feeds.needs();
   }
 
+  /** Whether a host follows this one as its relay. Undefined if it needs no relay. */
+  isRelayOf(id: NodeId): boolean | undefined {
+    return this.#topology.relayed.has(id) ? this.#feeds.appliedBy(id) !== undefined : undefined;
+  }
+
   /** The stream to a peer has opened or broken. */
   stream(id: NodeId, isOpen: boolean): void {
     if (isOpen) this.#connected.add(id);
@@ -87,6 +92,7 @@ export class Relays {
         this.#via.delete(from);
         return message;
       case 'members':
+      case 'resync':
       case 'slowLeader':
       case 'leaseGrant':
         return message;

@@ -134,7 +134,7 @@ export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
   const { ok, message, made } = outcome;
   const { saved: _, ...rest } = job;
   const backup = made === undefined ? {} : { backup: made.id };
-  tx.put({ ...rest, ...backup, state: ok ? 'done' : 'failed', message, endedAtMs: tx.atMs });
+  tx.put({ ...rest, ...backup, state: ok ? 'done' : 'failed', message: clip(message, 512), endedAtMs: tx.atMs });
   const { type, vm: name = '' } = job;
   if (type === 'backup') endBackup(tx, job, job.target ?? '', outcome);
   else if (type === 'restore' || type === 'import') endRestore(tx, job, job.creates?.name ?? name, outcome);

@@ -18,10 +18,10 @@ import { backupsOf, failuresOf, putBackups, withFailure } from './record.ts';
 import { unknown, unknownTarget } from './unknown.ts';
 
 /** The answer when a target or schedule of this name exists. */
-function again(tx: Transaction, what: 'target' | 'schedule', name: string, before: unknown, asked: unknown): Verdict {
+function again(what: 'target' | 'schedule', name: string, before: unknown, asked: unknown): Verdict {
   const paths = differences(before, asked).map(({ path }) => path);
   if (paths.length === 0) return unchanged();
-  const mayChange = what === 'schedule' && inForce(tx.state, 6) && !paths.includes('target');
+  const mayChange = what === 'schedule' && !paths.includes('target');
   const how = mayChange ? 'change it with `n3xctl backup schedule set`' : 'remove it first, which keeps its backups';
   const message = `backup ${what} ${name} exists with other settings (${paths.slice(0, 6).join(', ')}): ${how}`;
   return no(ERROR_CODES.conflict, message, { name });
@@ -31,7 +31,7 @@ function again(tx: Transaction, what: 'target' | 'schedule', name: string, befor
 export function applyTargetAdd(tx: Transaction, { name, settings }: BackupCommand<'backupTargetAdd'>): Verdict {
   const targets = tx.state.table('backuptarget');
   const known = targets.get(name);
-  if (known !== undefined) return again(tx, 'target', name, known.settings, settings);
+  if (known !== undefined) return again('target', name, known.settings, settings);
   if (targets.size >= TARGETS_MAX) {
     return no(ERROR_CODES.refused, `a cluster has at most ${TARGETS_MAX} backup targets: remove one first`);
   }
@@ -78,7 +78,7 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
   const schedules = tx.state.table('backupschedule');
   const known = schedules.get(name);
-  if (known !== undefined) return again(tx, 'schedule', name, known.settings, settings);
+  if (known !== undefined) return again('schedule', name, known.settings, settings);
   if ([...schedules.all()].filter((one) => projectOf(one.name) === project).length >= SCHEDULES_MAX) {
     return no(ERROR_CODES.refused, `a project has at most ${SCHEDULES_MAX} backup schedules: remove one first`);
   }

@@ -1,6 +1,7 @@
 /** Commands about hosts and their join tokens. */
 
 import { z } from 'zod';
+import { witnessIdsSchema } from '../../model/divergence.ts';
 import { drainModeSchema, drainOutcomeSchema, drainParallelSchema } from '../../model/drain.ts';
 import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model/host.ts';
 import { hostTroubleSchema } from '../../model/host-trouble.ts';
@@ -17,6 +18,9 @@ const addresses = z.array(z.string().max(256)).max(16);
 /** Most VMs that get an event when a failure is compared with its forecast. */
 export const COMPARED_MAX = 64;
 const compared = { held: z.boolean(), message: z.string().max(256) };
+
+/** Most hosts in each list of `hostStatesCompared`. */
+export const FINDINGS_MAX = 1024;
 
 /** The commands about hosts and their join tokens. */
 export const HOST_COMMANDS = [
@@ -129,6 +133,18 @@ export const HOST_COMMANDS = [
   z.strictObject({ type: z.literal('hostRekeyAsk'), name: nameSchema }),
   /** A host has replaced its peer key. The leader takes this only from a connection with the new key. */
   z.strictObject({ type: z.literal('hostRekey'), hostId, from: peerId, to: peerId }),
+  /** The leader has compared the states at `index`. It lists only the hosts about which it has news. */
+  z.strictObject({
+    type: z.literal('hostStatesCompared'),
+    index: z.int(),
+    witnessIds: witnessIdsSchema,
+    differingIds: z.array(hostId).max(FINDINGS_MAX),
+    agreeingIds: z.array(hostId).max(FINDINGS_MAX),
+  }),
+  /** Asks for a fresh state for a host whose state differs. `from` names a server that the user trusts. */
+  z.strictObject({ type: z.literal('hostResync'), name: nameSchema, from: nameSchema.optional() }),
+  /** A host has stored the fresh state that was asked for at `index`. */
+  z.strictObject({ type: z.literal('hostResynced'), hostId, index: z.int() }),
   /** The membership controller has removed a leaving host from the Raft group. */
   z.strictObject({ type: z.literal('hostRemoved'), hostId }),
 ] as const;

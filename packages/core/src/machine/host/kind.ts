@@ -1,6 +1,7 @@
 /** Hosts and their join tokens. */
 import { kind } from '../kind.ts';
 import { HOST_COMMANDS } from './commands.ts';
+import { applyHostResync, applyHostResynced, applyHostStatesCompared } from './divergence.ts';
 import { applyHostDrain, applyHostDrainNote, applyHostUndrain } from './drain.ts';
 import { applyHostForecastNote } from './forecast-note.ts';
 import { applyHostJoin, applyHostReachable, applyHostReport, applyHostSet } from './host.ts';
@@ -34,6 +35,9 @@ export const HOST = kind({
     hostPowerMethod: { since: 6, needs: 'govern', apply: applyHostPowerMethod },
     hostRekeyAsk: { since: 4, needs: 'govern', apply: applyHostRekeyAsk },
     hostRekey: { since: 4, needs: 'host', apply: applyHostRekey },
+    hostStatesCompared: { since: 7, needs: 'server', apply: applyHostStatesCompared },
+    hostResync: { since: 7, needs: 'govern', apply: applyHostResync },
+    hostResynced: { since: 7, needs: 'host', apply: applyHostResynced },
     hostRemoved: { since: 1, needs: 'server', apply: applyHostRemoved },
   },
   invariants: { all: checkHosts },

@@ -42,9 +42,7 @@ export function mayVote(tx: Transaction, host: Host): Host[] {
 function departureRefusal(tx: Transaction, host: Host): Verdict | undefined {
   const { name } = host;
   if (tx.state.hostCount === 1) {
-    const wayOut = inForce(tx.state, 3)
-      ? 'join another, which keeps the VMs and everything else, or first delete all that the cluster has'
-      : 'join another first, or stop n3xd and remove its data directory';
+    const wayOut = 'join another, which keeps the VMs and everything else, or first delete all that the cluster has';
     return no(ERROR_CODES.refused, `host ${name} is the only host of the cluster and cannot leave it: ${wayOut}`, {
       name,
     });

@@ -10,7 +10,6 @@ import { liveText } from '../../model/live-text.ts';
 import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
-import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { setHold, sparesSets } from '../set/spare.ts';
@@ -65,7 +64,7 @@ function alreadyMoving(state: ClusterState, vm: Vm, command: MoveRequest): Verdi
   if (targetId !== undefined && moveTargetId(vm) === targetId && isSameMode) return unchanged({ hostId: targetId });
   const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(state, moveTargetId(vm))}`;
   const what = displacedBy(vm) === undefined ? moves : 'makes room';
-  const canCancel = inForce(state, 6) && vm.moving.cause === 'migrate';
+  const canCancel = vm.moving.cause === 'migrate';
   return refused(vm, `${what} already: ${canCancel ? 'wait, or end that move with --cancel' : 'wait until it has'}`);
 }
 

@@ -12,7 +12,7 @@ import { vmVolumes } from '../../model/vm.ts';
 import { applyTokenCreate } from '../host/token.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
-import type { Transaction } from '../state/transaction.ts';
+import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { InstallReport, NetbootCommand } from './commands.ts';
 import { chooseDisks } from './disks.ts';
@@ -135,7 +135,7 @@ export function applyInstallCancel(tx: Transaction, { name }: NetbootCommand<'in
 
 function fail(tx: Transaction, install: Install, why: string): Verdict {
   const message = `${why}. ${install.hasWritten ? 'Its named disks may be changed' : 'No disk was touched'}`;
-  tx.put<Install>({ ...install, step: 'failed', message });
+  tx.put<Install>({ ...install, step: 'failed', message: clip(message, 1200) });
   tx.event({ kind: 'install', name: install.name }, 'InstallFailed', message, 'error');
   return done();
 }

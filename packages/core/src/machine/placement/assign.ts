@@ -7,7 +7,6 @@ import { formerEpoch } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import type { Vm } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
@@ -24,8 +23,7 @@ export type DecidedBy = Pick<PlacementDecision, 'maker' | 'cause' | 'weighing'>;
  */
 export function assign(tx: Transaction, cluster: Cluster, vm: Vm, host: Host, how: string, by: DecidedBy): Verdict {
   const hint = how === '' ? 'Decide again' : `\`n3xctl vm explain ${vm.name}\` shows where it fits`;
-  const describe = inForce(tx.state, 6) ? explainMisfit : describeMisfit;
-  const refusal = unfit(vm, host, misfits(vm, host, tx.state.indexes), hint, describe);
+  const refusal = unfit(vm, host, misfits(vm, host, tx.state.indexes), hint, explainMisfit);
   if (refusal !== undefined) return refusal;
   if (strategyOf(cluster, findProject(tx.state, projectOf(vm.name)), vm.spec.placement) === 'round-robin')
     tx.put({ ...cluster, lastTurnHostId: host.id });

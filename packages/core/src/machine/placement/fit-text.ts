@@ -86,7 +86,7 @@ export function isHeldByStopped(misfit: Misfit): boolean {
   return 'stopped' in misfit && misfit.stopped > 0 && misfit.needed <= misfit.capacity;
 }
 
-/** {@link describeMisfit} with the share of stopped VMs. Results are stored, so `apply` may use it only from format 6 on. */
+/** {@link describeMisfit} with the share of stopped VMs. */
 export function explainMisfit(misfit: Misfit): string {
   const text = describeMisfit(misfit);
   if (!('stopped' in misfit && isHeldByStopped(misfit))) return text;

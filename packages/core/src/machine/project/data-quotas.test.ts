@@ -165,7 +165,7 @@ t.test('before format 6 detached volumes are free, and a project with too many k
   t.equal(lab.try({ type: 'volumeRestore', uid: lab.uid(), snapshot, as: 'copy' }), 'ok');
   const [uid = ''] = lab.detached;
   t.equal(lab.try({ type: 'volumeGrow', uid, sizeMib: 500 }), 'ok');
-  t.match(lab.try({ type: 'volumeGrow', uid: lab.uid(), sizeMib: 101 }), /has 200M, .* ask for less, or raise it: /);
+  t.match(lab.try({ type: 'volumeGrow', uid: lab.uid(), sizeMib: 101 }), /has 200M, .* or ask an admin to raise it: /);
   t.equal(newerFields(5, { type: 'projectSet', name: 'default', quotas: { snapshotMib: { maximum: 1 } } }).length, 1);
   lab.format(6);
   t.equal(lab.used.diskMib, 700);

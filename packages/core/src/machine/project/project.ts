@@ -214,8 +214,7 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
   if ('refusal' in found) return found.refusal;
   const { name } = found.project;
   if (name === DEFAULT_PROJECT) {
-    const known = QUOTA_RESOURCES.filter((resource) => resource !== 'snapshotMib' || inForce(tx.state, 6));
-    const take = known.map((resource) => `${QUOTA_WORDS[resource]}-`).join(' ');
+    const take = QUOTA_RESOURCES.map((resource) => `${QUOTA_WORDS[resource]}-`).join(' ');
     const message = `project ${name} is always there: take its quotas away with \`n3xctl project set ${name} ${take}\``;
     return no(ERROR_CODES.refused, message, { name });
   }

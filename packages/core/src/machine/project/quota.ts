@@ -99,7 +99,7 @@ function raiseText(project: string, found: readonly Excess[]): string {
 export function freedBy(state: ClusterState, project: string, resource: QuotaResource): string {
   const { detachedMib } = countedUse(state, project);
   if (resource === 'snapshotMib') return 'snapshots or schedules';
-  if (resource !== 'diskMib' || !inForce(state, 6)) return 'VMs';
+  if (resource !== 'diskMib') return 'VMs';
   const others = imagesIn(state, project).some(({ content }) => content) ? 'VMs, images' : 'VMs';
   return detachedMib === 0 ? `${others} or volumes` : `${others} or detached volumes (${formatSizeMib(detachedMib)})`;
 }
@@ -113,9 +113,7 @@ function refusal(
   found: readonly Excess[],
 ): Verdict {
   const things = [...new Set(found.map(({ resource }) => freedBy(state, project, resource)))].join(' and ');
-  const wayOut = inForce(state, 6)
-    ? `Delete ${things} of ${project}, or ask an admin to raise it`
-    : `Delete VMs of ${project}, ask for less, or raise it`;
+  const wayOut = `Delete ${things} of ${project}, or ask an admin to raise it`;
   const message = `${failed}: ${excessText(project, found)}. ${wayOut}: ${raiseText(project, found)}`;
   return no(ERROR_CODES.refused, message, { name, project, quota: found.map((excess) => ({ ...excess })) });
 }
@@ -200,7 +198,7 @@ export function setQuotaExcess(
   for (let allowed = 0; allowed < count; allowed++) {
     const found = excesses(quotas, used, asked);
     if (found.length > 0) {
-      const wayOut = `${inForce(state, 6) ? 'Ask an admin to raise' : 'Raise'} it: ${raiseText(project, found)}`;
+      const wayOut = `Ask an admin to raise it: ${raiseText(project, found)}`;
       return { allowed, message: `waits for room in its project: ${excessText(project, found)}. ${wayOut}` };
     }
     used = plus(used, asked, 1);
@@ -227,7 +225,7 @@ export function growthExcesses(
   return excesses(quotas, countedUse(state, project).used, plus(useOf(after), had, -1));
 }
 
-/** Why a VM that turned out larger than requested is held, in one line. */
+/** Why a VM that turned out larger than requested is held, in one line. Before format 7, a rule compares this text. */
 export function heldText(state: ClusterState, vmName: string, found: readonly Excess[]): string {
   const project = projectOf(vmName);
   const wayOut = inForce(state, 6) ? 'start it again after an admin has run' : 'raise it and start the VM again';

@@ -129,14 +129,11 @@ function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume
   const spareMib = (pool: string): number => idleMib(tx.state, host, pool, (one) => one.replaced !== undefined);
   const full = inForce(tx.state, 6) ? shortage(tx.state, host, data, spareMib) : shortage(tx.state, host, volumes);
   if (full === undefined) return replaced;
-  return refuse(
-    snapshot,
-    `the current data is kept beside it, and ${host.name} ${full}. ${roomAdvice(tx.state, host)}`,
-  );
+  return refuse(snapshot, `the current data is kept beside it, and ${host.name} ${full}. ${roomAdvice(host)}`);
 }
 
-function roomAdvice(state: ClusterState, host: Host | undefined): string {
-  return host === undefined || !inForce(state, 6) ? 'Delete a volume there' : `To make room, ${moreRoomText(host)}`;
+function roomAdvice(host: Host | undefined): string {
+  return host === undefined ? 'Delete a volume there' : `To make room, ${moreRoomText(host)}`;
 }
 
 function tell(tx: Transaction, about: { kind: 'vm' | 'volume'; name: string }, snapshot: Snapshot, kept: string[]) {
@@ -169,8 +166,7 @@ function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: 
   const broken = host && failureProblem(host, [part]);
   if (broken !== undefined) return refuse(snapshot, `${host?.name} ${broken}`);
   const full = host === undefined ? 'is unreachable' : shortage(tx.state, host, [part]);
-  if (host === undefined || full !== undefined)
-    return refuse(snapshot, `${host?.name} ${full}. ${roomAdvice(tx.state, host)}`);
+  if (host === undefined || full !== undefined) return refuse(snapshot, `${host?.name} ${full}. ${roomAdvice(host)}`);
   for (const other of tx.state.table('volume').all()) {
     if (other.name !== as || other.deleting === true || projectOf(other.formerVm) !== projectOf(snapshot.vm)) continue;
     return refuse(snapshot, `volume ${other.uid} has the name ${as}: choose another name`);
@@ -237,7 +233,7 @@ export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRest
   if (lacking !== undefined || volumes.length === 0) {
     const has = volumes.filter((one) => partOf(snapshot, one) !== undefined).map(({ name }) => `${vm.name}/${name}`);
     const each = ` with \`n3xctl volume snapshot restore VOLUME ${snapshot.name}\`. It has ${has.join(', ')}`;
-    const how = has.length > 0 && inForce(tx.state, 6) ? each : '';
+    const how = has.length > 0 ? each : '';
     return refuse(
       snapshot,
       `it does not have volume ${lacking?.name ?? ''} of VM ${vm.name}: restore single volumes${how}`,

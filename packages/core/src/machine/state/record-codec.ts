@@ -18,7 +18,7 @@ const packr = new Packr({ useRecords: false });
 /** Reads records, like {@link readRecord}. */
 export interface RecordReader {
   record(key: string, bytes: Uint8Array): RecordObject;
-  /** A faster `recordHash`, for a program that asks for the hash of every state. */
+  /** A faster `hashWithoutWording`, for a program that asks for the hash of every state. */
   readonly hash?: (key: string, object: object) => number;
 }
 

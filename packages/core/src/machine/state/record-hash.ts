@@ -6,17 +6,17 @@
 import { assert } from '../../base/assert.ts';
 import { hex } from '../../base/hex.ts';
 import { sortKeys } from './key-order.ts';
+import { type Fields, WORDING, WORDING_INSIDE } from './wording.ts';
 
 /** Prefix of each value, so that values of different types have different hashes. */
 const TAG = { text: 1, whole: 2, fraction: 3, true: 4, false: 5, null: 6, list: 7, object: 8, end: 9 } as const;
 /** All tags are below this. Numbers from here on encode a length. */
 const TAGS = 16;
 
-/** One step of a lane. The two lanes differ in `shift`. */
-function mixed(lane: number, word: number, shift: number): number {
-  const product = Math.imul(lane ^ word, 0x01000193);
-  return product ^ (product >>> shift);
-}
+const PRIME = 0x01000193;
+
+/** The fields whose text is left out. Undefined: everything counts, at every depth. */
+type Skipped = Fields | undefined;
 
 /**
  * Two 32-bit FNV-1a lanes over plain values. They start differently and mix as they go, so that they do not collide
@@ -32,10 +32,10 @@ class ValueHash {
     return (this.#high >>> 11) * 0x1_0000_0000 + (this.#low >>> 0);
   }
 
-  value(value: unknown): void {
+  value(value: unknown, skipped?: Skipped): void {
     switch (typeof value) {
       case 'string':
-        this.text(value);
+        this.text(value, skipped);
         return;
       case 'number':
         this.#number(value);
@@ -45,25 +45,31 @@ class ValueHash {
         return;
       case 'object':
         if (value === null) this.#word(TAG.null);
-        else if (Array.isArray(value)) this.#list(value);
-        else this.#object(value);
+        else if (Array.isArray(value)) this.#list(value, skipped);
+        else this.#object(value, skipped);
         return;
       default:
         assert(false, `a record must not contain a ${typeof value}`);
     }
   }
 
-  text(text: string): void {
+  text(given: string, skipped?: Skipped): void {
+    // Each decoding of a long text drops one leading byte order mark, so their number depends on a host's restarts.
+    const text = skipped !== undefined && given[0] === '\uFEFF' ? given.replace(/^\uFEFF+/, '') : given;
     const { length } = text;
-    this.#word(TAG.text + length * TAGS);
     // V8 has so many kinds of strings that it would look this method up for each character.
     const { charCodeAt } = String.prototype;
     let high = this.#high;
     let low = this.#low;
-    for (let at = 0; at < length; at += 2) {
-      const word = charCodeAt.call(text, at) | (at + 1 < length ? charCodeAt.call(text, at + 1) << 16 : 0);
-      high = mixed(high, word, 13);
-      low = mixed(low, word, 15);
+    let word = TAG.text + length * TAGS;
+    // The steps of `#word`, for the length and then for each pair of characters.
+    for (let at = 0; ; at += 2) {
+      high = Math.imul(high ^ word, PRIME);
+      high ^= high >>> 13;
+      low = Math.imul(low ^ word, PRIME);
+      low ^= low >>> 15;
+      if (at >= length) break;
+      word = charCodeAt.call(text, at) | (at + 1 < length ? charCodeAt.call(text, at + 1) << 16 : 0);
     }
     this.#high = high;
     this.#low = low;
@@ -80,12 +86,12 @@ class ValueHash {
     this.text(String(value));
   }
 
-  #list(list: readonly unknown[]): void {
+  #list(list: readonly unknown[], skipped: Skipped): void {
     this.#word(TAG.list + list.length * TAGS);
-    for (const entry of list) this.value(entry);
+    for (const entry of list) this.value(entry, skipped);
   }
 
-  #object(object: object): void {
+  #object(object: object, skipped: Skipped): void {
     this.#word(TAG.object);
     const keys = Object.keys(object);
     sortKeys(keys);
@@ -95,14 +101,17 @@ class ValueHash {
       const value = fields[key];
       if (value === undefined) continue;
       this.text(key);
-      this.value(value);
+      if (typeof value !== 'string') this.value(value, skipped && (WORDING_INSIDE.get(key) ?? skipped));
+      else this.text(skipped?.has(key) ? '' : value, skipped);
     }
     this.#word(TAG.end);
   }
 
   #word(word: number): void {
-    this.#high = mixed(this.#high, word, 13);
-    this.#low = mixed(this.#low, word, 15);
+    const high = Math.imul(this.#high ^ word, PRIME);
+    const low = Math.imul(this.#low ^ word, PRIME);
+    this.#high = high ^ (high >>> 13);
+    this.#low = low ^ (low >>> 15);
   }
 }
 
@@ -114,37 +123,55 @@ export function recordHash(key: string, object: object): number {
   return hash.result;
 }
 
-/** The sum of all record hashes, updated with every change. */
-export class RecordHash {
+/** The share of a record in the hash of the state: like {@link recordHash}, but without its wording. */
+export function hashWithoutWording(key: string, object: object): number {
+  const hash = new ValueHash();
+  hash.text(key);
+  hash.value(object, WORDING);
+  return hash.result;
+}
+
+/** A sum of record hashes, in any order. */
+export class HashSum {
   #high = 0;
   #low = 0;
   #digest: string | undefined;
-  readonly #byKey = new Map<string, number>();
-  readonly #hashOf: typeof recordHash;
 
-  /** `hashOf` must agree with {@link recordHash}. */
-  constructor(hashOf = recordHash) {
-    this.#hashOf = hashOf;
-  }
-
-  #add(hash: number, sign: 1 | -1): void {
+  add(hash: number, sign: 1 | -1 = 1): void {
     this.#digest = undefined;
     const high = Math.floor(hash / 0x1_0000_0000);
     this.#high = (this.#high + sign * high) | 0;
     this.#low = (this.#low + sign * (hash - high * 0x1_0000_0000)) | 0;
   }
 
+  /** 16 hex digits. */
+  digest(): string {
+    this.#digest ??= hex(this.#high) + hex(this.#low);
+    return this.#digest;
+  }
+}
+
+/** The sum of all record hashes, updated with every change. */
+export class RecordHash {
+  readonly #sum = new HashSum();
+  readonly #byKey = new Map<string, number>();
+  readonly #hashOf: typeof recordHash;
+
+  constructor(hashOf = hashWithoutWording) {
+    this.#hashOf = hashOf;
+  }
+
   /** Call this when a record was written or, with null, deleted. */
   set(key: string, object: object | null): void {
     const old = this.#byKey.get(key);
-    if (old !== undefined) this.#add(old, -1);
+    if (old !== undefined) this.#sum.add(old, -1);
     if (object === null) {
       this.#byKey.delete(key);
       return;
     }
     const hash = this.#hashOf(key, object);
     this.#byKey.set(key, hash);
-    this.#add(hash, 1);
+    this.#sum.add(hash);
   }
 
   /** Whether there is a record under this key. */
@@ -159,7 +186,6 @@ export class RecordHash {
 
   /** 16 hex digits. */
   digest(): string {
-    this.#digest ??= hex(this.#high) + hex(this.#low);
-    return this.#digest;
+    return this.#sum.digest();
   }
 }

@@ -34,7 +34,7 @@ export class ClusterState {
   readonly #tables: StateTables;
   #index = 0;
   #version = 0;
-  /** Computed on first use: the simulator asks at every index, a daemon never does. */
+  /** Computed on first use: the simulator asks at every index, and n3xd uses `GradualHash` instead. */
   #hash: RecordHash | undefined;
   /** Records that changed since they were last hashed. Never more than there are or were hashed. */
   readonly #unhashed = new Map<string, RecordObject | null>();
@@ -236,7 +236,7 @@ export class ClusterState {
     for (const object of [...this.objects()]) yield [recordKey(object), encodeRecord(object)];
   }
 
-  /** 16 hex digits that almost certainly differ if two states differ. The index is not included. */
+  /** 16 hex digits that almost certainly differ if two states differ. The index and the wording are not included. */
   hash(): string {
     if (this.#hash === undefined) {
       this.#hash = new RecordHash();

@@ -70,10 +70,9 @@ export function addKey(
 }
 
 function nameTaken(tx: Transaction, name: string, { user, grant }: Key): Verdict {
-  const isNew = inForce(tx.state, 6);
-  const where = isNew && grant?.project !== undefined ? ` in project ${grant.project}` : '';
+  const where = grant?.project !== undefined ? ` in project ${grant.project}` : '';
   const message =
-    isNew && tx.by?.user !== undefined && tx.by.user !== user
+    tx.by?.user !== undefined && tx.by.user !== user
       ? `somebody else has a key ${name}${where}: choose another name`
       : `key ${name} exists already${where}: choose another name, or revoke it first`;
   return no(ERROR_CODES.conflict, message, { name });

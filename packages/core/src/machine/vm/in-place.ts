@@ -45,7 +45,7 @@ function volumeListProblem(
     volumeSpecs(of).map((volume) => `${volume.name} ${volume.pool ?? ''} ${volume.from ?? ''}`);
   if (same(disks(before), disks(spec))) return undefined;
   const added = volumeSpecs(spec).find((one) => !volumeSpecs(before).some((old) => old.name === one.name));
-  if (added !== undefined && !isRollback && inForce(state, 6) && state.vm(name) !== undefined) {
+  if (added !== undefined && !isRollback && state.vm(name) !== undefined) {
     return `an update does not add volume ${added.name} to ${name}: run \`${addingCommand(name, added)}\``;
   }
   return `the volumes of ${name} are not changed with its spec, so that none is ever let go by a line that was left out: attach, detach or create them by name, \`n3xctl volume attach|detach|create\``;
@@ -74,7 +74,7 @@ function failoverProblem({ name, spec: before, assignment }: Existing, spec: VmS
 function networkProblem(state: ClusterState, { name, spec: before }: Existing, spec: VmSpec): string | undefined {
   if (same(assignedAddresses(state, before), assignedAddresses(state, spec))) return undefined;
   const unknown = assignedAddresses(state, spec).find(({ network }) => !state.table('network').get(network));
-  if (unknown !== undefined && inForce(state, 6))
+  if (unknown !== undefined)
     return `network ${unknown.network} does not exist: ${unknownNetworkHint(state, unknown.network)}`;
   return `the networks of ${name} and its addresses on them cannot change in place: make it anew`;
 }
@@ -88,7 +88,7 @@ function volumeFieldProblem(state: ClusterState, vm: Existing, spec: VmSpec, isR
     if (old === undefined) continue;
     const change = { old, volume, isRollback, bootsOwnSystem: spec.source.boot !== undefined };
     const problem =
-      imageProblem(name, change) ?? sizeProblem(state, vm, change) ?? fixedFieldProblem(state, name, change, 'fsType');
+      imageProblem(name, change) ?? sizeProblem(state, vm, change) ?? fixedFieldProblem(name, change, 'fsType');
     if (problem !== undefined) return problem;
   }
   return undefined;
@@ -111,7 +111,7 @@ function sizeProblem(state: ClusterState, { name, volumes }: Existing, change: V
   const { old, volume, isRollback, bootsOwnSystem } = change;
   if (old.sizeMib === volume.sizeMib) return undefined;
   const actual = volumes?.find((one) => one.name === volume.name);
-  if (actual === undefined || !inForce(state, 5)) return fixedFieldProblem(state, name, change, 'sizeMib');
+  if (actual === undefined || !inForce(state, 5)) return fixedFieldProblem(name, change, 'sizeMib');
   // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
   if (volume.sizeMib === actual.sizeMib || (isRollback && volume.sizeMib < actual.sizeMib)) return undefined;
   if (!actual.created && bootsOwnSystem)
@@ -122,14 +122,11 @@ function sizeProblem(state: ClusterState, { name, volumes }: Existing, change: V
 }
 
 function fixedFieldProblem(
-  state: ClusterState,
   name: string,
   { old, volume }: VolumeChange,
   field: 'sizeMib' | 'fsType',
 ): string | undefined {
   if (old[field] === volume[field]) return undefined;
   const text = (of: Volume) => (field === 'sizeMib' ? formatSizeMib(of.sizeMib) : of.fsType);
-  return inForce(state, 3)
-    ? `volume ${volume.name} of ${name} has ${text(old)}, which cannot change: for ${text(volume)}, add a volume with another name (\`n3xctl volume create\`) and copy the data in the guest`
-    : `volume ${volume.name} of ${name} is there with ${field} ${old[field]}, and its disk is not made anew: give another volume ${volume[field]}`;
+  return `volume ${volume.name} of ${name} has ${text(old)}, which cannot change: for ${text(volume)}, add a volume with another name (\`n3xctl volume create\`) and copy the data in the guest`;
 }

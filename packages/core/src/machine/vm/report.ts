@@ -20,6 +20,7 @@ import { withoutOldDiskCount } from '../volume/volumes.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { withoutFormerGrace } from './grace.ts';
 import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
+import { hasOwnWords } from './own-words.ts';
 import { applyGate } from './update.ts';
 import { deleteVm, removeVm } from './vm.ts';
 import { asRecorded, withoutUsedLookup } from './vouching.ts';
@@ -124,13 +125,19 @@ function statusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): vo
   if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status)) phaseEvent(tx, stored);
 }
 
+/** Whether the VM has this status already. A message that `apply` has composed might match on some hosts only. */
+function isRepeated(tx: Transaction, vm: Vm, status: VmStatus): boolean {
+  const keepsMessage = isLeaving(vm) && !vm.deleting;
+  return same(vm.status, status) && (keepsMessage || !hasOwnWords(vm.status) || !inForce(tx.state, 7));
+}
+
 /** Applies one report; false when it is void or contains nothing new. */
 function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean {
   const vm = tx.state.vm(report.name);
   if (vm === undefined || !isCurrent(vm, hostId, report) || NOT_REPORTED.has(report.status.phase)) return false;
   const gate = vm.deleting ? undefined : report.gate;
   const status = mergedStatus(tx, vm, hostId, report);
-  if (same(vm.status, status)) return gate !== undefined && judgeBuild(tx, vm, gate);
+  if (isRepeated(tx, vm, status)) return gate !== undefined && judgeBuild(tx, vm, gate);
   const grown = heldToQuota(tx, vm, withStatus(vm, status));
   const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
   const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
@@ -153,7 +160,7 @@ function heldToQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
   const found = growthExcesses(tx.state, vm, free);
   if (found.length === 0) return free;
   const overQuota = clip(heldText(tx.state, vm.name, found), 256);
-  if (overQuota !== before) tx.event(aboutVm(vm.name), 'QuotaExceeded', overQuota, 'warning');
+  if (inForce(tx.state, 7) || overQuota !== before) tx.event(aboutVm(vm.name), 'QuotaExceeded', overQuota, 'warning');
   if (vm.power === 'stopped') return { ...free, overQuota };
   const generation = vm.generation + 1;
   return { ...free, overQuota, power: 'stopped', generation, poweredGeneration: generation };

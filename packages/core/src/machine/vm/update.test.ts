@@ -1,11 +1,8 @@
 /** What `vm update` refuses, and what it says then. */
 import t from 'tap';
 import type { VmSpecInput } from '../../model/vm.ts';
-import { BOOTSTRAP_POSITION, bootstrapRecords } from '../bootstrap.ts';
 import type { CommandResult } from '../command-result.ts';
-import { type SampleCluster, sampleFacts, sampleSettings, sampleSpec } from '../sample.ts';
-import { STATE_LIMITS } from '../state/history.ts';
-import { ClusterState } from '../state/state.ts';
+import { type SampleCluster, sampleSpec } from '../sample.ts';
 import { JudgedCluster } from '../test-judged.ts';
 
 /** A cluster that is judged after every command. */
@@ -53,7 +50,7 @@ t.test('what its volumes cannot do in place', (t) => {
   t.end();
 });
 
-t.test('a VM that exists with another spec, and the texts of older builds', (t) => {
+t.test('a VM that exists with another spec', (t) => {
   const other = (cluster: SampleCluster) => cluster.create('db', { ...disks({ name: 'data', sizeMib: 64 }), vcpu: 2 });
   const cluster = new Judged();
   cluster.put('db', disks({ name: 'data', sizeMib: 64 }));
@@ -63,17 +60,6 @@ t.test('a VM that exists with another spec, and the texts of older builds', (t) 
       'VM db exists with another spec: vcpu is 1, asked for 2. Change it with `n3xctl vm update db`, or choose another name',
       'N3X_CONFLICT',
     ),
-  );
-
-  const facts = sampleFacts({ commandFormats: [2, 2] });
-  const host = { name: 'n1', uid: 'u1', peerId: 'p1', addresses: [], settings: sampleSettings(), facts };
-  const records = bootstrapRecords({ clusterId: '0'.repeat(32), clusterName: 'lab', atMs: 1, host });
-  const old = new Judged(STATE_LIMITS, ClusterState.fromRecords(BOOTSTRAP_POSITION.index, records, STATE_LIMITS));
-  old.put('db', disks({ name: 'data', sizeMib: 64 }));
-  t.match(other(old), refused(/asked for 2\. Delete it first, or choose another name$/, 'N3X_CONFLICT'));
-  t.match(
-    old.update('db', disks({ name: 'data', sizeMib: 128 })),
-    refused('volume data of db is there with sizeMib 64, and its disk is not made anew: give another volume 128'),
   );
   t.end();
 });

@@ -13,7 +13,7 @@ import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { withSeen } from '../network/bridged.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
-import { describeMisfit, explainMisfit, isHeldByStopped, remedy } from '../placement/fit-text.ts';
+import { explainMisfit, isHeldByStopped, remedy } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import { same } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
@@ -65,8 +65,8 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
   if (against.length === 0) return undefined;
   const ofDevice = against.find((one) => one.rule === 'device' || one.rule === 'claim');
   if (ofDevice !== undefined) return deviceMisfitRefusal(state, after, host.name, ofDevice);
-  const reasons = against.map(inForce(state, 6) ? explainMisfit : describeMisfit).join(' and ');
-  const short = inForce(state, 6) ? against.filter((one) => one.rule === 'vcpu' || isHeldByStopped(one)) : [];
+  const reasons = against.map(explainMisfit).join(' and ');
+  const short = against.filter((one) => one.rule === 'vcpu' || isHeldByStopped(one));
   const remedies = short.map((one) => remedy(one, host.name)).join(' and ');
   const wayOut = short.length === 0 ? 'Make room there, or move it first' : `To fit, ${remedies}`;
   return no(

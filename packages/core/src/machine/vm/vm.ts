@@ -50,12 +50,12 @@ function kept(value: unknown): unknown {
   return text.length <= KEPT_TEXT ? value : clip(text, KEPT_TEXT);
 }
 
-function specConflict(state: ClusterState, vm: Vm, found: readonly Difference[]): Verdict {
+function specConflict(vm: Vm, found: readonly Difference[]): Verdict {
   const named = found
     .slice(0, SHOWN_DIFFERENCES)
     .map((entry) => `${entry.path} is ${shown(entry.old)}, asked for ${shown(entry.new)}`);
   if (found.length > SHOWN_DIFFERENCES) named.push(`${found.length - SHOWN_DIFFERENCES} more`);
-  const wayOut = inForce(state, 3) ? `Change it with \`n3xctl vm update ${vm.name}\`` : 'Delete it first';
+  const wayOut = `Change it with \`n3xctl vm update ${vm.name}\``;
   return no(
     ERROR_CODES.conflict,
     `VM ${vm.name} exists with another spec: ${named.join('; ')}. ${wayOut}, or choose another name`,
@@ -161,7 +161,7 @@ export function draftVm(
     if (existing.deleting) return { type: 'refused', verdict: beingDeleted(existing) };
     const found = differences(existing.spec, spec);
     if (found.length === 0) return { type: 'there', vm: existing };
-    return { type: 'refused', verdict: specConflict(state, existing, found) };
+    return { type: 'refused', verdict: specConflict(existing, found) };
   }
   if (state.table('vmset').get(name) !== undefined) {
     const message = `there is a set ${name}, and VMs share their names with sets: choose another name`;

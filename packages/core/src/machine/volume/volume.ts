@@ -137,9 +137,7 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   if (found === undefined) return unknownVolume(uid);
   if (found.vm !== undefined) {
     const { name } = found.vm;
-    const wayOut = inForce(tx.state, 3)
-      ? `detach it first, \`n3xctl volume detach ${uid}\`, or delete the VM with it, \`n3xctl vm delete ${name}\``
-      : `it goes with it, \`n3xctl vm delete ${name}\``;
+    const wayOut = `detach it first, \`n3xctl volume detach ${uid}\`, or delete the VM with it, \`n3xctl vm delete ${name}\``;
     return no(ERROR_CODES.refused, `volume ${uid} is ${found.volume.name} of VM ${name}: ${wayOut}`, { uid, vm: name });
   }
   const volume = tx.state.table('volume').get(uid);

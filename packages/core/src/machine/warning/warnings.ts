@@ -17,6 +17,7 @@ import type { VmVolume } from '../../model/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning.ts';
 import { hasLabels } from '../backup/due.ts';
 import { isExpectedBack } from '../host/agents.ts';
+import { divergenceAdvice } from '../host/divergence.ts';
 import { troubleOf } from '../image/uses.ts';
 import { whyUnbootable } from '../netboot/trials.ts';
 import { vmsOfProject } from '../state/project-use.ts';
@@ -57,6 +58,11 @@ function* hostWarnings(host: Host): Generator<Warning> {
   const { drain, facts, shape, reachableSinceMs: sinceMs } = host;
   const absence = absenceOf(host);
   if (absence !== undefined) yield { ...warning(host, 'state', ...absence), sinceMs };
+  if (host.divergence !== undefined) {
+    const { problem, remedy } = divergenceAdvice(host);
+    const differs = warning(host, 'divergence', 'StateDiffers', `${problem}: run \`${remedy}\``);
+    yield { ...differs, sinceMs: host.divergence.sinceMs };
+  }
   if (drain?.outcome === 'stuck' || drain?.outcome === 'expired') {
     const code = drain.outcome === 'stuck' ? 'DrainStuck' : 'DrainExpired';
     yield warning(host, 'drain', code, drain.message ?? 'VMs are left on it');

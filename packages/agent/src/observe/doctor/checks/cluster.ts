@@ -1,8 +1,10 @@
 /** Checks of the cluster, as this host sees it. */
 import { votersNote } from '@n3x/core/control/voters-note';
 import { reads } from '@n3x/core/machine/format-range';
+import { divergenceAdvice, isServer } from '@n3x/core/machine/host/divergence';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cluster } from '@n3x/core/model/cluster';
+import { COMPARED_SINCE } from '@n3x/core/model/divergence';
 import type { Host } from '@n3x/core/model/host';
 import { TROUBLE_TEXT } from '@n3x/core/model/host-trouble-text';
 import { DAY_MS } from '@n3x/core/model/user';
@@ -103,6 +105,19 @@ const quorum = ofMember((member) => {
   ];
 });
 
+const sameState = ofMember(({ state, cluster }) => {
+  const differing = [...state.hosts()].filter(({ divergence }) => divergence !== undefined);
+  // Servers must get their fresh state before agents.
+  const first = differing.find(isServer) ?? differing[0];
+  if (first !== undefined) {
+    const { problem, remedy } = divergenceAdvice(first);
+    const others = differing.filter((host) => host !== first).map(({ name }) => name);
+    return [bad(others.length === 0 ? problem : `${problem}; the comparison also names ${some(others)}`, remedy)];
+  }
+  const compares = state.hostCount > 1 && cluster.commandFormat >= COMPARED_SINCE;
+  return compares ? [ok('no host is known to have another state than the others')] : [];
+});
+
 const frozen = ofMember(({ isFrozen }, { vms }) => {
   const names = vms.map(({ name }) => name).filter(isFrozen);
   if (names.length === 0) return [];
@@ -154,4 +169,13 @@ const recoveryKey = ofMember(({ state, cluster }) => {
 });
 
 /** The checks by id. */
-export const CLUSTER_CHECKS = { versions, members, quorum, frozen, failover, backup, 'recovery-key': recoveryKey };
+export const CLUSTER_CHECKS = {
+  versions,
+  members,
+  quorum,
+  'same-state': sameState,
+  frozen,
+  failover,
+  backup,
+  'recovery-key': recoveryKey,
+};

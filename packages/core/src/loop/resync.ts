@@ -1,0 +1,166 @@
+/**
+ * Gives a host whose state differs a fresh one. The source begins the transfer, because a wrong state may have refused the
+ * request. The host replays its own log on the snapshot, and replaces only its records. Raft notices nothing.
+ */
+import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
+import type { Command } from '../machine/command.ts';
+import { resyncSources } from '../machine/host/divergence.ts';
+import type { Host } from '../model/host.ts';
+import type { Ports } from '../ports/ports.ts';
+import type { LogIndex, NodeId } from '../raft/types.ts';
+import type { SnapshotAck, SnapshotChunk } from '../wire/peer-message.ts';
+import type { Consensus } from './consensus.ts';
+import type { Replica } from './replica.ts';
+import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';
+import { GIVE_UP_MS, SnapshotSender } from './snapshot-sender.ts';
+
+/** Time in ms between two searches for requests. Each begins at most one transfer. */
+const SEARCH_MS = 1_000;
+/** Most hosts that get the state at the same time. */
+const TRANSFERS_MAX = 4;
+/** The pause after a transfer, if the request is still there. */
+const RETRY: BackoffLimits = [5_000, 60_000];
+
+/** What both sides need from their loop. */
+export interface ResyncParts extends Pick<Ports, 'transport' | 'journal'> {
+  readonly hostId: NodeId;
+  readonly consensus: Consensus;
+  readonly replica: Replica;
+  /** Whether this host is the relay of another. Undefined if the other needs no relay. */
+  isRelayOf(id: NodeId): boolean | undefined;
+  offer(key: string, command: Command): void;
+  /** The state was replaced. */
+  replaced(): void;
+}
+
+/** The side of a server that sends its state. */
+export class ResyncSource {
+  readonly #parts: ResyncParts;
+  readonly #sender: SnapshotSender;
+  readonly #attempts = new Map<NodeId, { count: number; nextMs: number }>();
+  #nowMs = 0;
+  #searchMs = 0;
+
+  constructor(parts: ResyncParts) {
+    this.#parts = parts;
+    this.#sender = new SnapshotSender({
+      send: (to, message) => parts.transport.send(to, { type: 'resync', message }),
+      finished: (to) => {
+        const attempts = this.#attempts.get(to);
+        if (attempts !== undefined) attempts.nextMs = this.#nowMs + backoffDelay(attempts.count, RETRY);
+      },
+    });
+  }
+
+  acknowledged(from: NodeId, { index, next }: SnapshotAck): void {
+    this.#sender.acknowledged(from, index, next, this.#nowMs);
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (this.#attempts.size > 0) this.#sender.tick(nowMs);
+    if (nowMs < this.#searchMs) return;
+    this.#searchMs = nowMs + SEARCH_MS;
+    const { state } = this.#parts.replica;
+    for (const id of this.#attempts.keys()) {
+      if (this.#serves(state.host(id))) continue;
+      this.#attempts.delete(id);
+      this.#sender.cancel(id);
+    }
+    if (state.host(this.#parts.hostId)?.settings.role === 'agent' || this.#sender.size >= TRANSFERS_MAX) return;
+    for (const host of state.hosts()) {
+      if (!this.#serves(host) || nowMs < (this.#attempts.get(host.id)?.nextMs ?? 0)) continue;
+      this.#start(host);
+      return;
+    }
+  }
+
+  #serves(host: Host | undefined): boolean {
+    if (host?.divergence === undefined || !host.reachable) return false;
+    const { hostId, replica } = this.#parts;
+    const sources = resyncSources(replica.state, host);
+    return sources.includes(hostId) && (this.#parts.isRelayOf(host.id) ?? sources[0] === hostId);
+  }
+
+  #start({ id, name }: Host): void {
+    const { consensus, replica, journal } = this.#parts;
+    const { applied } = consensus;
+    this.#attempts.set(id, { count: (this.#attempts.get(id)?.count ?? 0) + 1, nextMs: Number.POSITIVE_INFINITY });
+    journal.log('info', 'resync.sending', { name, index: applied.index });
+    this.#sender.start(id, applied.term, applied, replica.state.records(), this.#nowMs);
+  }
+}
+
+/** A snapshot from its first piece until it is used. */
+interface Incoming {
+  readonly receiver: SnapshotReceiver;
+  readonly index: LogIndex;
+  readonly heardMs: number;
+  readonly complete: ReceivedSnapshot | null;
+}
+
+/** The side of the host that takes a state. */
+export class ResyncTarget {
+  readonly #parts: ResyncParts;
+  #incoming: Incoming | undefined;
+  /** Index of the request that this host has followed, until the log knows that. */
+  #followed: LogIndex | undefined;
+  #nowMs = 0;
+
+  constructor(parts: ResyncParts) {
+    this.#parts = parts;
+  }
+
+  /** The index after which it needs the log, if any. */
+  needs(): LogIndex[] {
+    return this.#incoming === undefined ? [] : [this.#incoming.index];
+  }
+
+  received(from: NodeId, chunk: SnapshotChunk): void {
+    if (this.#followed !== undefined || this.#incoming?.complete) return;
+    const receiver = this.#incoming?.receiver ?? new SnapshotReceiver();
+    const { ack, complete } = receiver.receive(from, chunk);
+    if (ack === null) return;
+    this.#incoming = { receiver, index: chunk.snapshot.index, heardMs: this.#nowMs, complete };
+    this.#parts.transport.send(from, { type: 'resync', message: ack });
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (this.#followed !== undefined) this.#report(this.#followed);
+    if (this.#incoming === undefined) return;
+    const { complete, index, heardMs } = this.#incoming;
+    const { consensus, journal } = this.#parts;
+    if (complete !== null && consensus.applied.index >= index && !consensus.isReplacingState) {
+      this.#incoming = undefined;
+      const reason = this.#install(complete);
+      if (reason !== undefined) journal.log('warn', 'resync.dropped', { from: complete.from, index, reason });
+    } else if (nowMs - heardMs >= GIVE_UP_MS) this.#incoming = undefined;
+  }
+
+  /** Returns the reason if the snapshot is of no use. Its source then sends a later one. */
+  #install({ from, snapshot, records }: ReceivedSnapshot): string | undefined {
+    const { hostId, consensus, replica, journal } = this.#parts;
+    const isCurrent = snapshot.index === consensus.applied.index;
+    const entries = isCurrent ? [] : consensus.appliedAfter(snapshot.index, Number.POSITIVE_INFINITY);
+    if (entries === undefined) return 'the log after it is compacted';
+    // Only Raft can compute the configuration that such an entry gives.
+    if (entries.some(({ type }) => type === 'confChange')) return 'the members have changed meanwhile';
+    const fresh = replica.rebuild(snapshot.index, records, entries);
+    if ('problem' in fresh) return fresh.problem;
+    const self = fresh.state.host(hostId);
+    if (!resyncSources(fresh.state, self).includes(from)) return 'no request names its sender as a source';
+    consensus.replaceRecords(fresh.changes);
+    replica.replace(fresh.state);
+    this.#followed = self?.divergence?.resync?.index;
+    journal.log('info', 'resync.taken', { from, index: fresh.state.index });
+    this.#parts.replaced();
+    return undefined;
+  }
+
+  #report(index: LogIndex): void {
+    const { hostId, consensus, replica } = this.#parts;
+    if (replica.state.host(hostId)?.divergence?.resync?.index !== index) this.#followed = undefined;
+    else if (!consensus.isReplacingState) this.#parts.offer('hostResynced', { type: 'hostResynced', hostId, index });
+  }
+}

@@ -1,0 +1,40 @@
+/** The hash of a state, computed in small slices while the state goes on changing. */
+import { type RecordObject, recordKey } from './record-codec.ts';
+import { HashSum, hashWithoutWording } from './record-hash.ts';
+import type { ClusterState } from './state.ts';
+
+/** Number of slices. */
+export const SLICES = 200;
+
+/** Objects never change, and most of them outlast many hashes. */
+const KNOWN = new WeakMap<RecordObject, number>();
+
+/** Gives what `state.hash()` would have given at its creation. */
+export class GradualHash {
+  readonly #objects: readonly RecordObject[];
+  readonly #sum = new HashSum();
+  #done = 0;
+
+  constructor(state: ClusterState) {
+    this.#objects = [...state.objects()];
+  }
+
+  /** Hashes so many more slices. Returns the hash once all are done. */
+  advance(slices: number): string | undefined {
+    const objects = this.#objects;
+    for (const end = Math.min(SLICES, this.#done + slices); this.#done < end; this.#done++) {
+      // Each slice has its share of every kind, so all take about the same time.
+      for (let at = this.#done; at < objects.length; at += SLICES) {
+        const object = objects[at];
+        if (object !== undefined) this.#sum.add(KNOWN.get(object) ?? remember(object));
+      }
+    }
+    return this.#done < SLICES ? undefined : this.#sum.digest();
+  }
+}
+
+function remember(object: RecordObject): number {
+  const hash = hashWithoutWording(recordKey(object), object);
+  KNOWN.set(object, hash);
+  return hash;
+}

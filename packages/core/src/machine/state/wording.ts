@@ -1,0 +1,27 @@
+/**
+ * The fields in which `apply` stores its own sentences. Builds may word them differently, so the hash of the state has
+ * only their presence, and no rule may compare them. Hosts compare that hash: a change here needs a new command format.
+ */
+
+/** A set of fields, by name. */
+export type Fields = Pick<ReadonlySet<string>, 'has'>;
+
+/** Fields whose text is wording, at any depth of a record. */
+export const WORDING: Fields = new Set(['message', 'failure', 'whyCold', 'overQuota']);
+
+const NONE: Fields = new Set();
+const ALL: Fields = { has: () => true };
+
+/** Inside these fields, other names count as wording. */
+export const WORDING_INSIDE: ReadonlyMap<string, Fields> = new Map<string, Fields>([
+  // The result of a request.
+  ['result', new Set(['message', 'reason', 'notes'])],
+  ['details', ALL],
+  // Users choose the keys.
+  ['annotations', NONE],
+  ['labels', NONE],
+  ['ownLabels', NONE],
+  ['settings', NONE],
+  ['spec', NONE],
+  ['template', NONE],
+]);

@@ -1,0 +1,17 @@
+/** Statuses whose message `apply` has composed. All other messages come from a command, and are the same on all hosts. */
+import type { VmStatus } from '../../model/vm.ts';
+
+/** The reasons that `apply` gives a VM with a host. */
+const REASONS: ReadonlySet<string> = new Set([
+  'Adopted',
+  'Assigned',
+  'CopyingVolumes',
+  'Moving',
+  'Outgrown',
+  'Preempted',
+]);
+
+/** Whether the message of an assigned VM may be worded differently on another host. */
+export function hasOwnWords({ reason }: VmStatus): boolean {
+  return REASONS.has(reason);
+}

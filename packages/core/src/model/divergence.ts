@@ -1,0 +1,23 @@
+/** A host whose state differs from the state of others. See `docs/decisions/state-comparison.md`. */
+import { z } from 'zod';
+
+/** The first command format in which hosts compare their states. */
+export const COMPARED_SINCE = 7;
+
+/** Most witnesses that are recorded. */
+export const WITNESSES_MAX = 64;
+
+/** The servers that had the state of the majority. Empty if no state had a majority. */
+export const witnessIdsSchema = z.array(z.int().min(1)).max(WITNESSES_MAX);
+
+/** What comparisons have found about a host. Only a later comparison ends it. */
+export const divergenceSchema = z.strictObject({
+  /** Index of the first state that was found to differ. */
+  index: z.int(),
+  sinceMs: z.number(),
+  witnessIds: witnessIdsSchema,
+  /** Set from a request for a fresh state until the host has stored one. `fromId` is the source that the user has named. */
+  resync: z.strictObject({ index: z.int(), fromId: z.int().min(1).optional() }).optional(),
+});
+/** What comparisons have found about a host. */
+export type Divergence = z.infer<typeof divergenceSchema>;

@@ -1,0 +1,49 @@
+/** The comparison of states names the hosts whose state the simulator has changed, and no others. */
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Cluster } from '@n3x/core/model/cluster';
+import type { NodeId } from '@n3x/core/raft/types';
+import { type ObservedHost, Violation } from '../world/observer.ts';
+
+/** Names of the rules. */
+export const NO_FALSE_ALARM = 'no-false-divergence';
+/** See {@link NO_FALSE_ALARM}. */
+export const DIVERGENCE_NAMED = 'divergence-named';
+/** See {@link NO_FALSE_ALARM}. */
+export const RESYNC_DURABLE = 'resync-durable';
+
+/** The record with a planted change. No decision depends on that field, and no command repairs it. */
+export function altered(cluster: Cluster): Cluster {
+  return { ...cluster, createdAtMs: -1 };
+}
+
+/** Whether the record has the planted change. */
+export function isAltered(cluster: Cluster | undefined): boolean {
+  return cluster?.createdAtMs === -1;
+}
+
+/** Checks every finding of a comparison, in all workloads. */
+export class DivergenceAlarms {
+  /** Hosts that have had the change. A snapshot can spread it, even to a majority. */
+  readonly #altered = new Set<NodeId>();
+
+  settled({ id, loop }: ObservedHost): void {
+    if (isAltered(loop?.state.cluster)) this.#altered.add(id);
+  }
+
+  applied(command: Command, state: ClusterState): void {
+    if (command.type !== 'hostStatesCompared') return;
+    const { witnessIds, differingIds, index } = command;
+    const wasAltered = (id: NodeId): boolean => this.#altered.has(id);
+    const servers = [...state.hosts()].filter(({ settings }) => settings.role !== 'agent').map(({ id }) => id);
+    // Without witnesses, it only says that some of the servers differ.
+    const isDispute = witnessIds.length === 0 && (servers.length > 1 ? servers : [...this.#altered]).some(wasAltered);
+    const hasSpread = witnessIds.length >= Math.min(2, servers.length) && witnessIds.every(wasAltered);
+    const innocent = differingIds.find((id) => !wasAltered(id));
+    if (innocent === undefined || isDispute || hasSpread) return;
+    throw new Violation(
+      NO_FALSE_ALARM,
+      `${state.host(innocent)?.name} is blamed for a correct state at index ${index}`,
+    );
+  }
+}

@@ -1,0 +1,160 @@
+/** One record changes on the leader, on another host, or on all agents. An operator gives the named hosts a fresh state. */
+import { assert } from '@n3x/core/base/assert';
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import { isOutvoted, isServer } from '@n3x/core/machine/host/divergence';
+import { CLUSTER_KEY } from '@n3x/core/machine/state/record';
+import { encodeRecord, readRecord } from '@n3x/core/machine/state/record-codec';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Cluster } from '@n3x/core/model/cluster';
+import { altered, DIVERGENCE_NAMED, isAltered, RESYNC_DURABLE } from '../checkers/divergence.ts';
+import type { Trace } from '../trace/trace.ts';
+import { Violation, type WorldObserver } from '../world/observer.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+const ALTER_WITHIN_MS = 5_000;
+const NAMED_WITHIN_MS = 60_000;
+/** Time in ms for which a disk holds up the write of a fresh state. */
+const STALL_MS = 300;
+
+function clusterIn(bytes: Uint8Array): Cluster {
+  const record = readRecord(CLUSTER_KEY, bytes);
+  assert(record.kind === 'cluster', 'the key says so');
+  return record;
+}
+
+function hasAlteredState(host: SimulatedHost | undefined): boolean {
+  return isAltered(host?.loop?.state.cluster);
+}
+
+/** Without other faults, the comparison has a minute, and `SingleFaults` checks that no VM is disturbed. */
+export class DivergenceParts implements Parts {
+  readonly #counts = { statesAltered: 0, leadersAltered: 0, divergencesNamed: 0, resyncs: 0, resyncsInterrupted: 0 };
+  readonly rules: Parts['rules'] = {
+    counts: this.#counts,
+    applied: (_changes, applied) => {
+      if (applied?.result.ok && applied.result.changed) this.#applied(applied.proposal.command);
+    },
+  };
+  readonly observer: WorldObserver = {
+    writing: ({ id }, { applied }) => {
+      if (applied?.replacesAll) this.#disturb(id);
+    },
+  };
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #isCalm: boolean;
+  readonly #mayCrash: boolean;
+  readonly #unnamed = new Set<SimulatedHost>();
+
+  constructor(world: () => World, random: Random, isCalm: boolean, mayCrash: boolean) {
+    this.#world = world;
+    this.#random = random;
+    this.#isCalm = isCalm;
+    this.#mayCrash = mayCrash;
+  }
+
+  around(inner: Tampering): Tampering {
+    return inner;
+  }
+
+  start(trace: Trace): void {
+    const world = this.#world();
+    world.timeline.after(this.#random.below(ALTER_WITHIN_MS), () => {
+      for (const host of this.#victims()) this.#alter(host, trace);
+      world.timeline.after(NAMED_WITHIN_MS, () => {
+        const [missed] = this.#unnamed;
+        if (this.#isCalm && missed !== undefined)
+          throw new Violation(DIVERGENCE_NAMED, `the state of ${missed.name} has differed for a minute, unnoticed`);
+      });
+    });
+    new Asker(world, this.#random.fork('operator'), trace, {
+      name: 'resync',
+      pauseMs: 1_500,
+      choose: (state) => this.#requests(state),
+      text: ({ name }) => `asks for a fresh state for ${name}`,
+    }).start();
+  }
+
+  finish(): void {
+    // The operator stays, because a comparison can take longer than the load.
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    const named = [...state.hosts()].find(({ divergence, reachable }) => reachable && divergence !== undefined);
+    if (named !== undefined) return `${named.name} still counts as differing`;
+    const members = this.#world().hosts.filter(({ id, isUp }) => isUp && state.host(id) !== undefined);
+    return new Set(members.map(hasAlteredState)).size > 1 ? 'the states still differ' : undefined;
+  }
+
+  #victims(): SimulatedHost[] {
+    const { hosts, leader } = this.#world();
+    const agents = hosts.filter(({ id, loop }) => loop?.state.host(id)?.settings.role === 'agent');
+    const choice = this.#random.below(4);
+    if (choice < 2 && agents.length > 0) return agents;
+    const victim = choice % 2 === 0 ? leader : hosts[this.#random.below(hosts.length)];
+    return victim === undefined ? [] : [victim];
+  }
+
+  #alter(host: SimulatedHost, trace: Trace): void {
+    const state = host.loop?.state;
+    if (state?.cluster === undefined) return;
+    const cluster = altered(state.cluster);
+    state.put(cluster);
+    state.seal([[CLUSTER_KEY, cluster]]);
+    host.disk.alter(CLUSTER_KEY, (bytes) => encodeRecord(altered(clusterIn(bytes))));
+    trace.record({ type: 'note', text: `a record changes on ${host.name}` });
+    this.#unnamed.add(host);
+    this.#counts.statesAltered++;
+    if (host === this.#world().leader) this.#counts.leadersAltered++;
+  }
+
+  /** Without a majority, the operator finds out which server is right. If none is, any must do. */
+  #requests(state: ClusterState): Extract<Command, { type: 'hostResync' }>[] {
+    const hosts = [...state.hosts()];
+    const isWrong = (id: number): boolean => hasAlteredState(this.#world().hostById(id));
+    const servers = hosts.filter((host) => isServer(host) && host.reachable);
+    const trusted = servers.find(({ id }) => !isWrong(id)) ?? servers[0];
+    if (trusted === undefined) return [];
+    return hosts.flatMap((host) => {
+      const { id, name, divergence } = host;
+      if (divergence === undefined || divergence.resync !== undefined) return [];
+      if (isWrong(id) === isWrong(divergence.witnessIds[0] ?? trusted.id)) return [];
+      return { type: 'hostResync' as const, name, ...(!isOutvoted(host) && { from: trusted.name }) };
+    });
+  }
+
+  /** The write of a fresh state is slow, and the power may fail before its end. */
+  #disturb(id: number): void {
+    const host = this.#world().hostById(id);
+    if (host === undefined) return;
+    host.disk.stall();
+    this.#world().timeline.after(STALL_MS, () => {
+      const crashes = this.#mayCrash && host.isUp && this.#counts.resyncsInterrupted < 2 && this.#random.below(2) === 0;
+      if (crashes) {
+        this.#counts.resyncsInterrupted++;
+        host.crash('power');
+        host.start();
+      }
+      host.disk.resume();
+    });
+  }
+
+  #applied(command: Command): void {
+    if (command.type === 'hostStatesCompared') {
+      for (const host of this.#unnamed) {
+        if (command.differingIds.includes(host.id) && this.#unnamed.delete(host)) this.#counts.divergencesNamed++;
+      }
+    }
+    if (command.type !== 'hostResynced') return;
+    this.#counts.resyncs++;
+    const host = this.#world().hostById(command.hostId);
+    const stored = host?.disk.record(CLUSTER_KEY);
+    if (host?.loop !== undefined && stored !== undefined && isAltered(clusterIn(stored)) && !hasAlteredState(host))
+      throw new Violation(RESYNC_DURABLE, `${host.name} reports a fresh state, but its disk has the former one`);
+  }
+}
