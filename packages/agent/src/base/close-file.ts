@@ -14,5 +14,5 @@ export async function closeToOthers(path: string, uid?: number): Promise<void> {
   if (opened === undefined) return;
   const { file, stats } = opened;
   if ((stats.mode & OTHERS) === 0 || (uid !== undefined && uid !== stats.uid)) return;
-  await file.chmod(stats.mode & 0o7777 & ~OTHERS);
+  await file.chmod(stats.mode & 0o777 & ~OTHERS);
 }

@@ -61,7 +61,8 @@ export async function closeDirectory(path: string, owner: Owner | undefined): Pr
   if (found === undefined) return;
   const isOwner = found.uid === owner.uid;
   if (!isOwner && (found.gid !== owner.gid || (found.mode & 0o020) === 0)) return;
-  const mode = (found.mode & 0o7777 & ~OTHERS_WRITE) | 0o050;
+  // Without the setgid bit, which `RestrictSUIDSGID` in n3xd's unit refuses even where it is already set.
+  const mode = (found.mode & 0o1777 & ~OTHERS_WRITE) | 0o050;
   // Before, so that a crash locks no VM out. Afterwards, because the former owner may have changed it in between.
   await chmod(path, mode);
   if (isOwner) await chown(path, process.geteuid?.() ?? 0, owner.gid);

@@ -109,7 +109,7 @@ export class HostProbes {
   }
 
   async #testKvm(doubts: string[]): Promise<boolean> {
-    if (this.#tested?.works === true) return true;
+    if (this.#tested?.works === true && !this.#tested.lacksQemu) return true;
     const { kvm, journal } = this.#options;
     const patienceMs = PROBE_MS * Math.min(this.#failures + 1, PATIENT_TRIES);
     const result = await probeKvm({ ...kvm, patienceMs, signal: this.#end.signal });
@@ -117,10 +117,10 @@ export class HostProbes {
     if (reason !== this.#tested?.reason && !this.#end.signal.aborted) {
       journal.log(isDoubtful ? 'warn' : 'info', 'daemon.kvm', { works, reason });
     }
+    // KVM and the emulator offer different processors.
+    if (works !== this.#tested?.works) this.#askProcessor = untilAnswered<Probed['processor']>();
     this.#tested = result;
     if (isDoubtful) doubts.push(`KVM fails its test (${reason})`);
-    // The answer so far was about the emulator.
-    if (works) this.#askProcessor = untilAnswered<Probed['processor']>();
     return works;
   }
 

@@ -21,6 +21,8 @@ export interface KvmResult {
   readonly reason: string;
   /** Set if the device is there but ran no guest. A busy host looks like that too. */
   readonly isDoubtful?: true;
+  /** Set if no QEMU was found for the test. The runner of a VM may bring one later. */
+  readonly lacksQemu?: true;
 }
 
 /** The result of one trial. `lasting` if it holds until the next boot of the machine. */
@@ -107,7 +109,7 @@ async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
     if (other !== undefined) result = await start(other);
   }
   if (printed.includes(KERNEL_SPEAKS)) return { works: true, lasting: true, reason: 'a guest ran' };
-  if (result.code === NOT_FOUND) return believed('no QEMU found');
+  if (result.code === NOT_FOUND) return { ...believed('no QEMU found'), lacksQemu: true };
   if (result.spawnError !== undefined) return believed(`no way to start QEMU (${result.spawnError})`);
   if (result.timedOut) return { works: false, lasting: false, isDoubtful: true, reason: `a guest on ${device} hangs` };
   // Perhaps another program uses the processor's extensions, or memory is short. Try again next time.

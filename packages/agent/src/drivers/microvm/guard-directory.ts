@@ -34,14 +34,25 @@ export async function guardDirectory(directory: string, owner: Owner): Promise<v
   // The entries come first: in a guarded directory, they would count as planted.
   for (const entry of ENTRIES) await unlessMissing(lchown(join(directory, entry), self, -1));
   // An admin may run the unit of a VM as a separate user.
-  const gid = isOwnFile(found) || found.uid === owner.uid ? owner.gid : found.gid;
-  const mode = (found.mode & 0o2005) | 0o770 | STICKY;
+  const hasOwnGroup = isOwnFile(found) ? found.gid !== 0 && (found.mode & 0o020) !== 0 : found.uid !== owner.uid;
+  const gid = hasOwnGroup ? found.gid : owner.gid;
+  const mode = (found.mode & 0o005) | 0o770 | STICKY;
   // Before, so that the VM can write all the time. Afterwards, because the former owner may have changed it in between.
   await chmod(directory, mode);
   await chown(directory, self, gid);
   await chmod(directory, mode);
   // The `microvm` command evaluates this flake as root.
   await takeFiles(join(directory, 'definition'), self);
+}
+
+/** Gives the VMs' user the sockets that a run as root has left, such as `microvm -r`. The next run must replace them. */
+export async function handOverSockets(directory: string, owner: Owner | undefined): Promise<void> {
+  if (owner === undefined) return;
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
+    const found = entry.isSocket() ? await unlessMissing(lstat(path)) : undefined;
+    if (found?.isSocket() && isOwnFile(found) && found.nlink === 1) await unlessMissing(lchown(path, owner.uid, -1));
+  }
 }
 
 async function takeFiles(directory: string, uid: number): Promise<void> {

@@ -21,6 +21,7 @@ import { Qmp } from '../qmp/qmp.ts';
 import { VolumeStore } from '../storage/volumes/volume-store.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import { eventually, isAlive } from './test-host.ts';
+import { handOverSockets } from '../microvm/guard-directory.ts';
 
 t.setTimeout(300_000);
 
@@ -209,3 +210,20 @@ if (process.getuid?.() === 0) {
     t.equal(sh('cat private/text'), 'secret\n');
   });
 }
+
+t.test('an adopted VM keeps its own group, and no directory keeps a setgid bit', async (t) => {
+  const { layout, sh } = await setUp(t);
+  sh('chmod 2775 disk; install -d -o 64991 -g 64992 -m 2775 vms/own');
+  await layout.takeOver('own');
+  t.equal(sh('stat -c "%u %g %a" disk vms/own'), `0 ${owner.gid} 755\n0 64992 1775\n`);
+});
+
+t.test('a VM can replace a socket from a run as root', async (t) => {
+  const { layout, asUser } = await setUp(t);
+  const server = createServer().listen(join(layout.directory('web'), 'web.sock'));
+  t.teardown(() => void server.close());
+  await once(server, 'listening');
+  t.notOk(asUser('rm -f web.sock'));
+  await handOverSockets(layout.directory('web'), owner);
+  t.ok(asUser('rm -f web.sock'));
+});

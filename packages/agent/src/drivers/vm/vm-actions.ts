@@ -29,6 +29,7 @@ import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
+import { handOverSockets } from '../microvm/guard-directory.ts';
 
 /** The VM's addresses, in its state directory. For tools that configure a guest that n3x does not configure. */
 export const ADDRESSES = 'addresses.json';
@@ -257,7 +258,9 @@ export class VmActions {
     const { vm, cdroms = [] } = action;
     await (await import('./start-io.ts')).prepareIo(this.#context, vm, runner);
     await attachSecrets(this.#context, vm);
-    await reserveVirtiofsFiles(this.#context.layout, vm.name, runner);
+    const { layout } = this.#context;
+    await handOverSockets(layout.directory(vm.name), layout.owner);
+    await reserveVirtiofsFiles(layout, vm.name, runner);
     const boot = bootOf(vm.spec.source);
     if (boot !== undefined) await (await import('./boot/machines.ts')).prepareStart(this.#context, vm, boot);
     if (boot !== undefined) await (await import('./boot/cdroms.ts')).loadCdroms(this.#context, vm.name, cdroms);
