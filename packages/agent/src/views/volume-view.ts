@@ -9,8 +9,23 @@ import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
 import { formatRetention } from '@n3x/core/model/retention';
 import type { Vm } from '@n3x/core/model/vm';
 import type { StoredVolume, VmVolume } from '@n3x/core/model/volume';
-import { mirrorView } from './mirror-view.ts';
 import { replacedView, replicasView } from './snapshot-view.ts';
+import type { VolumeMirror } from '@n3x/core/model/mirror';
+
+/** The field `mirror` of a volume's view; nothing for a volume without a mirror. */
+function mirrorView(state: ClusterState, link: VolumeMirror | undefined): Pick<VolumeView, 'mirror'> {
+  if (link === undefined) return {};
+  const { name, engine, peer } = link;
+  const mirror = state.table('mirror').get(name);
+  const problems = (mirror?.members ?? []).flatMap(({ hostId, problem }) => {
+    const host = state.host(hostId)?.name;
+    return host === undefined || problem === undefined ? [] : [{ host, problem }];
+  });
+  const reachable = state.host(peer?.hostId ?? 0)?.reachable === true;
+  const shown = peer === undefined ? null : { host: peer.host, inSync: peer.inSync, reachable };
+  return { mirror: { name, engine, peer: shown, port: mirror?.drbd?.port ?? null, problems } };
+}
+
 
 /** A volume, and its VM if it has one. */
 export interface Owned {

@@ -8,9 +8,14 @@ import { claimedDevices, usedDevices } from '@n3x/core/model/device-uses';
 import { moveTargetId } from '@n3x/core/model/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const DEVICE_ONCE = 'device-once';
+export const DEVICE_ONCE = rule('device-once', {
+summary: 'no VM gets a device that the process of another has, even a frozen one',
+broken: "A claim ended too early. Look at the last update or failover of the holder, and at the release.",
+shows: ["entries", "applies"],
+});
+
 
 interface Holder {
   readonly hostId: number;

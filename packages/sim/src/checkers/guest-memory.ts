@@ -5,9 +5,15 @@
 
 import type { MicroVm } from '../world/micro-vm.ts';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const GUEST_MEMORY = 'S3 guest-memory';
+export const GUEST_MEMORY = rule('S3 guest-memory', {
+summary: 'after one side of a live move has executed the guest, the other side never does',
+promise: "A guest that moves live goes on exactly where it was paused.",
+broken: "A guest went on with old or incomplete memory. Look at when the source let go, at the hand-over in the log, and at which host let the guest go on.",
+shows: ["entries", "applies"],
+});
+
 
 type Holder = Pick<MicroVm, 'name' | 'process' | 'transfer'>;
 

@@ -7,9 +7,15 @@ import type { DriverAction } from '@n3x/core/ports/driver';
 import type { NodeId } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const GUEST_TIME = 'guest-time';
+export const GUEST_TIME = rule('guest-time', {
+summary: 'no wall clock change restarts an unhealthy guest too early',
+promise: "An unhealthy guest is restarted after the time that its user set, whatever happens to the wall clock.",
+broken: "It was restarted too early or too late. Look at changes of the clocks of that host.",
+shows: ["applies"],
+});
+
 
 /** Allowed excess in ms, because a daemon reads its clock once per tick. */
 const TICKS_MS = 200;

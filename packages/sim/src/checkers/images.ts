@@ -16,9 +16,15 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import { IMAGE_MIB, type SimulatedImages } from '../world/simulated-images.ts';
 import type { World } from '../world/world.ts';
 import { wrongKeys } from './guest-keys.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const IMAGE_CONTENT = 'image-content';
+export const IMAGE_CONTENT = rule('image-content', {
+summary: 'copies, new volumes and CD-ROMs have the content that the log records for their image',
+promise: "Holders, new volumes and CD-ROMs have the whole content of their image.",
+broken: "A host did not wait for the image, or kept another download. Look at its reports about that image.",
+shows: ["clients", "applies"],
+});
+
 
 /** The rules about images. */
 export class ImageRules {

@@ -8,9 +8,15 @@ import { Violation } from '../world/observer.ts';
 import { LOCK_MODEL } from './lock-model.ts';
 import { type ObjectModel, PROJECT_MODEL, TOKEN_MODEL, VM_MODEL } from './object-models.ts';
 import { ObjectSearch, type Verdict } from './object-search.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const LINEARIZABILITY = 'S2 linearizability';
+export const LINEARIZABILITY = rule('S2 linearizability', {
+summary: 'the history of every object is linearizable',
+promise: "Every operation takes effect at one moment between its request and its answer, and one order of these moments explains all answers.",
+broken: "No such order explains an answer. Most often, a read missed a write that was answered earlier, or a write took effect although its answer said otherwise. Look at which host answered, whether it was leader, and how far it had applied the log.",
+shows: ["clients", "reads", "applies"],
+});
+
 
 /** Number of kept operations per object, to describe a violation. */
 const RECENT = 60;

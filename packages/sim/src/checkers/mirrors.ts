@@ -6,20 +6,32 @@ import { vmVolumes } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
 import type { MirrorObserver, SimulatedMirrors, Writer } from '../world/simulated-mirrors.ts';
 import type { AppliedProposal } from './reference-machine.ts';
+import { rule } from '../world/rule.ts';
 
-/** Names of the rules. */
-export const MIRROR_START = 'S5 mirror-start';
-export const MIRROR_WRITES = 'S5 mirror-writes';
-export const MIRROR_WRITER = 'S5 mirror-writer';
-export const MIRROR_FENCED = 'S5 mirror-fenced';
+export const MIRROR_START = rule('S5 mirror-start', {
+summary: 'a guest finds every acknowledged write on its mirror',
+broken: "It got older data. Look at the last takeover, and at lost disks before it.",
+shows: ["clients", "applies"],
+});
 
-/** The rules, each in one line. */
-export const MIRROR_RULES = {
-  [MIRROR_START]: 'a guest finds every acknowledged write on its mirror',
-  [MIRROR_WRITES]: 'the owner of a mirror, and a peer that the log calls in sync, have every acknowledged write',
-  [MIRROR_WRITER]: 'once a guest has started on a mirror, no write of an earlier one reaches its data',
-  [MIRROR_FENCED]: 'a mirror gets another owner only after the process of its guest has ended',
-};
+export const MIRROR_WRITES = rule('S5 mirror-writes', {
+summary: 'the owner of a mirror, and a peer that the log calls in sync, have every acknowledged write',
+broken: "A failover would lose data now. Look at the order of the entries that call the peer behind and in sync.",
+shows: ["clients", "applies"],
+});
+
+export const MIRROR_WRITER = rule('S5 mirror-writer', {
+summary: 'once a guest has started on a mirror, no write of an earlier one reaches its data',
+broken: "The former host was not shut out. Look at the opening that the log had at the takeover.",
+shows: ["clients", "applies"],
+});
+
+export const MIRROR_FENCED = rule('S5 mirror-fenced', {
+summary: 'a mirror gets another owner only after the process of its guest has ended',
+broken: "That process still has the device. Look at the lease of its host, and at the dead-man's switch.",
+shows: ["clients", "applies"],
+});
+
 
 /** What has happened to one mirror. */
 interface Story {

@@ -10,9 +10,15 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import { buildGeneration, vmVolumes } from '@n3x/core/model/vm';
 import type { DriverAction, DriverVm } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const NOT_ENDED = 'L2 not-ended';
+export const NOT_ENDED = rule('L2 not-ended', {
+summary: 'a guest is ended only if a user or its own policy wants that, or the log gave it to another host',
+promise: "A host without a lease freezes its VMs. It ends one only if a user or its policy wants that, or another host has got it.",
+broken: "A guest was ended for no such reason. Look at whether the VM lost its assignment, which host got it next, and under which epoch.",
+shows: ["heartbeats", "applies"],
+});
+
 
 /** One process. */
 interface Run {

@@ -26,11 +26,36 @@ import type { Entry, LogIndex } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { COMMITTED_AGREE, type CommittedLog } from './committed-log.ts';
 import { isAltered } from './divergence.ts';
+import { rule } from '../world/rule.ts';
 
-/** Names of the rules. */
-export const ACKNOWLEDGED = 'S2 acknowledged-writes';
-export const ONCE = 'S2 requests-once';
-export const INVARIANTS = 'S4 invariants';
+export const ACKNOWLEDGED = rule('S2 acknowledged-writes', {
+summary: 'every answer to a client matches the log',
+promise: "Every answer to a write matches the decision in the log.",
+broken: "An answer has no matching entry in the log. Look at what the answering host had applied when it answered.",
+shows: ["clients", "applies"],
+});
+
+export const NO_MALFORMED_ENTRY = rule('no-malformed-entry', {
+summary: 'every committed entry can be read',
+promise: "Every host can read every committed entry.",
+broken: "A host cannot read an entry. Look at which host proposed it, and with which version.",
+shows: ["entries", "applies"],
+});
+
+export const ONCE = rule('S2 requests-once', {
+summary: 'a request takes effect once, even if it is repeated',
+promise: "A request has an id and takes effect once, even if it is sent several times.",
+broken: "The same id took effect twice. Look at both entries, and at what happened to the stored ids in between.",
+shows: ["clients", "entries", "applies"],
+});
+
+export const INVARIANTS = rule('S4 invariants', {
+summary: 'capacity, allocation and bookkeeping hold at every index',
+promise: "The records agree with each other at every index: capacity, allocation and bookkeeping.",
+broken: "A command was accepted that should have been refused. Look at the command at that index.",
+shows: ["clients", "applies"],
+});
+
 
 /** Number of entries between two full recounts of the state. */
 const RECOUNT_EVERY = 1_024;
@@ -144,10 +169,10 @@ export class ReferenceMachine {
 
   #propose(data: Uint8Array, { index, term }: Entry): void {
     const decoded = this.#codec.proposal(data, ALL_FORMATS);
-    if (!decoded.ok) throw new Violation('no-malformed-entry', `entry ${index}: ${decoded.message}`);
+    if (!decoded.ok) throw new Violation(NO_MALFORMED_ENTRY, `entry ${index}: ${decoded.message}`);
     const { proposal } = decoded;
     const outcome = applyProposal(this.#state, { index, term }, proposal, ALL_FORMATS);
-    if (outcome.type !== 'applied') throw new Violation('no-malformed-entry', `entry ${index} has another format`);
+    if (outcome.type !== 'applied') throw new Violation(NO_MALFORMED_ENTRY, `entry ${index} has another format`);
     const changed = outcome.objectChanges.length > 0;
     const known = this.#requests.get(proposal.requestId);
     if (known === undefined && !changed && !outcome.result.ok && isOutdated(outcome.result.error)) {

@@ -8,9 +8,14 @@ import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule that a rollout gives the agents time to return to a server before it takes the next one. */
-export const ROLLOUT_RELAYS = 'S6 rollout-relays';
+export const ROLLOUT_RELAYS = rule('S6 rollout-relays', {
+summary: 'agents get time to return to a server before a rollout takes the next one',
+broken: "Two servers had their turns too close together. Look at the steps of the rollout.",
+shows: ["entries", "applies"],
+});
+
 /** That time in ms per agent, less the drift of a leader's clock. */
 const PAUSE_MS = 80;
 

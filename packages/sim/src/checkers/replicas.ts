@@ -15,10 +15,21 @@ import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } fr
 import type { FailoverRules, Usable } from './failovers.ts';
 import type { DataWorld } from './snapshots.ts';
 import { VOLUME_DATA } from './volume-data.ts';
+import { rule } from '../world/rule.ts';
 
-/** Names of the rules. */
-export const REPLICA_REMAINS = 'S5 replica-remains';
-export const REPLACED_KEPT = 'S5 replaced-kept';
+export const REPLICA_REMAINS = rule('S5 replica-remains', {
+summary: 'a VM that had a replica always has one',
+promise: "A VM that had a replica has one until its holders are removed or a user gives it up.",
+broken: "The last replica was deleted. Look at whether a newer one was whole on another host.",
+shows: ["clients", "applies"],
+});
+
+export const REPLACED_KEPT = rule('S5 replaced-kept', {
+summary: 'a volume that a failover or a restore has replaced stays until a user deletes it',
+broken: "What was written after the snapshot is gone. Look at what the old host knew when it came back.",
+shows: ["clients", "applies"],
+});
+
 
 /** Whether a user wants replicas of this VM. */
 export function wantsReplicas(vm: Vm): boolean {

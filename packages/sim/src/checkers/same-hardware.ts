@@ -3,9 +3,15 @@
 import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const SAME_HARDWARE = 'L2 same-hardware';
+export const SAME_HARDWARE = rule('L2 same-hardware', {
+summary: 'a guest keeps its hardware revision through restarts, updates and moves',
+promise: "A guest has the hardware revision that it was created with, unless its spec names another.",
+broken: "A host started it with another revision. Look at its creation and its updates.",
+shows: ["entries", "applies"],
+});
+
 
 /** Compares each start and each arrival of a guest with what its owner has asked for. */
 export class SameHardware {

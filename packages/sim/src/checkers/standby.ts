@@ -15,9 +15,15 @@ import type { RunnerSource, SimulatedStores } from '../world/simulated-stores.ts
 import type { World } from '../world/world.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 import { FORGED } from './vouching.ts';
+import { rule } from '../world/rule.ts';
 
-/** Name of the rule. */
-export const NEVER_BUILDS = 'failover-never-builds';
+export const NEVER_BUILDS = rule('failover-never-builds', {
+summary: 'a failover goes to a ready host if one fits, and that host has the runner',
+promise: "A failover goes to a ready host if one fits, and a host that says it is ready has the runner.",
+broken: "A VM had to be built or copied after a failover. Look at its standby hosts, and at their last reports.",
+shows: ["entries", "applies"],
+});
+
 
 /** Time in ms without an entry about standby hosts after which the log is at rest. It exceeds the first back-offs. */
 const QUIET_MS = 10_000;

@@ -4,7 +4,7 @@
  */
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { TraceEvent } from '../trace/event.ts';
-import type { StoryKind } from './meanings.ts';
+import type { StoryKind } from '../world/rule.ts';
 
 /** An event in the window, or a rare one from the whole run. */
 export interface StoryEvent {

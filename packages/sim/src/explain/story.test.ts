@@ -1,14 +1,9 @@
 import { readdir, readFile } from 'node:fs/promises';
 import t from 'tap';
-import { RULES } from '../commands/list.ts';
+import { listing } from '../commands/list.ts';
 import { fixRequest, resolveRequest } from '../commands/run-options.ts';
 import { simulate } from '../simulator.ts';
-import { MEANINGS } from './meanings.ts';
 import { describeStory, type Story, StoryTeller } from './story.ts';
-
-t.test('every rule is explained, and what is explained is a rule', async (t) => {
-  t.same(Object.keys(MEANINGS).sort(), Object.keys(RULES).sort());
-});
 
 t.test('whatever is thrown as a violation is a rule', async (t) => {
   const sources = new URL('../', import.meta.url);
@@ -17,15 +12,16 @@ t.test('whatever is thrown as a violation is a rule', async (t) => {
   for (const path of await readdir(sources, { recursive: true })) {
     if (!path.endsWith('.ts') || path.endsWith('.test.ts') || path.startsWith('mutations')) continue;
     const text = await readFile(new URL(path, sources), 'utf8');
-    for (const [, name = '', rule = ''] of text.matchAll(/^export const ([A-Z_]+) = '([^']+)';/gm))
+    for (const [, name = '', rule = ''] of text.matchAll(/^export const ([A-Z_]+) = rule\('([^']+)'/gm))
       names.set(name, rule);
     for (const [, name = ''] of text.matchAll(/new Violation\(\s*([A-Z_]{2,}),/g)) thrown.add(name);
   }
   t.ok(thrown.size > 20, `${thrown.size} are found`);
   t.same(
-    [...thrown].filter((name) => RULES[names.get(name) ?? ''] === undefined),
+    [...thrown].filter((name) => !names.has(name)),
     [],
   );
+  t.same(Object.keys(listing().rules), [...names.values()].sort(), 'and every rule is listed');
 });
 
 /** The story of the first seed that a planted bug shows in. */

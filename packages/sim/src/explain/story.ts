@@ -4,7 +4,7 @@ import type { TraceEvent } from '../trace/event.ts';
 import { describeEvent, describeMessage } from '../trace/format.ts';
 import { WrittenPromises } from '../trace/written-promises.ts';
 import { FlightRecorder, kindOf, type StoryEvent } from './flight-recorder.ts';
-import { MEANINGS, type Meaning, type StoryKind } from './meanings.ts';
+import { RULES, type Meaning, type StoryKind } from '../world/rule.ts';
 import { messageChart } from './message-chart.ts';
 
 const OTHER: Meaning = {
@@ -15,7 +15,7 @@ const OTHER: Meaning = {
 
 /** The explanation of a rule, or a generic one. */
 function meaningOf(rule: string): Meaning {
-  return MEANINGS[rule] ?? OTHER;
+  return RULES.get(rule) ?? OTHER;
 }
 
 /** Maximum number of rows in the chart, and of events per host. */
@@ -89,7 +89,7 @@ export class StoryTeller {
 
   /** The story of the recorded run. */
   story(): Story {
-    const { shows, ...meaning } = meaningOf(this.#violation.rule);
+    const { shows, promise, broken } = meaningOf(this.#violation.rule);
     const { rule, message, atMs } = this.#violation;
     const names = [...this.#recorder.hosts.keys()];
     return {
@@ -97,7 +97,7 @@ export class StoryTeller {
       message,
       atMs,
       happenedMs: this.#focus.atMs,
-      meaning,
+      meaning: { promise, broken },
       votes: this.#votes(),
       leaders: this.#leaders(),
       faults: this.#faults(),
@@ -231,7 +231,7 @@ export class StoryTeller {
 
 /** Whether this note is the violation itself, which the story already shows at the top. */
 function isVerdict(event: TraceEvent): boolean {
-  return event.type === 'note' && Object.keys(MEANINGS).some((rule) => event.text.startsWith(`${rule}: `));
+  return event.type === 'note' && RULES.keys().some((rule) => event.text.startsWith(`${rule}: `));
 }
 
 /** Whether a message carries no news. */

@@ -5,12 +5,18 @@
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { ClientPort, CommandOutcome, ReadOutcome } from '@n3x/core/ports/client';
 import { Violation } from './observer.ts';
+import { rule } from './rule.ts';
 
 /** Number of answered requests to remember. */
 const ANSWERED_KEPT = 4_096;
 
-/** Name of the rule: every request of a client gets exactly one answer by its deadline. */
-export const ANSWERED_ONCE = 'S2 answered-once';
+export const ANSWERED_ONCE = rule('S2 answered-once', {
+summary: 'a request is answered once, by its deadline',
+promise: "Every request gets exactly one answer by its deadline: the result, or that the result is unknown.",
+broken: "A request got no answer, or two. Look at whether the host restarted, lost its role or dropped the request in between.",
+shows: ["clients", "reads", "applies"],
+});
+
 
 /** A command from a client. */
 export type AskedCommand = Extract<LoopInput, { type: 'command' }>['command'];

@@ -3,9 +3,40 @@ import { joinedLater } from '@n3x/core/loop/exclusion';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { DriverListener } from './driver-parts.ts';
 import type { DaemonRun, HostParts } from './host-parts.ts';
-import { observedPorts } from './observed-ports.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import { bridgesOf } from './simulated-lan.ts';
+import type { ObservedHost, WorldObserver } from './observer.ts';
+
+/** The same ports. `observer` sees each write, action and message first. */
+function observedPorts(ports: Ports, host: ObservedHost, observer: WorldObserver): Ports {
+  return {
+    ...ports,
+    storage: {
+      write: (write) => {
+        observer.writing?.(host, write);
+        ports.storage.write(write);
+      },
+    },
+    driver: {
+      perform: (token, action) => {
+        observer.acting?.(host, action);
+        ports.driver.perform(token, action);
+      },
+      cancel: (token) => ports.driver.cancel(token),
+      thaw: (name, untilMs) => ports.driver.thaw(name, untilMs),
+      watch: (vms) => ports.driver.watch(vms),
+      keepSources: (sources) => ports.driver.keepSources(sources),
+    },
+    transport: {
+      send: (to, message) => {
+        observer.sending?.(host, to, message);
+        ports.transport.send(to, message);
+      },
+      setPeers: (...peers) => ports.transport.setPeers(...peers),
+    },
+  };
+}
+
 
 /** The ports of a daemon that starts. */
 export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>, run: DaemonRun): Ports {

@@ -8,9 +8,15 @@ import type { LoopInput } from '@n3x/core/loop/input';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { HostClock } from './clock.ts';
 import { Violation } from './observer.ts';
+import { rule } from './rule.ts';
 
-/** Name of the rule: VMs under the longer lease of a restart keep running until it ends. */
-export const RESTART_UNDISTURBED = 'S3 restart-undisturbed';
+export const RESTART_UNDISTURBED = rule('S3 restart-undisturbed', {
+summary: 'VMs keep running during an orderly restart of n3xd, until the lease for it ends',
+promise: "A daemon that stops in an orderly way gets a longer lease, and sets its dead-man's switch to the end of that lease before it exits. VMs under the switch keep running until then.",
+broken: "The dead-man's switch fired earlier. Look at when the daemon asked for the lease, at the last deadline that it set, and at whether something shortened it later.",
+shows: ["entries", "applies"],
+});
+
 
 /** Longest time in ms that a guest needs when its host shuts down. That is longer than a lease. */
 export const GUEST_SHUTDOWN_MS = 15_000;

@@ -27,6 +27,7 @@ import { SimulatedSnapshots } from './simulated-snapshots.ts';
 import { SimulatedSystem } from './simulated-system.ts';
 import { SimulatedVolumes } from './simulated-volumes.ts';
 import type { Tenant } from './tenant.ts';
+import { NO_CRASH } from './rule.ts';
 
 /** Time in ms until the supervisor restarts a daemon that has ended on its own. */
 const RESTART_MS = 2_000;
@@ -463,7 +464,7 @@ export class SimulatedHost implements ObservedHost {
     this.#parts.onViolation(
       error instanceof Violation
         ? error
-        : new Violation('no-crash', `${this.name}: ${describeError(error)}`, { cause: error }),
+        : new Violation(NO_CRASH, `${this.name}: ${describeError(error)}`, { cause: error }),
     );
   }
 
