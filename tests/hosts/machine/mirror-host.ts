@@ -1,5 +1,5 @@
 /** One host in a trial of mirrors: the real worker and gate, over a copy of the state that may lag. */
-import { mirrorHold } from '@n3x/core/host/mirrors/gate';
+import { mirrorHold } from '@n3x/core/host/mirrors/start-hold';
 import { MirrorWorker } from '@n3x/core/host/mirrors/worker';
 import type { Command } from '@n3x/core/machine/command';
 import type { SampleCluster } from '@n3x/core/machine/sample';

@@ -6,7 +6,7 @@ import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 
 const driver = new NetworkDriver({
   peerId: process.argv[2] ?? '',
-  lookMs: Number(process.argv[4]),
+  syncMs: Number(process.argv[4]),
   // The other end of a tap would be a program.
   guestKinds: ['veth'],
   trunk: 'eth0',

@@ -113,13 +113,13 @@ export class TestHost extends Place {
     });
   }
 
-  /** A host whose cable ends at a switch in this process's own network. Its driver looks at everything every `lookMs`. */
-  static async start(number: number, lookMs = 1_000): Promise<TestHost> {
+  /** A host whose cable ends at a switch in this process's own network. Its driver looks at everything every `syncMs`. */
+  static async start(number: number, syncMs = 1_000): Promise<TestHost> {
     const child = join(import.meta.dirname, 'host-child.ts');
     const directory = await mkdtemp('/run/n3x-networks-');
     // The name server is another user.
     await chmod(directory, 0o755);
-    const process = fork(child, [`host-${number}`, directory, String(lookMs)], {
+    const process = fork(child, [`host-${number}`, directory, String(syncMs)], {
       execPath: '/usr/bin/env',
       execArgv: ['unshare', '--net', globalThis.process.execPath, '--no-warnings'],
     });

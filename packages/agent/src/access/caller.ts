@@ -29,7 +29,7 @@ import type { Origin, Policies } from './policies.ts';
 /** Time in ms without a quorum after which a host refuses keys, because it may have missed a revocation. */
 export const TRUSTS_STATE_MS = 60_000;
 /** Time in ms between two checks whether the key of a stream has expired. */
-const EXPIRY_LOOK_MS = 500;
+const EXPIRY_POLL_MS = 500;
 /** Groups of actions, from the weakest to the strongest. */
 const STRENGTH: readonly string[] = ['open', 'self', ...ACTION_GROUPS];
 /** The action that shows all objects of a kind, if it is not `KIND.list`. */
@@ -326,7 +326,7 @@ export class Caller {
   ): void {
     if (this.isSocket || stream.destroyed) return;
     this.#isRecordedElsewhere = this.arrival.isForwarded === true;
-    const look = (): void => {
+    const check = (): void => {
       try {
         this.recheck();
       } catch (error) {
@@ -336,11 +336,11 @@ export class Caller {
     };
     const unsubscribe = this.#host.subscribe({
       changed: (changes) => {
-        if (changes.some(({ kind }) => kind === 'user' || kind === 'key' || kind === 'policy')) look();
+        if (changes.some(({ kind }) => kind === 'user' || kind === 'key' || kind === 'policy')) check();
       },
-      reset: look,
+      reset: check,
     });
-    const timer = setInterval(look, EXPIRY_LOOK_MS).unref();
+    const timer = setInterval(check, EXPIRY_POLL_MS).unref();
     const stop = (): void => {
       unsubscribe();
       clearInterval(timer);

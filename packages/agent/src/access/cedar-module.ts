@@ -13,7 +13,7 @@ const MODULE = '@cedar-policy/cedar-wasm/nodejs';
 const load = createRequire(import.meta.url);
 
 /** What Cedar says about the text of a policy. */
-export interface Verdict {
+export interface PolicyValidation {
   readonly validation: CedarWasm.ValidationAnswer;
   readonly parts: CedarWasm.PolicySetTextToPartsAnswer;
 }
@@ -30,13 +30,13 @@ export const VALIDATIONS_MAX = 16;
 const LIMIT_MS = 10_000;
 
 /** Validates a text. `signal` takes it out of the queue. */
-type Validate = (schema: CedarWasm.Schema, text: string, signal?: AbortSignal) => Promise<Verdict>;
+type Validate = (schema: CedarWasm.Schema, text: string, signal?: AbortSignal) => Promise<PolicyValidation>;
 
 /** Makes a queue that runs one thread at a time, because each loads Cedar again. Only tests pass arguments. */
 export function validationQueue(program = VALIDATE, limitMs = LIMIT_MS): Validate {
   const slots = new Slots(1);
   let count = 0;
-  const run = async (schema: CedarWasm.Schema, text: string): Promise<Verdict> => {
+  const run = async (schema: CedarWasm.Schema, text: string): Promise<PolicyValidation> => {
     const { Worker } = await import('node:worker_threads');
     const workerData = { path: load.resolve(MODULE), schema, text };
     const worker = new Worker(program, { eval: true, execArgv: [], workerData });

@@ -43,7 +43,7 @@ for (const other of ['shop.treasure-chest-one', 'treasure-chest-one']) {
     const dev = lab.user('dev', { role: 'privileged', project: 'blog' });
     const watch = text(await dev.open('/v1/watch?from=0'));
     const seen: string[] = [];
-    const look = async (path: string, body?: unknown) => {
+    const inspect = async (path: string, body?: unknown) => {
       const answer = await dev.ask(body === undefined ? 'GET' : 'POST', `/v1/${path}`, body);
       seen.push(answer.text);
       return answer.text;
@@ -56,12 +56,12 @@ for (const other of ['shop.treasure-chest-one', 'treasure-chest-one']) {
     lab.vm(`${other}-address`, address);
     lab.vm(`${other}-disk`, DISK);
     lab.vm(`${other}-low`, large(0, 'n2'), 2);
-    t.match(await look('vms/plan', { name: 'blog.new', spec: inline(port) }), /in use by \(hidden\)/);
-    t.match(await look('vms/plan', { name: 'blog.new', spec: large(9, 'n2') }), /once \(hidden\) made room/);
-    t.match(await look('sets/plan', { name: 'blog.new', template: large(9, 'n2'), replicas: 1 }), /hidden/);
-    t.match(await look('vms', { name: 'blog.new', spec: address }), /VM \(hidden\) has it/);
+    t.match(await inspect('vms/plan', { name: 'blog.new', spec: inline(port) }), /in use by \(hidden\)/);
+    t.match(await inspect('vms/plan', { name: 'blog.new', spec: large(9, 'n2') }), /once \(hidden\) made room/);
+    t.match(await inspect('sets/plan', { name: 'blog.new', template: large(9, 'n2'), replicas: 1 }), /hidden/);
+    t.match(await inspect('vms', { name: 'blog.new', spec: address }), /VM \(hidden\) has it/);
     lab.must({ type: 'vmDelete', name: `${other}-address` });
-    t.match(await look('vms', { name: 'blog.new', spec: address }), /VM \(hidden\) had it/);
+    t.match(await inspect('vms', { name: 'blog.new', spec: address }), /VM \(hidden\) had it/);
 
     const preempt = (name: string, victim: string, hostId: number) => {
       const [vm, { uid = '', assignment } = {}] = [name, victim].map((one) => lab.cluster.state?.vm(one));
@@ -82,9 +82,9 @@ for (const other of ['shop.treasure-chest-one', 'treasure-chest-one']) {
     const victim = preempt(other, 'blog.low', 1);
     preempt('blog.high', `${other}-low`, 2);
     for (const path of ['vms/blog.low', 'vms/blog.low/placement', 'vms/blog.high'])
-      t.match(await look(path), /hidden/, path);
-    await look('vms/blog.low/migrate/cancel', {});
-    await look('vms/blog.low/migrate', {});
+      t.match(await inspect(path), /hidden/, path);
+    await inspect('vms/blog.low/migrate/cancel', {});
+    await inspect('vms/blog.low/migrate', {});
     lab.must({ type: 'vmRemoved', hostId: 1, ...victim });
     for (const path of [
       'vms',
@@ -95,7 +95,7 @@ for (const other of ['shop.treasure-chest-one', 'treasure-chest-one']) {
       'events',
       'vms/blog.high/placement?asOf=decision',
     ])
-      await look(path);
+      await inspect(path);
     await dev.ask('POST', '/v1/logout');
     t.match(await watch, /blog\.low/);
     t.same([...seen, await watch].join().match(/.{0,60}(treasure|shop)/g), null);

@@ -3,9 +3,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
 import { N3xError } from '@n3x/core/base/errors';
+import type { Authenticator } from '../access/authenticator.ts';
 import type { Caller } from '../access/caller.ts';
 import type { Entrance } from '../access/entrance.ts';
-import type { Gate } from '../access/gate.ts';
 import { refuseCrossSite } from '../http/cross-site.ts';
 import type { Budgets } from './budgets.ts';
 import type { ApiBackend } from './calls/backend.ts';
@@ -22,15 +22,15 @@ export function isStream(route: Route | undefined): boolean {
 /** Admits the connections and requests of one server. */
 export class Admission {
   readonly #backend: ApiBackend;
-  readonly #gate: Gate;
+  readonly #authenticator: Authenticator;
   readonly #budgets: Budgets;
   readonly #hasName: (name: string) => boolean;
   readonly #entrances = new WeakMap<Duplex, Entrance>();
 
   /** `hasName` tells whether a DNS name in lower case is one of this host. */
-  constructor(backend: ApiBackend, gate: Gate, budgets: Budgets, hasName: (name: string) => boolean) {
+  constructor(backend: ApiBackend, authenticator: Authenticator, budgets: Budgets, hasName: (name: string) => boolean) {
     this.#backend = backend;
-    this.#gate = gate;
+    this.#authenticator = authenticator;
     this.#budgets = budgets;
     this.#hasName = hasName;
   }
@@ -65,7 +65,7 @@ export class Admission {
     try {
       check(request.headers, this.#hasName);
     } catch (error) {
-      throw error instanceof N3xError ? this.#gate.turnAway(error, request, entrance, route) : error;
+      throw error instanceof N3xError ? this.#authenticator.turnAway(error, request, entrance, route) : error;
     }
     return entrance;
   }
@@ -74,7 +74,7 @@ export class Admission {
   enter(request: IncomingMessage, route: Route | undefined, answer: ServerResponse | Duplex): Caller | Promise<Caller> {
     const entrance = this.arrive(request, route, answer);
     if (isStream(route)) answer.setMaxListeners(STREAM_LISTENERS_MAX);
-    const caller = this.#gate.enter(request, entrance, route);
+    const caller = this.#authenticator.enter(request, entrance, route);
     return caller instanceof Promise
       ? caller.then((known) => this.#charge(request, route, known))
       : this.#charge(request, route, caller);
@@ -88,7 +88,7 @@ export class Admission {
     return caller;
   }
 
-  /** The user whose budget a request uses, or its key if that has no user. Undefined for root and strangers. */
+  /** The user whose budget a request uses, or its key if that has no user. Undefined for root and unauthenticated clients. */
   #payerOf({ arrival: { identity } }: Caller): string | undefined {
     if (typeof identity === 'string') return undefined;
     return 'user' in identity

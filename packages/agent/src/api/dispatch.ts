@@ -5,8 +5,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { describeError } from '@n3x/core/base/errors';
 import findMyWay from 'find-my-way';
+import { knownCaller } from '../access/authenticator.ts';
 import type { Caller } from '../access/caller.ts';
-import { knownCaller } from '../access/gate.ts';
 import { refuseEmbedding } from '../http/cross-site.ts';
 import { asksForFile } from '../http/page-request.ts';
 import { type Admission, isStream } from './admission.ts';
@@ -91,7 +91,7 @@ export class Dispatcher {
     const { raw, reply } = passage;
     const route = passage.endpoint?.route;
     const { identity } = caller.arrival;
-    // A stranger gets one answer.
+    // An unauthenticated client gets one answer.
     if (identity === 'nobody') reply.header('connection', 'close');
     else if (route !== undefined) backend.spans?.begin(reply.raw, route, caller.name, passage.arrivedMs);
     const key =
@@ -140,7 +140,7 @@ export class Dispatcher {
     const { raw, reply } = passage;
     try {
       this.#admission.arrive(raw, undefined, reply.raw, refuseEmbedding);
-      // The time limit of a stranger would cut a later answer on this connection.
+      // The time limit of an unauthenticated client would cut a later answer on this connection.
       reply.raw.setHeader('connection', 'close');
       await (await import('./web-page.ts')).answerFile(raw, reply.raw);
     } catch (error) {
@@ -181,7 +181,7 @@ export class Dispatcher {
     }
     if (status === 429) reply.header('retry-after', String(body.error.details?.['retryAfterSeconds'] ?? 1));
     if (status === 401) reply.header('www-authenticate', 'Bearer realm="n3x"');
-    // Do not read the body of a stranger.
+    // Do not read the body of an unauthenticated client.
     if (caller === undefined) reply.header('connection', 'close');
     reply.send(status, JSON_TYPE, JSON.stringify(body));
   }

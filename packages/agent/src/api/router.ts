@@ -9,7 +9,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { callerOf } from '../access/gate.ts';
+import { callerOf } from '../access/authenticator.ts';
 import type { ApiBackend } from './calls/backend.ts';
 import { Call, type JsonHandler, type StreamHandler } from './calls/call.ts';
 import { splitDryRun } from './calls/dry-run.ts';

@@ -6,7 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { bridge, bridgedAt, type FarEnd, tokenOf } from '@n3x/serve/bridge';
 import { readPage } from '@n3x/serve/built-files';
 import { Site } from '@n3x/serve/site';
-import { knownCaller } from '../access/gate.ts';
+import { knownCaller } from '../access/authenticator.ts';
 import { CONSOLE, SCREEN } from './handlers/console.ts';
 import { UPLOAD } from './handlers/images.ts';
 import { failureOf, type GuestStreams, openUpgrade, refuse, type UpgradeContext } from './handlers/upgrade.ts';
@@ -59,7 +59,7 @@ export async function answerWebSocket(
   try {
     request.headers.authorization = `Bearer ${tokenOf(request)}`;
     const entered = context.enter(request, ROUTES[bridgedAt(pathOf(request))]);
-    // A page can read an error only from an open WebSocket. Strangers do not get one.
+    // A page can read an error only from an open WebSocket. Unauthenticated clients do not get one.
     await entered.catch((error: unknown) => {
       if (knownCaller(request) === undefined) throw error;
     });

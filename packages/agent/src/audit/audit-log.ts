@@ -23,7 +23,7 @@ export type SeriesName = (typeof SERIES)[number];
 /** Each series has its own share of the size limit, so that a flood in one cannot push out another. */
 const SHARES = { changes: 0.8, access: 0.1, refusals: 0.1 };
 const PRUNE_MS = 3_600_000;
-/** journald drops the messages of a service that sends too many. Strangers must not be able to cause that. */
+/** journald drops the messages of a service that sends too many. Unauthenticated clients must not be able to cause that. */
 const REFUSALS_IN_JOURNAL_PER_SECOND = 20;
 /** Actions that leave no other trace, and so are refused if their line cannot be written. */
 const NEEDS_LINE = new Set(

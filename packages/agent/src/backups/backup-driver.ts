@@ -144,7 +144,7 @@ export class BackupDriver implements BackupPort {
   async #finish(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
     const { store, images, name, loop } = this.#options;
     let bytes = 0;
-    let toldAtMs = Number.NEGATIVE_INFINITY;
+    let reportedAtMs = Number.NEGATIVE_INFINITY;
     const work: Work = {
       signal,
       store,
@@ -159,8 +159,8 @@ export class BackupDriver implements BackupPort {
       count: (more) => {
         signal.throwIfAborted();
         bytes += more;
-        if (performance.now() - toldAtMs < MOVED_MS) return;
-        toldAtMs = performance.now();
+        if (performance.now() - reportedAtMs < MOVED_MS) return;
+        reportedAtMs = performance.now();
         loop().handle({ type: 'backupMoved', token, bytes });
       },
     };

@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import type { OwnRun, OwnRuns } from './own-runs.ts';
 
-/** Most locks whose content one look reads. */
+/** Most locks whose content one poll reads. */
 const READS_MAX = 32;
 
 /** The content of a lock. */
@@ -30,7 +30,7 @@ export interface LockReader {
   read(id: string): Promise<Lock | undefined>;
 }
 
-/** The result of one look. */
+/** The result of one poll. */
 export interface Locks {
   /** The ids of the locks that may be removed. */
   readonly dead: readonly string[];
@@ -63,7 +63,7 @@ export class LockWatch {
   }
 
   /** Lists the locks, and judges them. Rejects when the repository cannot be listed. */
-  async look({ repository, ids, read }: LockReader): Promise<Locks> {
+  async inspect({ repository, ids, read }: LockReader): Promise<Locks> {
     // Both come before the list, so that the list shows what these runs have left, and what has lasted until now.
     const ended = await this.#runs.dead(repository);
     const askedMs = performance.now();

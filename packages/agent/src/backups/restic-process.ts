@@ -16,8 +16,8 @@ const RUN_MS = 21 * 86_400_000;
 /** In ms: the time that an interrupted restic gets to remove its lock, and the time after which nobody waits for it. */
 const UNLOCK_MS = 3_000;
 const ABANDON_MS = 30_000;
-/** Most ms between two looks at the process. */
-const LOOK_MS = 10_000;
+/** Most ms between two polls of the process. */
+const POLL_MS = 10_000;
 /** n3x gives up when one request has failed this often. restic itself tries for up to 15 minutes. */
 const TRIES_MAX = 3;
 /** Most bytes of output, most characters of a line that are read, and most failing requests that are counted. */
@@ -94,7 +94,7 @@ class ResticProcess {
     const cache = join(host.directory, 'cache');
     const fromMs = Date.now();
     // Deleting files moves few bytes, so restic's counters must show that it goes on.
-    const env = this.#isExclusive ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / LOOK_MS) } : access.env;
+    const env = this.#isExclusive ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
     let watching: Promise<OwnRun | undefined> | undefined;
     const running = exec([...PREFIX, '--cache-dir', cache, ...access.options, ...args], {
       env,
@@ -136,7 +136,7 @@ class ResticProcess {
     const isExclusive = this.#isExclusive;
     const own = this.#locks ? await host.runs.add({ repository, pid, isExclusive, fromMs }) : undefined;
     for (const { signal } = this.#over; ; ) {
-      await pause(Math.min(LOOK_MS, host.limits.stallMs / 8, host.limits.fullMs / 4), signal);
+      await pause(Math.min(POLL_MS, host.limits.stallMs / 8, host.limits.fullMs / 4), signal);
       if (signal.aborted) return own;
       if (own !== undefined) await host.runs.extend(own);
       if (output?.writableNeedDrain === true) this.#stall.excuse();

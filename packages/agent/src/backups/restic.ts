@@ -42,7 +42,7 @@ export class Restic {
       } catch (error) {
         if (!hasProblem(error, 'locked') || args.includes('--no-lock')) throw error;
       }
-      const { dead, others } = await this.host.locks.look({
+      const { dead, others } = await this.host.locks.inspect({
         repository: this.target.settings.repository,
         ids: () => this.list('locks'),
         read: (id) => this.#readLock(id),

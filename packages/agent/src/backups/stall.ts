@@ -35,7 +35,7 @@ export class Stall {
   #idleBytes = 0;
   #counters = '';
   #movedMs = bootMs();
-  #lookedMs = bootMs();
+  #polledMs = bootMs();
 
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
@@ -63,17 +63,17 @@ export class Stall {
     this.#movedMs = bootMs();
   }
 
-  /** For how long it had not moved at the last look. */
+  /** For how long it had not moved at the last poll. */
   get quietMs(): number {
-    return this.#lookedMs - this.#movedMs;
+    return this.#polledMs - this.#movedMs;
   }
 
   /** Whether it has not moved within the limit. A sleep of the machine counts, because its lock has aged meanwhile. */
   async isOver(pid: number): Promise<boolean> {
     const used = await usedBy(pid);
     const nowMs = bootMs();
-    if (nowMs - this.#lookedMs > this.#limitMs) return true;
-    this.#lookedMs = nowMs;
+    if (nowMs - this.#polledMs > this.#limitMs) return true;
+    this.#polledMs = nowMs;
     const hasMoved =
       used === undefined ||
       used.bytes - this.#base.bytes - this.#idleBytes >= MOVED_BYTES ||

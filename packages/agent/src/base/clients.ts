@@ -3,9 +3,9 @@ import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 
-/** In ms: how long a job waits for its client, and the time between two looks. */
+/** In ms: how long a job waits for its client, and the time between two polls. */
 const CLIENT_MS = 60_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** The clients of this host's jobs, by job name. */
 export class Clients {
@@ -39,7 +39,7 @@ export class Clients {
         signal.addEventListener('abort', () => pipe.writableFinished || pipe.destroy());
         return pipe;
       }
-      await sleep(LOOK_MS, undefined, { signal });
+      await sleep(POLL_MS, undefined, { signal });
     }
     throw new N3xError('N3X_TIMEOUT', 'no client has come for the file within a minute');
   }

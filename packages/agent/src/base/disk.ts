@@ -16,7 +16,7 @@ export const O_PATH = 0o10000000;
 const THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 /** All separate disks together leave a quarter of them free. */
 const SHARED = new Slots(Math.max(1, Math.floor(THREADS * 0.75)));
-/** Calls at a time on one disk. Copies make up to three, and a look at the pool needs one. */
+/** Calls at a time on one disk. Copies make up to three, and a poll of the pool needs one. */
 const CALLS_MAX = THREADS > 6 ? 4 : 2;
 
 const FILE_METHODS = [

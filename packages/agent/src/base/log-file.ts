@@ -106,7 +106,7 @@ export async function* tailFile(path: string, options: TailOptions): AsyncGenera
     position += chunk.length;
     if (chunk.length > 0) yield chunk;
   }
-  // What was written since the last look, for example while the VM was shutting down.
+  // What was written since the last poll, for example while the VM was shutting down.
   const rest = options.follow ? await readRange(path, position, LOOK_BACK_BYTES) : new Uint8Array();
   if (rest.length > 0) yield rest;
 }

@@ -10,7 +10,7 @@ import { unlessCode } from './files.ts';
 import { readProcess } from './process-identity.ts';
 
 /** Time in ms between two checks for remaining processes. */
-const LOOK_MS = 25;
+const POLL_MS = 25;
 
 /**
  * Terminates processes and their descendants, and kills the remaining ones after `graceMs`. Resolves once all have
@@ -27,7 +27,7 @@ export async function endProcesses(pids: readonly number[], graceMs: number): Pr
     const left = await alive(known);
     if (left.length === 0) return;
     if (performance.now() >= deadline) for (const pid of left) signalProcess(pid, 'SIGKILL');
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
 }
 

@@ -1,18 +1,18 @@
-/** The one way in which a driver observes its host: it looks, looks again, and reports what has changed. */
+/** The one way in which a driver observes its host: it polls, and reports what has changed. */
 
 /** What to watch. `Found` must be plain JSON, in a stable order. */
 export interface WatcherOptions<Found> {
   /** Inspects the host. Undefined when there is nothing to report now. */
-  readonly look: () => Promise<Found | undefined>;
+  readonly inspect: () => Promise<Found | undefined>;
   /** Gets a result that differs from the previous one. */
   readonly report: (found: Found) => void;
-  /** Gets the error of a look, once while it repeats. */
+  /** Gets the error of a poll, once while it repeats. */
   readonly onError: (error: unknown) => void;
-  /** Time in ms from the end of a look to the next one, or a function of the time that the look took. */
+  /** Time in ms from the end of a poll to the next one, or a function of the time that the poll took. */
   readonly pollMs?: number | ((tookMs: number) => number);
 }
 
-/** Looks run one at a time, so an older result never replaces a newer one, and a hanging disk holds up only one. */
+/** Polls run one at a time, so an older result never replaces a newer one, and a hanging disk holds up only one. */
 export class Watcher<Found> {
   readonly #options: WatcherOptions<Found>;
   #state: 'new' | 'polling' | 'stopped' = 'new';
@@ -26,7 +26,7 @@ export class Watcher<Found> {
     this.#options = options;
   }
 
-  get isLooking(): boolean {
+  get isInspecting(): boolean {
     return this.#current !== undefined;
   }
 
@@ -34,22 +34,22 @@ export class Watcher<Found> {
     return this.#state === 'stopped';
   }
 
-  /** Begins to poll, also after {@link stop}. Resolves after the first look, which always reports. */
+  /** Begins to poll, also after {@link stop}. Resolves after the first poll, which always reports. */
   start(): Promise<void> {
     this.#state = 'polling';
     return this.observeAgain();
   }
 
-  /** Resolves after a look that began after this call has reported. Never rejects. */
+  /** Resolves after a poll that began after this call has reported. Never rejects. */
   observe(): Promise<void> {
     if (this.#next !== undefined) return this.#next;
     if (this.#current === undefined) {
-      this.#current = this.#look().finally(() => {
+      this.#current = this.#inspect().finally(() => {
         this.#current = undefined;
       });
       return this.#current;
     }
-    // The running look may have missed the latest change. All who ask meanwhile share the next one.
+    // The running poll may have missed the latest change. All who ask meanwhile share the next one.
     this.#next = this.#current.then(() => {
       this.#next = undefined;
       return this.observe();
@@ -63,7 +63,7 @@ export class Watcher<Found> {
     return this.observe();
   }
 
-  /** Reports a result that the driver knows without a look, if it is new. */
+  /** Reports a result that the driver knows without a poll, if it is new. */
   report(found: Found): void {
     const text = JSON.stringify(found);
     if (this.isStopped || text === this.#reported) return;
@@ -71,20 +71,20 @@ export class Watcher<Found> {
     this.#options.report(found);
   }
 
-  /** Ends looks and reports immediately. Resolves when a running look has ended too. */
+  /** Ends polls and reports immediately. Resolves when a running poll has ended too. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     clearTimeout(this.#timer);
     await this.#current;
   }
 
-  async #look(): Promise<void> {
+  async #inspect(): Promise<void> {
     if (this.isStopped) return;
-    const { look, onError, pollMs } = this.#options;
+    const { inspect, onError, pollMs } = this.#options;
     const beganMs = performance.now();
     clearTimeout(this.#timer);
     try {
-      const found = await look();
+      const found = await inspect();
       if (found !== undefined) this.report(found);
       this.#failure = undefined;
     } catch (error) {

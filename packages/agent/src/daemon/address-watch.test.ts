@@ -10,15 +10,15 @@ t.test('other addresses are told once, and no network is no news', async (t) => 
     3_600_000,
   );
   t.teardown(() => watch.stop());
-  watch.look();
+  watch.inspect();
   t.strictSame(told, []);
   now = ['/ip4/127.0.0.1/tcp/7420', '/ip6/::1/tcp/7420'];
-  watch.look();
+  watch.inspect();
   t.strictSame(told, [], 'the cable is out');
   t.strictSame(watch.addresses, ['/ip4/192.0.2.1/tcp/7420']);
   now = ['/ip4/192.0.2.9/tcp/7420'];
-  watch.look();
-  watch.look();
+  watch.inspect();
+  watch.inspect();
   t.strictSame(told, ['/ip4/192.0.2.9/tcp/7420']);
 });
 

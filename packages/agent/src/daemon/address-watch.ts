@@ -6,21 +6,21 @@
 import { isNowhere } from '../transport/announce.ts';
 
 /** Time between two checks, in ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** Keeps the announced addresses up to date. */
 export class AddressWatch {
-  readonly #look: () => string[];
+  readonly #inspect: () => string[];
   readonly #onChange: (addresses: readonly string[]) => void;
   readonly #timer: NodeJS.Timeout;
   #addresses: readonly string[];
 
-  /** `look` returns the current addresses. `onChange` is called when they have changed. */
-  constructor(look: () => string[], onChange: (addresses: readonly string[]) => void, lookMs = LOOK_MS) {
-    this.#look = look;
+  /** `inspect` returns the current addresses. `onChange` is called when they have changed. */
+  constructor(inspect: () => string[], onChange: (addresses: readonly string[]) => void, pollMs = POLL_MS) {
+    this.#inspect = inspect;
     this.#onChange = onChange;
-    this.#addresses = look();
-    this.#timer = setInterval(() => this.look(), lookMs).unref();
+    this.#addresses = inspect();
+    this.#timer = setInterval(() => this.inspect(), pollMs).unref();
   }
 
   /** The addresses at the last check. */
@@ -29,8 +29,8 @@ export class AddressWatch {
   }
 
   /** Checks now. */
-  look(): void {
-    const now = this.#look();
+  inspect(): void {
+    const now = this.#inspect();
     // A host without a network can reach only itself, and its old addresses are the most likely to return.
     if (isNowhere(now) && !isNowhere(this.#addresses)) return;
     if (now.join() === this.#addresses.join()) return;

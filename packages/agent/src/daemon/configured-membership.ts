@@ -66,15 +66,15 @@ export async function becomeConfiguredMember(applicant: Applicant, signal: Abort
   if (applicant.isMember()) return;
   const source = await tokenSource(config);
   if (source === null && !config.cluster.init) return;
-  let told = '';
+  let logged = '';
   const step = source === null ? () => makeCluster(applicant) : joiner(applicant, source);
   for (let wait = FIRST_WAIT_MS; !signal.aborted && !applicant.isMember(); wait = Math.min(2 * wait, LONGEST_WAIT_MS)) {
     const hindrance = await step();
     if (hindrance === null) continue;
     const { message, event, isFinal } = hindrance;
     // Log each reason once, even if it repeats.
-    if (message !== told) journal.log(isFinal ? 'error' : 'warn', event, { message });
-    told = message;
+    if (message !== logged) journal.log(isFinal ? 'error' : 'warn', event, { message });
+    logged = message;
     if (isFinal) return;
     await applicant.sleep(hindrance.isLocal === true ? LOCAL_WAIT_MS : wait);
   }

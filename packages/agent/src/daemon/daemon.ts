@@ -366,7 +366,7 @@ export class Daemon {
     const isMember = () => this.#data.identity.cluster !== undefined;
     const founds = this.config.cluster.init;
     await serveStanding(this.#node, () => ({ member: isMember(), founds: founds && !isMember() }));
-    this.#node.letStrangersIn(true);
+    this.#node.allowNonMembers(true);
     const { signal } = this.#end;
     const applicant = {
       config: this.config,
@@ -438,16 +438,16 @@ export class Daemon {
       await this.#data.leaveCluster();
     } finally {
       // The membership may have ended although the disk could not be cleared.
-      if (this.#data.identity.cluster === undefined) await this.#becomeStranger(member);
+      if (this.#data.identity.cluster === undefined) await this.#endMembership(member);
     }
   }
 
-  async #becomeStranger(member: Member): Promise<void> {
+  async #endMembership(member: Member): Promise<void> {
     // Take all VMs off the dead-man's switch: without a cluster, no new lease would ever thaw them.
     this.#driver.watch([]);
     await this.#fencing.turnTo(await openFenceDirectory(this.config, false));
     this.#loaded = underName(this.#loaded, undefined);
-    this.#node.letStrangersIn(true);
+    this.#node.allowNonMembers(true);
     this.#journal.log('info', 'daemon.left', { cluster: member.membership.clusterId });
   }
 

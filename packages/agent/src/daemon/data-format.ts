@@ -11,7 +11,7 @@ export function followCommandFormat(
   journal: Pick<JournalPort, 'log'>,
 ): void {
   let known: number | undefined;
-  const look = (): void => {
+  const check = (): void => {
     const format = shell.state.cluster?.commandFormat;
     if (format === undefined || format === known) return;
     known = format;
@@ -20,6 +20,6 @@ export function followCommandFormat(
       journal.log('warn', 'storage.formatKept', { message });
     });
   };
-  shell.subscribe({ changed: look, reset: look });
-  look();
+  shell.subscribe({ changed: check, reset: check });
+  check();
 }

@@ -8,7 +8,7 @@ import type { RequestOptions } from '../api/calls/backend.ts';
 import type { Member } from './member.ts';
 
 /** Time between two checks, in ms. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** Time limit for a member's answer to one check, in ms. */
 const ASK_MS = 2_000;
 /**
@@ -85,7 +85,7 @@ async function waitUntilOut(member: Member, name: string, timeoutMs: number, sig
       cutSince = answer === 'cut' ? (cutSince ?? performance.now()) : null;
       if (cutSince !== null && performance.now() - cutSince >= CUT_OFF_MS) return;
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   throw new N3xError(
     ERROR_CODES.timeout,
@@ -104,7 +104,7 @@ async function wasTakenOut(member: Member): Promise<boolean> {
     // A member that answers `gone` still accepts this host, so it may only have been introduced to it.
     if ((await askAll(member, member.membership.name)) !== 'cut') return false;
     if (performance.now() - since >= CUT_OFF_MS) return true;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }
 

@@ -52,8 +52,8 @@ export class Rekeying {
   }
 
   start(): void {
-    this.#parts.shell.subscribe({ changed: () => this.#look(), reset: () => this.#look() });
-    this.#look();
+    this.#parts.shell.subscribe({ changed: () => this.#check(), reset: () => this.#check() });
+    this.#check();
   }
 
   /** Waits for the current step. */
@@ -71,14 +71,14 @@ export class Rekeying {
     return host.rekeyIndex !== undefined || host.peerId !== data.identity.peerId ? host : undefined;
   }
 
-  #look(): void {
+  #check(): void {
     const isBusy = this.#running !== undefined || this.#retry !== undefined;
     if (isBusy || this.#end.signal.aborted || this.#due() === undefined) return;
     this.#running = this.#step({ timeoutMs: CLUSTER_MS, signal: AbortSignal.any([this.#end.signal]) })
       .catch((error: unknown) => this.#failed(error))
       .finally(() => {
         this.#running = undefined;
-        this.#look();
+        this.#check();
       });
   }
 
@@ -88,7 +88,7 @@ export class Rekeying {
     const delayMs = backoffDelay(++this.#failures, RETRY);
     this.#retry = setTimeout(() => {
       this.#retry = undefined;
-      this.#look();
+      this.#check();
     }, delayMs);
   }
 

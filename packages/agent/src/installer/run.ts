@@ -13,8 +13,8 @@ import { fetchClosure, layOut, readMachine, rebootMachine, releaseDisks, writeHo
 
 /** Time in ms between two reports to a server. */
 const REPORT_MS = 3_000;
-/** Time in ms between two looks at an idle machine, each of which shows its code again. */
-const LOOK_MS = 15_000;
+/** Time in ms between two polls of an idle machine, each of which shows its code again. */
+const POLL_MS = 15_000;
 
 const SAYS = {
   fetch: 'fetches its layout',
@@ -61,33 +61,33 @@ class Shell {
 
   /** Disks may be plugged in or out while it waits. */
   async watch(): Promise<never> {
-    for (; ; await setTimeout(LOOK_MS)) {
+    for (; ; await setTimeout(POLL_MS)) {
       if (this.#isBusy) continue;
       say(`the code of this machine is ${codeOfKey(this.#identity.peerId)}. It has ${disksText(this.#machine)}`);
-      await this.#look().catch((error: unknown) => say(describeError(error)));
+      await this.#inspect().catch((error: unknown) => say(describeError(error)));
     }
   }
 
   /** Reports go on during the work, so the server knows that the machine has not restarted. */
   async talk(link: BootServerLink): Promise<never> {
-    for (let told = ''; ; await setTimeout(REPORT_MS)) {
+    for (let shownError = ''; ; await setTimeout(REPORT_MS)) {
       try {
         const answer = await link.report({ machine: this.#machine, wants: this.#installer.wantsOf(link.name) });
         const action = this.#installer.heard(link.name, answer);
         if (action !== undefined) void this.#work(action, link);
         if (answer.order === undefined) link.hangUp();
-        if (told !== '') say(`the boot server ${link.name} answers again`);
-        told = '';
+        if (shownError !== '') say(`the boot server ${link.name} answers again`);
+        shownError = '';
       } catch (error) {
         link.hangUp();
-        if (told !== describeError(error))
+        if (shownError !== describeError(error))
           say(`the boot server ${link.name} does not answer, trying again: ${describeError(error)}`);
-        told = describeError(error);
+        shownError = describeError(error);
       }
     }
   }
 
-  async #look(): Promise<BareMachine> {
+  async #inspect(): Promise<BareMachine> {
     this.#machine = await readMachine();
     return this.#machine;
   }
@@ -101,11 +101,11 @@ class Shell {
         await this.#perform(now, link);
         action = this.#installer.done(
           now,
-          now.type === 'look' || now.type === 'fetch' ? await this.#look() : this.#machine,
+          now.type === 'look' || now.type === 'fetch' ? await this.#inspect() : this.#machine,
         );
       } catch (error) {
         await releaseDisks(now.order)
-          .then(() => this.#look())
+          .then(() => this.#inspect())
           .catch((cause: unknown) => say(describeError(cause)));
         action = this.#installer.failed(now, describeError(error));
       }

@@ -1,10 +1,10 @@
-/** The machines that a boot server has heard lately. They are in memory only, so strangers cannot grow the log. */
+/** The machines that a boot server has heard lately. They are in memory only, so non-members cannot grow the log. */
 
 import type { Discovered } from '@n3x/core/api/netboot-routes';
 import { INSTALLER_SILENCE_MS } from '@n3x/core/model/install';
 
 /** Most machines that nobody has accepted: in all, and behind one address. */
-export const STRANGERS_MAX = 64;
+export const UNACCEPTED_MAX = 64;
 export const PER_ADDRESS_MAX = 8;
 
 /** A full list refuses new keys, so a flood does not push out a machine that is already there. */
@@ -20,7 +20,7 @@ export class MachineSightings {
   add(machine: Discovered, nowMs: number): void {
     const others = this.list(nowMs).filter(({ peerId }) => peerId !== machine.peerId && !this.#isAccepted(peerId));
     const neighbours = others.filter(({ address }) => address === machine.address);
-    const hasRoom = others.length < STRANGERS_MAX && neighbours.length < PER_ADDRESS_MAX;
+    const hasRoom = others.length < UNACCEPTED_MAX && neighbours.length < PER_ADDRESS_MAX;
     if (hasRoom || this.#isAccepted(machine.peerId)) this.#all.set(machine.peerId, { machine, atMs: nowMs });
   }
 

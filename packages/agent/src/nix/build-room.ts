@@ -9,8 +9,8 @@ import { Slots } from '../base/slots.ts';
 
 /** Memory in MiB for one build. The evaluation of a NixOS guest takes about 725. */
 const BUILD_MIB = 1024;
-/** Time in ms between two looks at the memory while a build waits. */
-const LOOK_MS = 2_000;
+/** Time in ms between two polls of the memory while a build waits. */
+const POLL_MS = 2_000;
 
 /** The memory of a host's builds. */
 export class BuildRoom {
@@ -70,7 +70,7 @@ export class BuildRoom {
     signal.throwIfAborted();
     const { promise, resolve } = Promise.withResolvers<void>();
     const wake = (): void => resolve();
-    const timer = setTimeout(wake, LOOK_MS);
+    const timer = setTimeout(wake, POLL_MS);
     this.#wake = wake;
     signal.addEventListener('abort', wake, { once: true });
     await promise;

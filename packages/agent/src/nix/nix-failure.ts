@@ -45,27 +45,27 @@ export function classify(
       'the build was killed, probably because its host ran out of memory: raise reserve.memory there, or move a VM away';
     return new DriverFailure('BuildKilled', message, true);
   }
-  const told = errorOf(stderr);
+  const nixError = errorOf(stderr);
   if (/No space left on device|Disk quota exceeded/.test(stderr)) {
-    return new DriverFailure('DiskFull', `the host's disk is full: ${told.whole}`, true);
+    return new DriverFailure('DiskFull', `the host's disk is full: ${nixError.whole}`, true);
   }
   if (/does not provide attribute|attribute 'declaredRunner' missing|attribute 'microvm' missing/.test(stderr)) {
     const message = `${target.ref} has no nixosConfigurations.${target.attribute} that defines a microVM`;
     return new DriverFailure('AttributeMissing', message, false);
   }
-  if (NETWORK.test(told.first)) {
-    const message = `cannot fetch ${target.ref} or one of its inputs: ${told.first}`;
+  if (NETWORK.test(nixError.first)) {
+    const message = `cannot fetch ${target.ref} or one of its inputs: ${nixError.first}`;
     return new DriverFailure('FlakeNotFound', message, true);
   }
-  if (GIT_FETCH.test(told.first)) {
-    const why = linesOf(stderr).find((line) => GIT_SAYS.test(line)) ?? told.first;
+  if (GIT_FETCH.test(nixError.first)) {
+    const why = linesOf(stderr).find((line) => GIT_SAYS.test(line)) ?? nixError.first;
     return new DriverFailure('FlakeNotFound', `cannot fetch ${target.ref} or one of its inputs: ${why}`, true);
   }
-  if (NO_FLAKE.test(told.first)) {
-    return new DriverFailure('FlakeNotFound', `there is no flake at ${target.ref}: ${told.first}`, false);
+  if (NO_FLAKE.test(nixError.first)) {
+    return new DriverFailure('FlakeNotFound', `there is no flake at ${target.ref}: ${nixError.first}`, false);
   }
-  const mayPass = BROKEN_OFF.test(told.first) || OFFLINE.test(told.whole);
-  return new DriverFailure('BuildFailed', `the build failed: ${told.whole}`, mayPass);
+  const mayPass = BROKEN_OFF.test(nixError.first) || OFFLINE.test(nixError.whole);
+  return new DriverFailure('BuildFailed', `the build failed: ${nixError.whole}`, mayPass);
 }
 
 /** An error from Nix's output. */

@@ -21,7 +21,7 @@ import { errorOf } from './nix-failure.ts';
 /** Longest request in characters, and largest list of paths in bytes. */
 const MESSAGE_BYTES = 4 * 1_048_576;
 /** Time limit in ms for a database query of Nix, and for the silence of a peer. */
-const LOOK_MS = 30_000;
+const POLL_MS = 30_000;
 /** Most paths on one command line. */
 const PATHS_PER_CALL = 2_000;
 /** Shared by all exports to standby hosts. They use the connections that also carry the log and the leases. */
@@ -76,7 +76,7 @@ export async function serveStore(
   duplex: Duplex,
   given: StoreOptions & { readonly mayServe: (path: string, vm?: string) => boolean },
 ): Promise<void> {
-  const timer = setTimeout(() => duplex.destroy(), LOOK_MS);
+  const timer = setTimeout(() => duplex.destroy(), POLL_MS);
   duplex.on('error', () => duplex.destroy());
   try {
     const { path, have, standbyFor } = requestSchema.parse(JSON.parse(await bounded(duplex)));
@@ -210,7 +210,7 @@ async function importPath(input: Readable, path: string, options: StoreOptions, 
 async function ask(
   peer: StorePeer,
   request: { readonly path: string; readonly have?: readonly string[] },
-  { standbyFor, silenceMs = LOOK_MS }: StoreOptions,
+  { standbyFor, silenceMs = POLL_MS }: StoreOptions,
   signal: AbortSignal,
 ): Promise<Readable> {
   const duplex = await peer.open();
@@ -283,7 +283,7 @@ function call(
   more: { readonly input?: Readable; readonly output?: Writable; readonly signal?: AbortSignal } = {},
 ): ReturnType<Exec> {
   const streams = more.input !== undefined || more.output !== undefined;
-  const timeoutMs = streams ? nix.buildTimeoutMs : LOOK_MS;
+  const timeoutMs = streams ? nix.buildTimeoutMs : POLL_MS;
   return callNix(run, nix, directory, [storeProgram(nix.binary), ...args], {
     ...more,
     timeoutMs,

@@ -18,7 +18,7 @@ const AGREED = { yes: true, clusterId: OLD_ID } as const;
 const BASE = labState().state.index;
 
 /** What a data directory holds now. */
-async function look(dataDir: string) {
+async function inspect(dataDir: string) {
   const data = await openDataDirectory(dataDir, { n3xVersion: '0.1.0', onStored: () => undefined });
   const { stored, identity } = data;
   await data.close();
@@ -36,7 +36,7 @@ t.test('the most advanced survivor continues with its whole log', async (t) => {
   const b = join(path, 'b');
   await makeMember(a, 1, [1, 1, 2]);
   await makeMember(b, 2, [1, 1, 1, 1]);
-  const before = await look(a);
+  const before = await inspect(a);
   const console = testConsole();
   const clusterId = await recover(
     { dataDir: a, reports: [await reportOf(b, join(path, 'b.json'))], ...AGREED },
@@ -50,7 +50,7 @@ t.test('the most advanced survivor continues with its whole log', async (t) => {
   t.match(console.printed(), /\(term 2\) {2}create VM late2\n/);
   t.match(console.printed(), /GONE {3}Entries \d+ to \d+ of n2 are dropped/);
   t.match(console.printed(), /LOST {3}Nothing that was acknowledged: the missing voters \(n3\) are 1 of 3/);
-  const { stored, identity, state } = await look(a);
+  const { stored, identity, state } = await inspect(a);
   t.equal(identity.peerId, before.identity.peerId);
   t.match(identity.cluster, { clusterId, hostId: 1, name: 'n1', peers: { length: 0 } });
   t.same(stored.hardState, { term: 3, vote: 0, commit: BASE + 3 + INDEX_GAP });
@@ -64,7 +64,7 @@ t.test('the most advanced survivor continues with its whole log', async (t) => {
   const kept = JSON.parse(await readFile(join(a, `identity-${OLD_ID.slice(0, 8)}.json`), 'utf8'));
   t.equal(kept.cluster.clusterId, OLD_ID);
   await writeFile(join(a, 'identity.json'), JSON.stringify(kept));
-  t.equal((await look(a)).state.hash(), before.state.hash());
+  t.equal((await inspect(a)).state.hash(), before.state.hash());
 });
 
 t.test('at a terminal, it asks for consent', async (t) => {
@@ -79,9 +79,9 @@ t.test('at a terminal, it asks for consent', async (t) => {
     t.match(console.printed(), /Make sure that n2, n3 are down/);
     t.match(console.printed(), /LOST {3}Possibly changes/);
   }
-  t.equal((await look(join(path, 'a'))).identity.cluster?.clusterId, OLD_ID);
+  t.equal((await inspect(join(path, 'a'))).identity.cluster?.clusterId, OLD_ID);
   await recover({ dataDir: join(path, 'a'), reports: [] }, testConsole('lab\n'));
-  t.not((await look(join(path, 'a'))).identity.cluster?.clusterId, OLD_ID);
+  t.not((await inspect(join(path, 'a'))).identity.cluster?.clusterId, OLD_ID);
 });
 
 t.test('each refusal is one line and changes nothing', async (t) => {
@@ -135,7 +135,7 @@ t.test('plan compares only reports; recover prefers the disk of this host to its
   t.equal((await compareReports(files)).best.host.name, 'n2');
   t.equal((await compareReports([...files].reverse())).best.host.name, 'n2');
   await recover({ dataDir: b, reports: files, ...AGREED }, testConsole());
-  t.not((await look(b)).identity.cluster?.clusterId, OLD_ID);
+  t.not((await inspect(b)).identity.cluster?.clusterId, OLD_ID);
 });
 
 t.test('forgetting works on a database that cannot be read, and keeps it', async (t) => {
@@ -151,7 +151,7 @@ t.test('forgetting works on a database that cannot be read, and keeps it', async
   await t.rejects(forget({ dataDir }, testConsole('n2\n')), { code: 'N3X_REFUSED' });
   t.equal(await forget({ dataDir }, testConsole('n1\n')), join(dataDir, 'db'));
   t.match(await readFile(join(dataDir, 'FORMAT'), 'utf8'), /^1 /, 'an older n3xd can restore a backup here');
-  const { identity, stored } = await look(dataDir);
+  const { identity, stored } = await inspect(dataDir);
   t.equal(identity.cluster, undefined);
   t.equal(identity.peerId, before?.peerId, 'the key is the same, so it is the same host');
   t.equal(stored.records.size, 0);
@@ -172,14 +172,14 @@ t.test('forgetting is refused if n3xd was started during the question', async (t
   stdin.end('n1\n');
   await refused;
   await running.close();
-  t.equal((await look(dataDir)).identity.cluster?.clusterId, OLD_ID);
+  t.equal((await inspect(dataDir)).identity.cluster?.clusterId, OLD_ID);
 });
 
 t.test('a kill at any step leaves the old state or the new one', async (t) => {
   const path = await scratch(t);
   const template = join(path, 'template');
   await makeMember(template, 1, [1, 2]);
-  const before = await look(template);
+  const before = await inspect(template);
   const child = join(import.meta.dirname, 'test-crash-child.ts');
   const ends = { old: 0, new: 0 };
   let steps = 0;
@@ -190,7 +190,7 @@ t.test('a kill at any step leaves the old state or the new one', async (t) => {
     await cp(template, dataDir, { recursive: true });
     const run = spawn(process.execPath, [child, dataDir, String(at)], { stdio: 'inherit' });
     const code = await new Promise<number | null>((resolve) => run.once('exit', resolve));
-    const after = await look(dataDir);
+    const after = await inspect(dataDir);
     const isOld = after.identity.cluster?.clusterId === OLD_ID;
     if (isOld) {
       t.equal(after.state.hash(), before.state.hash(), `${at}: as it was`);
@@ -200,7 +200,7 @@ t.test('a kill at any step leaves the old state or the new one', async (t) => {
       t.equal(after.state.cluster?.id, after.identity.cluster?.clusterId, `${at}: the new state`);
       t.equal(after.state.vmCount, before.state.vmCount + 2);
     }
-    t.equal((await look(dataDir)).state.vmCount, before.state.vmCount + 2, 'the next recovery works');
+    t.equal((await inspect(dataDir)).state.vmCount, before.state.vmCount + 2, 'the next recovery works');
     ends[isOld ? 'old' : 'new']++;
     steps = Math.max(steps, at);
     return code === null;

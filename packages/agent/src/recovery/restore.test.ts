@@ -41,7 +41,7 @@ function config(path: string, name: string): RestoreOptions['config'] {
   };
 }
 
-async function look(dataDir: string) {
+async function inspect(dataDir: string) {
   const data = await openDataDirectory(dataDir, { n3xVersion: '0.1.0', onStored: () => undefined });
   const { stored, identity } = data;
   await data.close();
@@ -54,7 +54,7 @@ t.test('onto a bare host whose name is not in the backup', async (t) => {
   const id = await restore({ config: config(path, 'n9'), file: await backupIn(path) }, console);
   t.match(console.printed(), /made on n2 2h 0m ago\n.*3 hosts, 2 VMs\. The backup is complete\./);
   t.match(console.printed(), /this host, n9, becomes the only member .* is new in it/i);
-  const { stored, identity, state } = await look(join(path, 'data'));
+  const { stored, identity, state } = await inspect(join(path, 'data'));
   t.match(identity.cluster, { clusterId: id, hostId: 4, name: 'n9' });
   t.match(state.cluster, { id, recoveries: [{ fromClusterId: OLD_ID, cause: 'restored' }] });
   t.match(state.host(4), { name: 'n9', membership: 'voter', peerId: identity.peerId });
@@ -72,7 +72,7 @@ t.test('onto a bare host with a name from the backup: only VMs whose files exist
     if (there) await writeMarker(join(path, 'microvms', 'web'), { ...marker, volumes: [] });
     const console = testConsole();
     await restore({ config: config(path, 'n1'), file: await backupIn(path), ...AGREED }, console);
-    const { identity, state } = await look(join(path, 'data'));
+    const { identity, state } = await inspect(join(path, 'data'));
     t.match(state.host(1), { name: 'n1', membership: 'voter', peerId: identity.peerId });
     t.equal(state.vm('web')?.power, there ? 'running' : 'stopped');
     t.equal(/Not started, .*: VM web/.test(console.printed()), !there);

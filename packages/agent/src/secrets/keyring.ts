@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { firstReaders, isAnnounced } from '@n3x/core/host/secrets/reconcile';
-import { lockedText } from '@n3x/core/host/vm/secret-gate';
+import { lockedText } from '@n3x/core/host/vm/secret-hold';
 import { inForce } from '@n3x/core/machine/in-force';
 import { SECRETS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
 import { isLocked, type Reader } from '@n3x/core/machine/secret/readers';
@@ -15,8 +15,8 @@ import { type AgeKey, unwrap, wrapAll } from './cipher.ts';
 import { SecretDriver } from './secret-driver.ts';
 import type { Limits, SecretsHost } from './secrets-host.ts';
 
-/** Time in ms between two looks at a key that a request waits for. */
-const LOOK_MS = 20;
+/** Time in ms between two polls of a key that a request waits for. */
+const POLL_MS = 20;
 /** Part of a request's time limit for which it waits for a key. Its answer must arrive before its client gives up. */
 const KEY_SHARE = 0.8;
 
@@ -55,7 +55,7 @@ export class Keyring {
       if (leftMs <= 0) throw lateKey(keys[0] === replaces && keys.length >= SEAL_KEYS_MAX);
       // This rejects without a quorum, when the client has gone, and when n3xd stops.
       await shell.readBarrier({ timeoutMs: leftMs + timeoutMs * (1 - KEY_SHARE), signal: AbortSignal.any([signal]) });
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
   }
 

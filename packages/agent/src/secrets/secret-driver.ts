@@ -20,7 +20,7 @@ import { secretsDisk } from './disk.ts';
 import { removeValues, type ValueFolders, valueFolders } from './memory-folder.ts';
 import { readSealKeys, writeSealKeys } from './seal-keys.ts';
 
-/** Time in ms between two looks for files that somebody else has removed. */
+/** Time in ms between two polls for files that somebody else has removed. */
 const POLL_MS = 5_000;
 
 /** The places of a driver, and its way to the loop. */
@@ -65,8 +65,8 @@ export class SecretDriver implements SecretPort {
     this.#folders = valueFolders(options.runDir);
     this.#watcher = new Watcher({
       pollMs: POLL_MS,
-      look: () =>
-        this.#look().catch((error: unknown) => {
+      inspect: () =>
+        this.#inspect().catch((error: unknown) => {
           // The worker would repeat each action whose effect it does not see, and make key after key.
           this.#watcher.report(this.#found([...this.#written.keys()], []));
           throw error;
@@ -121,7 +121,7 @@ export class SecretDriver implements SecretPort {
     }
   }
 
-  async #look(): Promise<FoundSecrets> {
+  async #inspect(): Promise<FoundSecrets> {
     const files = await this.#queue.run('files', async () => {
       const names = await this.#folders.files.names();
       const present = new Set(names);

@@ -29,7 +29,7 @@ export function addressFinder(
   config: { readonly listen: Pick<AgentConfig['listen'], 'announce'>; readonly network: Links },
   node: { addresses(): string[] },
   journal: { log: Log },
-  look = machineNetwork,
+  readNetwork = machineNetwork,
 ): () => string[] {
   const { cluster } = config.network;
   const message =
@@ -38,7 +38,7 @@ export function addressFinder(
       : `interface ${cluster} has no address for the cluster, so other hosts cannot reach this one: see network.cluster`;
   let wasCutOff = false;
   return () => {
-    const whole = look();
+    const whole = readNetwork();
     const on = (network: MachineNetwork) => announcedAddresses(config.listen.announce, node.addresses(), network);
     const addresses = on(clusterNetwork(config.network, whole));
     const isCutOff = isNowhere(addresses) && !isNowhere(on(whole));
@@ -54,12 +54,12 @@ export function addressFinder(
  */
 export function storageFinder(
   { storage, storagePort: port }: Pick<AgentConfig['network'], 'storage' | 'storagePort'>,
-  look = machineNetwork,
+  readNetwork = machineNetwork,
 ): (() => StoragePlace) | null {
   if (storage === null) return null;
   if (isIP(storage) !== 0) return () => ({ ip: storage, port });
   return () => {
-    const [first] = look()
+    const [first] = readNetwork()
       .addresses.filter((one) => one.interface === storage && !one.passing && !/^fe[89ab]/i.test(one.address))
       .sort((a, b) => a.family - b.family);
     if (first === undefined) throw new Error(`interface ${storage} is down or has no address: see network.storage`);

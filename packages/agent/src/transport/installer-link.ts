@@ -16,7 +16,7 @@ import { StreamDuplex } from './stream-duplex.ts';
 
 const REPORT_PROTOCOL = '/n3x/installer/1';
 const STORE_PROTOCOL = '/n3x/installer-store/1';
-/** Largest message in bytes: of a stranger, and with the files for an accepted key. */
+/** Largest message in bytes: of a non-member, and with the files for an accepted key. */
 const REPORT_BYTES = 32_768;
 const ANSWER_BYTES = 1_048_576;
 const EXCHANGE_MS = 20_000;
@@ -54,7 +54,7 @@ export async function serveInstallers(node: PeerNode, desk: InstallerDesk): Prom
   node.expect((peerId) => desk.isAccepted(peerId));
   await node.serve(
     REPORT_PROTOCOL,
-    // The installer shows the failure, and asks again. A stranger must not fill the journal.
+    // The installer shows the failure, and asks again. A non-member must not fill the journal.
     (stream, connection) =>
       void answer(desk, stream, connection).catch((error: unknown) => stream.abort(asError(error))),
     limits,
@@ -100,7 +100,7 @@ export class BootServerLink {
     return new StreamDuplex(await this.#open(STORE_PROTOCOL));
   }
 
-  /** A server takes only a few strangers at a time. A copy goes on: it may delay reports, and has its own time limit. */
+  /** A server takes only a few non-members at a time. A copy goes on: it may delay reports, and has its own time limit. */
   hangUp(): void {
     for (const connection of this.#node.connections(this.name)) {
       const copies = connection.streams.some(({ protocol }) => protocol === STORE_PROTOCOL);

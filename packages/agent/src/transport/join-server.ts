@@ -64,11 +64,11 @@ export class JoinServer {
       },
       { maxInboundStreams: 4, maxOutboundStreams: 4 },
     );
-    node.letStrangersIn(true);
+    node.allowNonMembers(true);
   }
 
   async stop(): Promise<void> {
-    this.#options.node.letStrangersIn(false);
+    this.#options.node.allowNonMembers(false);
     await this.#options.node.unserve(JOIN_PROTOCOL);
   }
 

@@ -147,7 +147,7 @@ t.test('a member that does not answer ends in time on both sides', async (t) => 
 t.test('a host that is not in a cluster says so', async (t) => {
   const alone = await loopbackNode();
   const joining = await loopbackNode();
-  alone.node.letStrangersIn(true);
+  alone.node.allowNonMembers(true);
   t.teardown(() => stopAll(alone, joining));
   await t.rejects(joinCluster(joining.node, tokenFor(at(alone)), HOST), { code: 'N3X_NOT_INITIALISED' });
 });

@@ -21,7 +21,7 @@ t.test('two hosts with new keys find each other without the log', async (t) => {
   const a = await loopbackMember(1);
   const b = await loopbackMember(2);
   t.teardown(() => stopAll(a, b));
-  for (const { node } of [a, b]) node.letStrangersIn(true);
+  for (const { node } of [a, b]) node.allowNonMembers(true);
   introduce(a, b);
   await until('connected', () => knows(a, b) && knows(b, a));
   await Promise.all([a, b].map(async ({ node, identity }) => node.rekey(await succeed(identity))));

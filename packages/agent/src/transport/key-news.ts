@@ -16,7 +16,7 @@ const KEYS_PROTOCOL = '/n3x/keys/1';
 const MAX_BYTES = 16 * 1024;
 /** Time limit in ms for a connection, and for an exchange. */
 const EXCHANGE_MS = 5_000;
-/** Proofs per second that are checked for one peer. Strangers can send them too. */
+/** Proofs per second that are checked for one peer. Non-members can send them too. */
 const PROOFS_PER_SECOND = 4;
 
 /** The new keys that one member knows. */

@@ -12,9 +12,9 @@ import { LanEar, type LanExit, sendToLan } from './lan-sockets.ts';
 import type { Log } from './node.ts';
 
 /** Time in ms between two checks for a missing peer. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 /** Maximum number of checks between two announcements. While a host stays missing, there is one per minute. */
-const MAX_LOOKS = 12;
+const MAX_POLLS = 12;
 /** Time in ms for which a joining host waits for answers, and number of its requests. */
 const ANSWERS_MS = 1_000;
 const QUESTIONS = 3;
@@ -32,7 +32,7 @@ export interface LanDiscoveryOptions {
   tokenHash(tokenId: string): string | undefined;
   /** A host that knows the cluster has reported a host's address. */
   onPlace(peerId: string, addresses: readonly string[]): void;
-  readonly lookMs?: number;
+  readonly pollMs?: number;
 }
 
 /** The discovery of one member. */
@@ -42,7 +42,7 @@ export class LanDiscovery {
   readonly #ear: LanEar;
   readonly #timer: NodeJS.Timeout;
   #addresses: readonly string[] = [];
-  #looks = 0;
+  #polls = 0;
   #calls = 0;
 
   constructor(options: LanDiscoveryOptions) {
@@ -52,13 +52,13 @@ export class LanDiscovery {
       (packet, reply) => this.#heard(packet, reply),
       (problem) => options.log('warn', 'discovery.failed', { problem: problem.message }),
     );
-    this.#timer = setInterval(() => this.#look(), options.lookMs ?? LOOK_MS).unref();
+    this.#timer = setInterval(() => this.#inspect(), options.pollMs ?? POLL_MS).unref();
   }
 
   /** Sets the current addresses of this host. Its interfaces may also have changed. */
   moved(addresses: readonly string[]): void {
     this.#addresses = addresses;
-    this.#looks = 0;
+    this.#polls = 0;
     this.#calls = 0;
     this.#ear.hear(this.#options.exits());
     if (this.#options.isMissing()) this.#call();
@@ -69,15 +69,15 @@ export class LanDiscovery {
     this.#ear.close();
   }
 
-  #look(): void {
+  #inspect(): void {
     if (!this.#options.isMissing()) {
-      this.#looks = 0;
+      this.#polls = 0;
       this.#calls = 0;
       return;
     }
-    this.#looks += 1;
-    if (this.#looks < backoffDelay(this.#calls + 1, [1, MAX_LOOKS])) return;
-    this.#looks = 0;
+    this.#polls += 1;
+    if (this.#polls < backoffDelay(this.#calls + 1, [1, MAX_POLLS])) return;
+    this.#polls = 0;
     this.#calls += 1;
     this.#call();
   }

@@ -1,5 +1,5 @@
 /**
- * Encrypted messages to all hosts on the local network. A stranger learns only that n3x is present. A message consists
+ * Encrypted messages to all hosts on the local network. A non-member learns only that n3x is present. A message consists
  * of a marker, its kind, eight bytes that identify the key, a nonce, and JSON encrypted with AES-256-GCM.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';

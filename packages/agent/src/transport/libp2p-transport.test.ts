@@ -158,7 +158,7 @@ t.test('a host that is no member cannot connect, and with joining open cannot be
   t.teardown(() => stopAll(a, stranger));
   const refused = openTo(stranger, a);
   await t.rejects(refused, 'no connection while nobody may join');
-  a.node.letStrangersIn(true);
+  a.node.allowNonMembers(true);
   const { stream } = await openTo(stranger, a);
   let over = false;
   stream.addEventListener('close', () => {
@@ -174,8 +174,8 @@ t.test('a host that is no member cannot connect, and with joining open cannot be
 });
 
 t.test('strangers are few and do not stay', async (t) => {
-  const a = await loopbackMember(1, { node: { maxStrangers: 2, strangerMs: 4_000 } });
-  a.node.letStrangersIn(true);
+  const a = await loopbackMember(1, { node: { maxNonMembers: 2, nonMemberMs: 4_000 } });
+  a.node.allowNonMembers(true);
   const strangers = [await loopbackNode(), await loopbackNode(), await loopbackNode()];
   t.teardown(() => stopAll(a, ...strangers));
   const connections: Connection[] = [];

@@ -111,11 +111,11 @@ t.test('a reader that stops again and again holds the writer back each time, and
   for await (const chunk of far) {
     read += (chunk as Buffer).length;
     let last = -1;
-    let looks = 0;
+    let polls = 0;
     await until('the writer stands still', () => {
-      looks = written === last ? looks + 1 : 0;
+      polls = written === last ? polls + 1 : 0;
       last = written;
-      return looks > 3;
+      return polls > 3;
     });
     most = Math.max(most, written - read);
   }
@@ -198,7 +198,7 @@ t.test('a host that is no member may not open one', async (t) => {
       .connect(a.node.peerId, a.node.addresses(), signal)
       .then((c) => c.newStream([TUNNEL_PROTOCOL], { signal })),
   );
-  a.node.letStrangersIn(true);
+  a.node.allowNonMembers(true);
   const connection = await stranger.node.connect(a.node.peerId, a.node.addresses(), signal);
   const stream = await connection.newStream([TUNNEL_PROTOCOL], { signal });
   await until('it is cut', () => stream.status !== 'open');

@@ -22,7 +22,7 @@ t.test('an address that cannot be listened on is a fault of the configuration, i
 t.test('a node that is started again at the same place is found again', async (t) => {
   const a = await loopbackNode();
   const b = await loopbackNode();
-  a.node.letStrangersIn(true);
+  a.node.allowNonMembers(true);
   const signal = AbortSignal.timeout(60_000);
   const place = a.node.addresses();
   await b.node.connect(a.node.peerId, place, signal);
@@ -32,7 +32,7 @@ t.test('a node that is started again at the same place is found again', async (t
     await again.stop();
     await stopAll(b);
   });
-  again.letStrangersIn(true);
+  again.allowNonMembers(true);
   const connection = await b.node.connect(again.peerId, place, signal);
   t.equal(connection.remotePeer.toString(), a.node.peerId);
 });
@@ -41,7 +41,7 @@ t.test('libp2p keeps no record of a peer that is gone', async (t) => {
   const a = await loopbackNode();
   const b = await loopbackNode();
   t.teardown(() => stopAll(a, b));
-  a.node.letStrangersIn(true);
+  a.node.allowNonMembers(true);
   const connection = await b.node.connect(a.node.peerId, a.node.addresses(), AbortSignal.timeout(60_000));
   const { peerStore } = Reflect.get(connection, 'components');
   t.ok(await peerStore.has(connection.remotePeer));
@@ -56,8 +56,8 @@ t.test('addresses that lead nowhere or to others do not keep a peer from being f
   const b = await loopbackNode();
   const stranger = await loopbackNode();
   t.teardown(() => stopAll(a, b, stranger));
-  a.node.letStrangersIn(true);
-  stranger.node.letStrangersIn(true);
+  a.node.allowNonMembers(true);
+  stranger.node.allowNonMembers(true);
   const nowhere = ['/ip4/127.0.0.1/tcp/1', ...stranger.node.addresses()];
   const connection = await b.node.connect(
     a.node.peerId,

@@ -32,9 +32,9 @@ export interface PeerNodeOptions {
   readonly dialFrom?: string;
   readonly log: Log;
   /** Maximum number of concurrent connections from non-members. */
-  readonly maxStrangers?: number;
+  readonly maxNonMembers?: number;
   /** Maximum duration of such a connection, in ms. */
-  readonly strangerMs?: number;
+  readonly nonMemberMs?: number;
 }
 
 /** Accepts a stream opened by a peer. It must attach its listeners before it returns. */
@@ -44,7 +44,7 @@ export type StreamTaker = (stream: Stream, connection: Connection) => void;
 function newLibp2p(
   options: PeerNodeOptions,
   listen: string[],
-  gate: Gate,
+  filter: PeerFilter,
   dialled: ReadonlyMap<string, readonly Multiaddr[]>,
 ): Promise<Libp2p> {
   // libp2p passes these options on to `net.connect`.
@@ -55,7 +55,7 @@ function newLibp2p(
     addresses: { listen },
     transports: [
       racingDials(
-        gate.directLinks.sharing(tcp({ dialOpts, listenOpts: { noDelay: true } })),
+        filter.directLinks.sharing(tcp({ dialOpts, listenOpts: { noDelay: true } })),
         (peerId) => dialled.get(peerId) ?? [],
       ),
     ],
@@ -76,7 +76,7 @@ function newLibp2p(
       reconnectRetries: 0,
     },
     connectionGater: {
-      denyInboundEncryptedConnection: (peer: PeerId) => !gate.admits(peer.toString()),
+      denyInboundEncryptedConnection: (peer: PeerId) => !filter.admits(peer.toString()),
     },
   });
 }
@@ -86,7 +86,7 @@ export class PeerNode {
   /** Monotonic time at which the last change of its key began. */
   rekeyedAtMs = Number.NEGATIVE_INFINITY;
   #libp2p: Libp2p;
-  readonly #gate: Gate;
+  readonly #filter: PeerFilter;
   readonly #listeners = new Set<Listener>();
   readonly #served = new Map<string, readonly [StreamTaker, StreamHandlerOptions]>();
   readonly #watchers = new Set<(peerId: string) => void>();
@@ -105,13 +105,13 @@ export class PeerNode {
   private constructor(
     options: PeerNodeOptions,
     libp2p: Libp2p,
-    gate: Gate,
+    filter: PeerFilter,
     configured: readonly string[],
     dialled: Map<string, readonly Multiaddr[]>,
   ) {
     this.#options = options;
     this.#libp2p = libp2p;
-    this.#gate = gate;
+    this.#filter = filter;
     this.#configured = configured;
     this.#dialled = dialled;
   }
@@ -121,11 +121,11 @@ export class PeerNode {
    * address.
    */
   static async start(options: PeerNodeOptions): Promise<PeerNode> {
-    const gate = new Gate(options);
+    const filter = new PeerFilter(options);
     const listen = options.listen.map((text) => parseAddress(text).toString());
     const dialled = new Map<string, readonly Multiaddr[]>();
     try {
-      const node = new PeerNode(options, await newLibp2p(options, listen, gate, dialled), gate, listen, dialled);
+      const node = new PeerNode(options, await newLibp2p(options, listen, filter, dialled), filter, listen, dialled);
       await node.#listen();
       return node;
     } catch (cause) {
@@ -140,7 +140,7 @@ export class PeerNode {
     libp2p.addEventListener('connection:open', ({ detail }) => {
       const peerId = detail.remotePeer.toString();
       this.#connections.set(peerId, [...this.connections(peerId), detail]);
-      this.#gate.opened(detail);
+      this.#filter.opened(detail);
       for (const watcher of this.#watchers) watcher(peerId);
     });
     libp2p.addEventListener('connection:close', ({ detail }) => {
@@ -148,13 +148,13 @@ export class PeerNode {
       const others = this.connections(peerId).filter((one) => one !== detail);
       if (others.length > 0) this.#connections.set(peerId, others);
       else this.#forget(libp2p, detail.remotePeer);
-      this.#gate.closed(detail);
+      this.#filter.closed(detail);
     });
     for (const [protocol, [taker, limits]] of this.#served) await libp2p.handle(protocol, taker, limits);
     await libp2p.start();
   }
 
-  /** libp2p would keep a record of every peer that it has ever met, also of strangers. n3x has its own addresses. */
+  /** libp2p would keep a record of every peer that it has ever met, also of non-members. n3x has its own addresses. */
   #forget(libp2p: Libp2p, peer: PeerId): void {
     const peerId = peer.toString();
     this.#connections.delete(peerId);
@@ -172,7 +172,7 @@ export class PeerNode {
     const options = { ...this.#options, identity };
     this.rekeyedAtMs = performance.now();
     this.#kept = this.addresses();
-    const next = await newLibp2p(options, this.#kept, this.#gate, this.#dialled);
+    const next = await newLibp2p(options, this.#kept, this.#filter, this.#dialled);
     for (const connection of this.#libp2p.getConnections()) connection.abort(new Error('this host changes its key'));
     await this.#libp2p.stop();
     this.#listeners.clear();
@@ -185,11 +185,11 @@ export class PeerNode {
 
   /**
    * Starts a second node with the same identity and members. It has its own connections and protocols, and admits no
-   * strangers. The caller stops it, also before starting another. Throws like {@link start}.
+   * non-members. The caller stops it, also before starting another. Throws like {@link start}.
    */
   async sibling(options: Pick<PeerNodeOptions, 'listen' | 'keys' | 'dialFrom'>): Promise<PeerNode> {
     this.#sibling = await PeerNode.start({ ...this.#options, ...options });
-    this.#sibling.setMembers(this.#gate.members);
+    this.#sibling.setMembers(this.#filter.members);
     return this.#sibling;
   }
 
@@ -200,7 +200,7 @@ export class PeerNode {
 
   /** Accepts connections for bulk data on the ports of this node. */
   get directLinks(): DirectLinks {
-    return this.#gate.directLinks;
+    return this.#filter.directLinks;
   }
 
   /** IP address that its connections come from, unless the kernel chooses it. */
@@ -235,21 +235,21 @@ export class PeerNode {
 
   /** Replaces the set of peer ids that may always connect. Cuts the connections of removed ones. */
   setMembers(peerIds: ReadonlySet<string>): void {
-    const former = this.#gate.members;
-    this.#gate.members = peerIds;
+    const former = this.#filter.members;
+    this.#filter.members = peerIds;
     this.#sibling?.setMembers(peerIds);
     for (const connection of this.#libp2p.getConnections()) {
       const peerId = connection.remotePeer.toString();
-      // It no longer takes the place of a stranger.
-      if (peerIds.has(peerId)) this.#gate.closed(connection);
+      // It no longer takes the place of a non-member.
+      if (peerIds.has(peerId)) this.#filter.closed(connection);
       if (former.has(peerId) && !peerIds.has(peerId)) connection.abort(new Error('this peer is no longer a member'));
     }
   }
 
   /** Clears the set of members, and closes their connections after all data has been sent. Resolves immediately. */
   dismissMembers(): void {
-    const former = this.#gate.members;
-    this.#gate.members = new Set();
+    const former = this.#filter.members;
+    this.#filter.members = new Set();
     this.#sibling?.dismissMembers();
     for (const connection of this.#libp2p.getConnections()) {
       if (!former.has(connection.remotePeer.toString())) continue;
@@ -261,17 +261,17 @@ export class PeerNode {
 
   /** Whether `peerId` is in the set of members. */
   isMember(peerId: string): boolean {
-    return this.#gate.members.has(peerId);
+    return this.#filter.members.has(peerId);
   }
 
   /** Whether non-members may connect, to use the join protocol. */
-  letStrangersIn(allowed: boolean): void {
-    this.#gate.strangersAllowed = allowed;
+  allowNonMembers(allowed: boolean): void {
+    this.#filter.allowsNonMembers = allowed;
   }
 
   /** Names further peers whose connections have no limits. They are no members. */
   expect(isExpected: (peerId: string) => boolean): void {
-    this.#gate.isExpected = isExpected;
+    this.#filter.isExpected = isExpected;
   }
 
   /**
@@ -348,32 +348,32 @@ export class PeerNode {
   /** Closes every connection and stops listening. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    this.#gate.stop();
+    this.#filter.stop();
     await this.#libp2p.stop();
   }
 }
 
 /** Decides who may connect. */
-class Gate {
+class PeerFilter {
   members: ReadonlySet<string> = new Set();
-  strangersAllowed = false;
+  allowsNonMembers = false;
   isExpected = (_peerId: string): boolean => false;
   readonly directLinks = new DirectLinks();
-  readonly #strangers = new Map<Connection, NodeJS.Timeout>();
-  readonly #maxStrangers: number;
-  readonly #strangerMs: number;
+  readonly #nonMembers = new Map<Connection, NodeJS.Timeout>();
+  readonly #maxNonMembers: number;
+  readonly #nonMemberMs: number;
   readonly #log: Log;
 
   constructor(options: PeerNodeOptions) {
-    this.#maxStrangers = options.maxStrangers ?? 8;
-    this.#strangerMs = options.strangerMs ?? 15_000;
+    this.#maxNonMembers = options.maxNonMembers ?? 8;
+    this.#nonMemberMs = options.nonMemberMs ?? 15_000;
     this.#log = options.log;
   }
 
   /** Whether a connection opened by `peerId` may continue. */
   admits(peerId: string): boolean {
     if (this.members.has(peerId) || this.isExpected(peerId)) return true;
-    const admitted = this.strangersAllowed && this.#strangers.size < this.#maxStrangers;
+    const admitted = this.allowsNonMembers && this.#nonMembers.size < this.#maxNonMembers;
     if (!admitted) this.#log('debug', 'transport.connectionRefused', { peerId });
     return admitted;
   }
@@ -382,21 +382,21 @@ class Gate {
     const peerId = connection.remotePeer.toString();
     if (connection.direction === 'outbound' || this.members.has(peerId) || this.isExpected(peerId)) return;
     const timer = setTimeout(() => {
-      this.#strangers.delete(connection);
+      this.#nonMembers.delete(connection);
       if (!this.members.has(peerId) && !this.isExpected(peerId))
         connection.abort(new Error('a non-member stayed too long'));
-    }, this.#strangerMs);
-    this.#strangers.set(connection, timer.unref());
+    }, this.#nonMemberMs);
+    this.#nonMembers.set(connection, timer.unref());
   }
 
   closed(connection: Connection): void {
-    clearTimeout(this.#strangers.get(connection));
-    this.#strangers.delete(connection);
+    clearTimeout(this.#nonMembers.get(connection));
+    this.#nonMembers.delete(connection);
   }
 
   stop(): void {
-    for (const timer of this.#strangers.values()) clearTimeout(timer);
-    this.#strangers.clear();
+    for (const timer of this.#nonMembers.values()) clearTimeout(timer);
+    this.#nonMembers.clear();
   }
 }
 

@@ -220,10 +220,10 @@ export class PeerLink {
       attempts = this.#sessions > sessions ? 1 : attempts + 1;
       const pause = backoffDelay(attempts, this.#options.backoff());
       this.#report(errorText(ended));
-      const strangers = otherKeys(ended);
-      if (strangers !== 'none') this.#options.onOtherKey();
+      const withOtherKey = otherKeys(ended);
+      if (withOtherKey !== 'none') this.#options.onOtherKey();
       // Both hosts may have new keys. If their first exchange fails, a long pause would cost them their leases.
-      const isHopeless = strangers === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
+      const isHopeless = withOtherKey === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
       await this.#sleep((isHopeless ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
     }
   }

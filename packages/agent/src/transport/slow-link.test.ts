@@ -74,7 +74,7 @@ void t.test('a message arrives although it holds up a ping for longer than that 
 async function probe(t: Test, link: typeof FAR) {
   const { server, agent, addresses } = await pair(t, link);
   const answer = async ({ padding }: ProbeRequest) => ({ nowMs: Date.now(), back: 'open', padding }) as const;
-  server.node.letStrangersIn(true);
+  server.node.allowNonMembers(true);
   await server.node.serve(
     PROBE_PROTOCOL,
     (...opened) => void answerProbe(...opened, answer).catch(() => undefined),

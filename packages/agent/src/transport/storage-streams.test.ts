@@ -124,7 +124,7 @@ t.test('the storage address serves neither Raft nor strangers, and cuts a remove
   const open = async ({ node }: typeof twin, address: string, protocol: string) =>
     (await node.connectToAnyone(address, signal)).newStream([protocol], { signal });
   await t.rejects(open(twin, addressOf(b.place), PEER_PROTOCOL), { name: 'UnsupportedProtocolError' });
-  b.node.letStrangersIn(true);
+  b.node.allowNonMembers(true);
   await t.rejects(open(stranger, addressOf(b.place), VOLUME_PROTOCOL));
 
   const duplex = await a.streams.open(2);

@@ -162,9 +162,9 @@ export class StorageStreams {
   }
 
   /** The node on the current storage address. An address may appear late, and DHCP may change it. */
-  async #listen(look: () => StoragePlace): Promise<Listening> {
+  async #listen(findPlace: () => StoragePlace): Promise<Listening> {
     if (this.#stopped) throw new Error('n3xd is stopping');
-    const place = look();
+    const place = findPlace();
     if (this.#listening?.place.ip === place.ip) return this.#listening;
     this.#starting ??= this.#moveTo(place).finally(() => {
       this.#starting = undefined;

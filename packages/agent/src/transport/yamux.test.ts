@@ -142,10 +142,10 @@ t.test('only a peer that closes its stream within a frame is at fault', async (t
 });
 
 /** Shows each frame that any connection sends. Returns a function that ends this. */
-function watchWrites(look: (secured: SecureStream, frame: Uint8Array) => void): () => void {
+function watchWrites(inspect: (secured: SecureStream, frame: Uint8Array) => void): () => void {
   const { write } = SecureStream.prototype;
   SecureStream.prototype.write = function (frame) {
-    look(this, frame);
+    inspect(this, frame);
     return write.call(this, frame);
   };
   return () => {

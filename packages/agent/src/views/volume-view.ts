@@ -5,12 +5,12 @@ import { originProblem } from '@n3x/core/machine/snapshot/find';
 import { keptSnapshots, scheduleProblem } from '@n3x/core/machine/snapshot/standing';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { sourceOf } from '@n3x/core/machine/volume/source';
+import type { VolumeMirror } from '@n3x/core/model/mirror';
 import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
 import { formatRetention } from '@n3x/core/model/retention';
 import type { Vm } from '@n3x/core/model/vm';
 import type { StoredVolume, VmVolume } from '@n3x/core/model/volume';
 import { replacedView, replicasView } from './snapshot-view.ts';
-import type { VolumeMirror } from '@n3x/core/model/mirror';
 
 /** The field `mirror` of a volume's view; nothing for a volume without a mirror. */
 function mirrorView(state: ClusterState, link: VolumeMirror | undefined): Pick<VolumeView, 'mirror'> {
@@ -25,7 +25,6 @@ function mirrorView(state: ClusterState, link: VolumeMirror | undefined): Pick<V
   const shown = peer === undefined ? null : { host: peer.host, inSync: peer.inSync, reachable };
   return { mirror: { name, engine, peer: shown, port: mirror?.drbd?.port ?? null, problems } };
 }
-
 
 /** A volume, and its VM if it has one. */
 export interface Owned {

@@ -86,13 +86,13 @@ export function decide({ holders }: Principal, need: Need, evaluate: Evaluate): 
 
 /** A need as text, such as `vm.create on shop.web`. */
 export function needText(need: Need): string {
-  const { name, project } = told(need);
+  const { name, project } = disclosed(need);
   if (name !== undefined) return `${need.action} on ${name}`;
   return project === undefined ? need.action : `${need.action} in project ${project}`;
 }
 
 /** The name and the project that a refusal may tell. */
-function told({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pick<Need, 'name' | 'project'> {
+function disclosed({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pick<Need, 'name' | 'project'> {
   if (isLookedUp === true) return { name: aliases?.[0] ?? name };
   return isAnywhere === true ? { name } : { name, project };
 }
@@ -101,7 +101,7 @@ function told({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pick<Ne
 export function forbidden(principal: Principal, need: Need, decision: ReturnType<typeof decide>): N3xError {
   const { action, because, isLookedUp } = need;
   const { policies, refused } = decision;
-  const { name, project } = told(need);
+  const { name, project } = disclosed(need);
   const fits = (one: RoleName): boolean => one !== 'owner' || project !== undefined;
   const role = ROLE_NAMES.find((one) => fits(one) && roleAllows(one, action)) ?? 'admin';
   const placed = isLookedUp === true ? `${role} in its project` : grantText({ role, project });

@@ -93,7 +93,7 @@ function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): Drain
   const hold = sparesSets(mode) ? setHold(state, goal.type === 'together' ? goal.vms : [vm]) : undefined;
   if (hold?.isStuck === false) return { name, state: 'waiting', to: null, text: `waits, because ${hold.message}` };
   if (hold !== undefined) {
-    const text = `waits, because ${hold.message}: mend the set, raise its --max-unavailable, or evacuate the host`;
+    const text = `waits, because ${hold.message}: fix the set, raise its --max-unavailable, or evacuate the host`;
     return { name, state: 'stuck', to: null, text };
   }
   if (goal.type === 'together') {

@@ -48,7 +48,7 @@ export class HoldExpiry {
 
   /** Expired holds, as one decision per network. */
   plan(state: ClusterState, nowMs: number): Decision[] {
-    this.#look(state, nowMs);
+    this.#catchUp(state, nowMs);
     const decisions: Decision[] = [];
     for (const [name, { createdIndex, generation, holdMs, marks }] of this.#counts) {
       let through = 0;
@@ -64,7 +64,7 @@ export class HoldExpiry {
   }
 
   /** Updates the counts with changes since the last look. */
-  #look(state: ClusterState, nowMs: number): void {
+  #catchUp(state: ClusterState, nowMs: number): void {
     if (state === this.#state && state.table('network').version === this.#version) return;
     this.#state = state;
     this.#version = state.table('network').version;

@@ -37,8 +37,8 @@ t.test('a host that returns is not blamed for the time that it was away', async 
 t.test('the cause is its disk if it has said so, and otherwise its link', async (t) => {
   const hosts = new KeepingUp();
   t.equal(hosts.troubleOf(2), 'link');
-  hosts.told(2, true);
+  hosts.received(2, true);
   t.equal(hosts.troubleOf(2), 'disk');
-  hosts.told(2, false);
+  hosts.received(2, false);
   t.equal(hosts.troubleOf(2), 'link');
 });

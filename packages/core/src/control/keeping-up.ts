@@ -24,7 +24,7 @@ export class KeepingUp {
   }
 
   /** Notes what a host says about its disk. */
-  told(id: NodeId, isDiskSlow: boolean): void {
+  received(id: NodeId, isDiskSlow: boolean): void {
     if (isDiskSlow) this.#slowDisks.add(id);
     else if (!this.isBehind(id)) this.#slowDisks.delete(id);
   }

@@ -34,7 +34,7 @@ export class LockExpiry {
 
   /** Expired claims. Waiting ones come first, so that no slot is passed on to a holder who is gone. */
   plan(state: ClusterState, nowMs: number): Decision[] {
-    this.#look(state, nowMs);
+    this.#catchUp(state, nowMs);
     const decisions: Decision[] = [];
     for (const session of this.#sessions.values()) {
       const { name, ticket, renewedIndex } = session;
@@ -47,7 +47,7 @@ export class LockExpiry {
   }
 
   /** Updates the sessions with changes since the last look. */
-  #look(state: ClusterState, nowMs: number): void {
+  #catchUp(state: ClusterState, nowMs: number): void {
     if (state === this.#state && state.table('lock').version === this.#version) return;
     this.#state = state;
     this.#version = state.table('lock').version;

@@ -26,7 +26,7 @@ const KEY = 'membership';
 const APPLIED_MS = 200;
 
 /** The input that all rules below share. */
-interface Look {
+interface Situation {
   readonly state: ClusterState;
   readonly view: LeaderView;
   readonly nowMs: number;
@@ -40,23 +40,23 @@ function confChange(changes: readonly ConfChangeSingle[]): Decision {
   return { type: 'confChange', key: KEY, change: { transition: 'auto', changes, context: new Uint8Array() } };
 }
 
-function isHeard({ view, nowMs, options }: Look, id: NodeId): boolean {
+function isHeard({ view, nowMs, options }: Situation, id: NodeId): boolean {
   return heard(view, id, options.backWithinMs, nowMs);
 }
 
 /** Whether a node is reachable and has nearly everything that is committed. */
-function isWell(look: Look, id: NodeId): boolean {
-  const { view, options } = look;
+function isCaughtUp(situation: Situation, id: NodeId): boolean {
+  const { view, options } = situation;
   if (id === view.selfId) return true;
   const match = view.peers.get(id)?.match ?? 0;
-  return isHeard(look, id) && match + options.caughtUpEntries >= view.committed;
+  return isHeard(situation, id) && match + options.caughtUpEntries >= view.committed;
 }
 
 /**
  * Whether a voter has been silent for longer than the grace period, under this leader or since an earlier one declared
  * it unreachable.
  */
-function isDead({ view, nowMs, graceMs, options }: Look, id: NodeId): boolean {
+function isDead({ view, nowMs, graceMs, options }: Situation, id: NodeId): boolean {
   if (id === view.selfId) return false;
   const { lastHeardMs = null, unreachableSinceMs = null } = view.peers.get(id) ?? {};
   const silentMs = nowMs - Math.max(lastHeardMs ?? view.leaderSinceMs, view.leaderSinceMs);
@@ -66,14 +66,14 @@ function isDead({ view, nowMs, graceMs, options }: Look, id: NodeId): boolean {
 }
 
 /** Whether messages have come from a node without a gap for `forMs`. */
-function isSteady({ view, nowMs }: Look, id: NodeId, forMs: number): boolean {
+function isSteady({ view, nowMs }: Situation, id: NodeId, forMs: number): boolean {
   if (id === view.selfId) return nowMs - view.leaderSinceMs >= forMs;
   const since = view.peers.get(id)?.heardSinceMs ?? null;
   return since !== null && nowMs - since >= forMs;
 }
 
 /** Whether a host can read the current commands, and will still be able to after a pending change of format. */
-function readsCommands({ state, view }: Look, host: Host): boolean {
+function readsCommands({ state, view }: Situation, host: Host): boolean {
   const { cluster } = state;
   if (cluster === undefined || host.facts === undefined) return false;
   if (view.inFlight.has(COMMAND_FORMAT_KEY) || nextFormat(state) !== undefined) return false;
@@ -81,33 +81,33 @@ function readsCommands({ state, view }: Look, host: Host): boolean {
 }
 
 /** Whether a learner could become a voter immediately. */
-function couldVote(look: Look, host: Host): boolean {
+function couldVote(situation: Situation, host: Host): boolean {
   const { id } = host;
-  if (look.view.peers.get(id)?.isRelayed) return false;
-  return look.view.confState.learners.includes(id) && isWell(look, id) && readsCommands(look, host);
+  if (situation.view.peers.get(id)?.isRelayed) return false;
+  return situation.view.confState.learners.includes(id) && isCaughtUp(situation, id) && readsCommands(situation, host);
 }
 
 /** Whether a host has never been lost, or has been back for long enough. */
-function isTrusted(look: Look, host: Host): boolean {
-  return !wasLost(host) || (host.reachable && isSteady(look, host.id, look.graceMs));
+function isTrusted(situation: Situation, host: Host): boolean {
+  return !wasLost(host) || (host.reachable && isSteady(situation, host.id, situation.graceMs));
 }
 
-function contendersOf(look: Look): Contender[] {
-  const { state, view } = look;
+function contendersOf(situation: Situation): Contender[] {
+  const { state, view } = situation;
   const contenders: Contender[] = [];
   for (const host of state.hosts()) {
     const { id } = host;
     const votes = view.confState.voters.includes(id);
     if (host.membership === 'leaving' || host.settings.role === 'agent') continue;
-    if (!votes && !couldVote(look, host)) continue;
+    if (!votes && !couldVote(situation, host)) continue;
     contenders.push({
       id,
       zone: hostZone(host),
       preferred: host.settings.role === 'server',
       votes,
-      alive: !votes || !isDead(look, id),
-      well: isWell(look, id),
-      steady: votes || isTrusted(look, host),
+      alive: !votes || !isDead(situation, id),
+      well: isCaughtUp(situation, id),
+      steady: votes || isTrusted(situation, host),
       leads: id === view.selfId,
     });
   }
@@ -115,40 +115,48 @@ function contendersOf(look: Look): Contender[] {
 }
 
 /** A better set of voters, once everything has been healthy for a long time. */
-function rebalanced(look: Look, contenders: readonly Contender[], chosen: readonly Contender[]): NodeId[] | undefined {
-  const { view, nowMs, options, graceMs } = look;
+function rebalanced(
+  situation: Situation,
+  contenders: readonly Contender[],
+  chosen: readonly Contender[],
+): NodeId[] | undefined {
+  const { view, nowMs, options, graceMs } = situation;
   const forMs = graceMs * options.rebalancePatience;
   if (nowMs - view.confSinceMs < forMs || nowMs - view.leaderSinceMs < forMs) return undefined;
-  const isSettled = ({ id, well }: Contender): boolean => well && isSteady(look, id, forMs);
+  const isSettled = ({ id, well }: Contender): boolean => well && isSteady(situation, id, forMs);
   if (!chosen.every((one) => one.votes && isSettled(one))) return undefined;
-  const spare = contenders.filter((one) => !one.votes && isSettled(one) && !yieldsVote(look.state, one.id));
+  const spare = contenders.filter((one) => !one.votes && isSettled(one) && !yieldsVote(situation.state, one.id));
   const exchange = bestExchange(chosen, spare);
   if (exchange === undefined) return undefined;
   return [...chosen.filter((one) => one !== exchange.out), exchange.in].map(({ id }) => id);
 }
 
 /** The host that should vote in place of a single voter that shuts down, or whose turn in a rollout has come. */
-function heirOf(look: Look, contenders: readonly Contender[], chosen: readonly Contender[]): NodeId[] | undefined {
-  const { state, view, options } = look;
+function heirOf(
+  situation: Situation,
+  contenders: readonly Contender[],
+  chosen: readonly Contender[],
+): NodeId[] | undefined {
+  const { state, view, options } = situation;
   const [only] = chosen;
   if (only === undefined || chosen.length > 1 || !yieldsVote(state, only.id)) return undefined;
   const taken = takenHosts(state);
   const able = contenders.filter(({ id, well }) => well && !taken.has(id) && !yieldsVote(state, id));
   // An uncommitted step of a rollout may reboot the very host that would get the vote.
   const isCalm = ![...view.inFlight].some((key) => key.startsWith('rollout/'));
-  const steady = able.filter(({ id }) => isCalm && isSteady(look, id, options.lostAfterMs));
+  const steady = able.filter(({ id }) => isCalm && isSteady(situation, id, options.lostAfterMs));
   const heir = able.find(({ votes }) => votes) ?? steady.find(({ preferred }) => preferred) ?? steady[0];
   return heir === undefined ? undefined : [heir.id];
 }
 
 /** The successor of a leader that will lose its vote: the remaining voter with most of the log. */
-function successor(look: Look, target: readonly NodeId[]): NodeId | undefined {
-  const { view } = look;
+function successor(situation: Situation, target: readonly NodeId[]): NodeId | undefined {
+  const { view } = situation;
   let best: NodeId | undefined;
   let most = -1;
   for (const id of target) {
     const match = view.peers.get(id)?.match ?? 0;
-    if (!view.confState.voters.includes(id) || !isWell(look, id) || match <= most) continue;
+    if (!view.confState.voters.includes(id) || !isCaughtUp(situation, id) || match <= most) continue;
     best = id;
     most = match;
   }
@@ -156,14 +164,14 @@ function successor(look: Look, target: readonly NodeId[]): NodeId | undefined {
 }
 
 /** Whether to try a transfer now. A leader that shuts down has no time for a pause, or for an attempt that must fail. */
-function isTransferDue({ state, view, nowMs, options }: Look): boolean {
+function isTransferDue({ state, view, nowMs, options }: Situation): boolean {
   if (state.host(view.selfId)?.shutdownIndex !== undefined) return nowMs - view.confSinceMs >= APPLIED_MS;
   return view.transferTriedMs === null || nowMs - view.transferTriedMs >= options.transferPauseMs;
 }
 
 /** The change from the current voters to `target`; undefined when there is nothing to change. */
-function changesTo(look: Look, target: readonly NodeId[]): ConfChangeSingle[] | undefined {
-  const { state, view } = look;
+function changesTo(situation: Situation, target: readonly NodeId[]): ConfChangeSingle[] | undefined {
+  const { state, view } = situation;
   const { voters } = view.confState;
   const changes: ConfChangeSingle[] = [];
   for (const node of target) if (!voters.includes(node)) changes.push({ type: 'addVoter', node });
@@ -177,9 +185,9 @@ function changesTo(look: Look, target: readonly NodeId[]): ConfChangeSingle[] | 
 }
 
 /** An event for every voter that is replaced, since the configuration change itself does not say why. */
-function obituaries(look: Look, target: readonly NodeId[]): Decision[] {
-  const { state, view, graceMs } = look;
-  const dead = view.confState.voters.filter((id) => !target.includes(id) && isDead(look, id));
+function lostVoterEvents(situation: Situation, target: readonly NodeId[]): Decision[] {
+  const { state, view, graceMs } = situation;
+  const dead = view.confState.voters.filter((id) => !target.includes(id) && isDead(situation, id));
   const heirs = target.filter((id) => !view.confState.voters.includes(id)).map((id) => state.host(id)?.name ?? id);
   return dead.flatMap((id): Decision[] => {
     const host = state.host(id);
@@ -193,42 +201,42 @@ function obituaries(look: Look, target: readonly NodeId[]): Decision[] {
 }
 
 /** The next step towards the right set of voters. */
-function planVoters(look: Look): Decision[] {
-  const { state, view, isSafe } = look;
+function planVoters(situation: Situation): Decision[] {
+  const { state, view, isSafe } = situation;
   const { voters } = view.confState;
   const wanted = state.cluster?.settings.voters ?? voters.length;
-  const contenders = contendersOf(look);
+  const contenders = contendersOf(situation);
   const chosen = chooseVoters(contenders, wanted, voters.length);
   // No host may vote any more. The group stays as it is, because it cannot exist without voters.
   if (chosen.length === 0) return [];
-  let target = heirOf(look, contenders, chosen) ?? chosen.map(({ id }) => id);
-  if (changesTo(look, target) === undefined) target = rebalanced(look, contenders, chosen) ?? target;
+  let target = heirOf(situation, contenders, chosen) ?? chosen.map(({ id }) => id);
+  if (changesTo(situation, target) === undefined) target = rebalanced(situation, contenders, chosen) ?? target;
   if (!target.includes(view.selfId)) {
-    const to = successor(look, target);
-    if (to !== undefined) return isTransferDue(look) ? [{ type: 'transferLeader', key: KEY, to }] : [];
+    const to = successor(situation, target);
+    if (to !== undefined) return isTransferDue(situation) ? [{ type: 'transferLeader', key: KEY, to }] : [];
     // No other voter could take over yet. The new voters join the leader first, and the leader is removed in the next
     // step.
     target = [...target, view.selfId];
   }
-  const changes = changesTo(look, target);
+  const changes = changesTo(situation, target);
   if (changes === undefined) return [];
   // Messages that waited for a suspended leader look new, but their senders may be gone.
-  if (view.wokeMs !== undefined && look.nowMs - view.wokeMs <= look.options.lostAfterMs) return [];
+  if (view.wokeMs !== undefined && situation.nowMs - view.wokeMs <= situation.options.lostAfterMs) return [];
   const safe = isSafe(
     { from: voters, to: target },
-    (id) => isHeard(look, id),
-    (id) => isWell(look, id),
+    (id) => isHeard(situation, id),
+    (id) => isCaughtUp(situation, id),
   );
-  return safe ? [confChange(changes), ...obituaries(look, target)] : [];
+  return safe ? [confChange(changes), ...lostVoterEvents(situation, target)] : [];
 }
 
 /** Adds one host as a learner, or removes a learner that is leaving or is no longer a host. */
-function planLearners(look: Look): Decision[] {
-  const { state, view } = look;
+function planLearners(situation: Situation): Decision[] {
+  const { state, view } = situation;
   const { voters, learners } = view.confState;
-  const isThere = (id: NodeId): boolean => isHeard(look, id);
+  const isThere = (id: NodeId): boolean => isHeard(situation, id);
   // Without a majority the change could not be committed, and would block more important ones.
-  if (!look.isSafe({ from: voters, to: voters }, isThere, isThere)) return [];
+  if (!situation.isSafe({ from: voters, to: voters }, isThere, isThere)) return [];
   const gone = learners.find((id) => (state.host(id)?.membership ?? 'leaving') === 'leaving');
   if (gone !== undefined) return [confChange([{ type: 'remove', node: gone }])];
   const group = new Set([...voters, ...learners]);
@@ -243,7 +251,7 @@ function planLearners(look: Look): Decision[] {
 }
 
 /** Returns `hostRemoved` for every leaving host that is no longer in the group and runs nothing under its lease. */
-function planRemoved({ state, view }: Look): Decision[] {
+function planRemoved({ state, view }: Situation): Decision[] {
   const { voters, learners } = view.confState;
   const decisions: Decision[] = [];
   for (const { id, membership } of state.hosts()) {
@@ -270,7 +278,7 @@ export function planMembership(
   const { confState, confChangePending, transferring } = view;
   if (confState.votersOutgoing.length > 0 || confChangePending || transferring) return [];
   const graceMs = (state.cluster?.settings.replaceAfterSeconds ?? 0) * 1000;
-  const look: Look = { state, view, nowMs, options, isSafe, graceMs };
-  const voters = planVoters(look);
-  return [...planRemoved(look), ...(voters.length > 0 ? voters : planLearners(look))];
+  const situation: Situation = { state, view, nowMs, options, isSafe, graceMs };
+  const voters = planVoters(situation);
+  return [...planRemoved(situation), ...(voters.length > 0 ? voters : planLearners(situation))];
 }

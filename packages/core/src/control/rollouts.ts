@@ -78,7 +78,7 @@ function canSkip({ one, host, isGone }: Part, rollout: Rollout, othersAreThrough
 }
 
 /** One rollout in one pass of the leader. */
-interface Look {
+interface Situation {
   readonly state: ClusterState;
   readonly rollout: Rollout;
   readonly parts: readonly Part[];
@@ -92,7 +92,7 @@ interface Look {
 }
 
 /** Whether a draining host may switch, or drops out after an abort. */
-function isDrainOver({ state, rollout, view, lost, areServersSteady }: Look, { one, host }: Part): boolean {
+function isDrainOver({ state, rollout, view, lost, areServersSteady }: Situation, { one, host }: Part): boolean {
   if (one.step !== 'draining' || host === undefined) return false;
   if (rollout.state === 'stopping' || (rollout.state === 'returning' && one.back !== true)) return true;
   if (rollout.state === 'paused' || host.drain?.outcome === undefined) return false;
@@ -103,9 +103,9 @@ function isDrainOver({ state, rollout, view, lost, areServersSteady }: Look, { o
 }
 
 /** Ids of the hosts whose drain is over. If drains take turns, `stuck` may be out of date, so each pass confirms one. */
-function drainedHosts(look: Look): number[] {
-  const { state, rollout, parts, view } = look;
-  const over = parts.flatMap((part) => (isDrainOver(look, part) ? (part.host ?? []) : []));
+function drainedHosts(situation: Situation): number[] {
+  const { state, rollout, parts, view } = situation;
+  const over = parts.flatMap((part) => (isDrainOver(situation, part) ? (part.host ?? []) : []));
   const isUnsure = over.length > 0 && rollout.state !== 'stopping' && drainsTakeTurns(state);
   const { sure = [], stuck = [] } = Object.groupBy(over, ({ drain }) =>
     isUnsure && drain?.outcome === 'stuck' ? 'stuck' : 'sure',
@@ -117,7 +117,7 @@ function drainedHosts(look: Look): number[] {
 }
 
 /** Sends VMs to the hosts whose turn is over. A host keeps its list through its soak time, for VMs that fit only later. */
-function nextSettling({ state, rollout, parts }: Look, all: readonly RolloutHost[]): RolloutControl | undefined {
+function nextSettling({ state, rollout, parts }: Situation, all: readonly RolloutHost[]): RolloutControl | undefined {
   for (const { one, host, isSoaking } of parts) {
     const next = isSettling(one) ? nextReturn(state, rollout, all, one, host) : 'wait';
     if (typeof next !== 'string') return next;
@@ -128,7 +128,7 @@ function nextSettling({ state, rollout, parts }: Look, all: readonly RolloutHost
 
 /** The step for hosts that only their vote or a set holds up, once no other host is under way. */
 function nextForHeld(
-  { state, rollout, parts, timers }: Look,
+  { state, rollout, parts, timers }: Situation,
   ready: readonly RolloutHost[],
 ): RolloutControl | undefined {
   const emptied = parts.filter(({ one, host }) => one.step === 'draining' && host?.drain?.outcome !== undefined);
@@ -148,8 +148,8 @@ function nextForHeld(
 }
 
 /** The next steps of one rollout, at most one for each host. */
-function nextControls(look: Look): RolloutControl[] {
-  const { state, rollout, parts, view, lost, timers } = look;
+function nextControls(situation: Situation): RolloutControl[] {
+  const { state, rollout, parts, view, lost, timers } = situation;
   const all = parts.map(({ one }) => one);
   const away = parts.filter(({ one, host }) => !isTaken(one) && !isThrough(one) && host?.reachable === false);
   const open = parts.filter(({ one }) => !isThrough(one));
@@ -163,10 +163,12 @@ function nextControls(look: Look): RolloutControl[] {
   // After the last host there is nothing to resume.
   const message = rollout.state === 'running' && !isOver ? whyPause(state, rollout, parts) : undefined;
   if (message !== undefined) return [{ type: 'pause', message }];
-  const aboutVms = goesOn(rollout) ? (overdueVms(state, rollout, all, timers) ?? nextSettling(look, all)) : undefined;
+  const aboutVms = goesOn(rollout)
+    ? (overdueVms(state, rollout, all, timers) ?? nextSettling(situation, all))
+    : undefined;
   if (aboutVms !== undefined) return [aboutVms];
   const others = (hostId: number) => lost.filter((id) => id !== hostId);
-  const drained = drainedHosts(look);
+  const drained = drainedHosts(situation);
   if (drained.length > 0) return drained.map((hostId) => ({ type: 'drained', hostId, lost: others(hostId) }));
   if (open.length === 0) {
     const waits = parts.some(({ one, isSoaking }) => isSoaking || (goesOn(rollout) && isSettling(one)));
@@ -177,9 +179,9 @@ function nextControls(look: Look): RolloutControl[] {
   const hasYielded = all.some(({ step, yields }) => step === 'ready' && yields === true);
   const soaks = ({ host, isSoaking }: Part) => isSoaking && !(hasYielded && host?.reachable === true);
   const soaking = new Set(parts.filter(soaks).map(({ one }) => one.hostId));
-  const next = nextTurn(state, rollout, view.selfId, { lost, soaking, serverPauseMs: look.pauseMs });
+  const next = nextTurn(state, rollout, view.selfId, { lost, soaking, serverPauseMs: situation.pauseMs });
   if (!('why' in next)) return [{ type: 'begin', ...next, lost: others(next.hostId) }];
-  const step = inForce(state, 6) ? nextForHeld(look, next.held ?? []) : undefined;
+  const step = inForce(state, 6) ? nextForHeld(situation, next.held ?? []) : undefined;
   return step === undefined ? [] : [step];
 }
 
@@ -223,8 +225,8 @@ export class Rollouts {
       if (isFinished(rollout)) continue;
       const { name, createdIndex } = rollout;
       const parts = hostsOf(state, rollout).map((one) => this.#part(state, rollout, one, view, timers, nowMs));
-      const look = { state, rollout, parts, view, lost: lostVoters(view, nowMs), timers };
-      for (const step of nextControls({ ...look, ...this.#pause(state, timers) })) {
+      const situation = { state, rollout, parts, view, lost: lostVoters(view, nowMs), timers };
+      for (const step of nextControls({ ...situation, ...this.#pause(state, timers) })) {
         const key = keyOf(rollout, step);
         const command = { type: 'rolloutControl', name, createdIndex, step } as const;
         if (view.inFlight.has(key)) continue;
@@ -237,7 +239,7 @@ export class Rollouts {
   }
 
   /** Agents return to a server one after the other. If their other server went meanwhile, their VMs would be frozen. */
-  #pause(state: ClusterState, timers: Timers): Pick<Look, 'pauseMs' | 'areServersSteady'> {
+  #pause(state: ClusterState, timers: Timers): Pick<Situation, 'pauseMs' | 'areServersSteady'> {
     const pauseMs = serverPauseMs(state, this.#directHosts);
     if (pauseMs === 0) return { pauseMs, areServersSteady: true };
     const key = `servers ${presentServers(state).map(({ id }) => id)}`;

@@ -125,11 +125,11 @@ function planSnapshot(state: ClusterState, snapshot: Snapshot): Decision[] {
 }
 
 /** One thing to look at. It reads the current state, so it may wait for any time. */
-type Look = (state: ClusterState, wallMs: number, effort: Effort) => Decision[];
+type Planner = (state: ClusterState, wallMs: number, effort: Effort) => Decision[];
 
 /** Everything to look at, with the VMs that wait for a host last, because looks are taken from the end. */
-function looksOf(state: ClusterState): Look[] {
-  const looks: Look[] = [];
+function looksOf(state: ClusterState): Planner[] {
+  const looks: Planner[] = [];
   for (const { id } of state.table('snapshot').all()) {
     looks.push((now) => [now.table('snapshot').get(id) ?? []].flat().flatMap((one) => planSnapshot(now, one)));
   }
@@ -149,7 +149,7 @@ function looksOf(state: ClusterState): Look[] {
 
 /** The controller. It remembers only how far its pass has come. */
 export class SnapshotControl {
-  #looks: Look[] = [];
+  #looks: Planner[] = [];
   #passMs = Number.NEGATIVE_INFINITY;
 
   /** The next decisions. `nowMs` is monotonic. */
@@ -163,9 +163,9 @@ export class SnapshotControl {
     const decisions: Decision[] = [];
     const room = commandsPerPass(state.hostCount);
     for (let left = LOOKS_PER_CALL; left > 0 && effort.searches > 0 && decisions.length < room; left--) {
-      const look = this.#looks.pop();
-      if (look === undefined) break;
-      decisions.unshift(...look(state, wallMs, effort));
+      const planner = this.#looks.pop();
+      if (planner === undefined) break;
+      decisions.unshift(...planner(state, wallMs, effort));
     }
     return decisions;
   }

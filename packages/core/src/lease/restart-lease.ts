@@ -35,7 +35,7 @@ export function staysFor(state: RestartLeaseState, waitedMs: number): boolean {
 }
 
 /** Input of a run. */
-export interface RestartLook {
+export interface RestartSituation {
   readonly state: ClusterState;
   readonly lease: HostLease;
   readonly voters: readonly NodeId[];
@@ -107,23 +107,24 @@ export class RestartLease {
   }
 
   /** Asks for the lease, accepts it, or ends the restart, whichever is due. */
-  run(look: RestartLook): void {
+  run(situation: RestartSituation): void {
     const last = this.#last;
     if (last === null) {
-      if (look.current) this.#stay(look);
+      if (situation.current) this.#stay(situation);
       return;
     }
     // Without a leader nothing can be announced. But during a shutdown, another host may just have handed over.
-    const mayWait = look.isNeeded || last.cause === 'shutdown';
-    if (this.#state === 'waiting' && (look.current || !mayWait)) this.#go(last, look);
-    if (this.#areGuestsOff && look.current) this.#release(look);
-    this.#holdsQuorum = look.current && (this.#othersNeedTime(look) || (this.#areGuestsOff && !this.#isReleased));
+    const mayWait = situation.isNeeded || last.cause === 'shutdown';
+    if (this.#state === 'waiting' && (situation.current || !mayWait)) this.#go(last, situation);
+    if (this.#areGuestsOff && situation.current) this.#release(situation);
+    this.#holdsQuorum =
+      situation.current && (this.#othersNeedTime(situation) || (this.#areGuestsOff && !this.#isReleased));
     // The state is not current while the leader changes, which is part of moving the vote.
-    this.#isYielding = last.cause === 'shutdown' && awaitsHeir(look.state, this.#hostId);
+    this.#isYielding = last.cause === 'shutdown' && awaitsHeir(situation.state, this.#hostId);
   }
 
   /** Proposes the request, or takes its promise. */
-  #pursue(request: Request, { state, lease, propose }: RestartLook): void {
+  #pursue(request: Request, { state, lease, propose }: RestartSituation): void {
     const restarting = state.host(this.#hostId)?.restarting;
     const { id: bootId, cause } = request;
     if (restarting?.bootId === bootId) {
@@ -135,8 +136,8 @@ export class RestartLease {
     }
   }
 
-  #go(request: Request, look: RestartLook): void {
-    const { state, lease, isNeeded, nowMs, current } = look;
+  #go(request: Request, situation: RestartSituation): void {
+    const { state, lease, isNeeded, nowMs, current } = situation;
     const { deadlineMs, id, cause } = request;
     if (deadlineMs !== null) {
       if (lease.untilMs >= deadlineMs) this.#state = 'held';
@@ -146,14 +147,14 @@ export class RestartLease {
     }
     const isShutdown = cause === 'shutdown' && inForce(state, 6);
     const isGranted = cause === undefined && restartLimits(state.cluster?.settings) !== undefined;
-    const hasUse = (isNeeded && lease.untilMs > nowMs) || (current && this.#othersNeedTime(look));
+    const hasUse = (isNeeded && lease.untilMs > nowMs) || (current && this.#othersNeedTime(situation));
     const isPromised = state.host(this.#hostId)?.restarting?.bootId === id;
-    if (isPromised || isShutdown || (isGranted && hasUse)) this.#pursue(request, look);
+    if (isPromised || isShutdown || (isGranted && hasUse)) this.#pursue(request, situation);
     else this.#state = 'unneeded';
   }
 
   /** Whether the quorum goes with this host, and others still have to get their longer leases. */
-  #othersNeedTime({ state, voters, nowMs }: RestartLook): boolean {
+  #othersNeedTime({ state, voters, nowMs }: RestartSituation): boolean {
     const isCritical = voters.includes(this.#hostId) && losesQuorum(state, voters, this.#hostId);
     if (!isCritical || (this.#state !== 'waiting' && this.#last?.deadlineMs == null)) return false;
     if (!othersAreCovered(state, this.#hostId)) {
@@ -166,20 +167,20 @@ export class RestartLease {
   }
 
   /** Gives the lease up, so that the VMs can start elsewhere. */
-  #release({ state, propose }: RestartLook): void {
+  #release({ state, propose }: RestartSituation): void {
     const restarting = state.host(this.#hostId)?.restarting;
     this.#isReleased = restarting?.cause !== 'shutdown';
     if (restarting === undefined || this.#isReleased) return;
     propose('guestsOff', { type: 'hostRestartOver', hostId: this.#hostId, index: restarting.index, cause: 'off' });
   }
 
-  #stay(look: RestartLook): void {
-    const { work, nowMs, lease } = look;
+  #stay(situation: RestartSituation): void {
+    const { work, nowMs, lease } = situation;
     let request = this.#meanwhile;
     if (work === undefined) {
       this.#meanwhile = null;
       this.#isStaying = !lease.standDown();
-      if (!this.#isStaying) this.#return(look);
+      if (!this.#isStaying) this.#return(situation);
       return;
     }
     this.#isStaying = true;
@@ -189,10 +190,10 @@ export class RestartLease {
       request = { id: `${this.#bootId}.${++this.#requests}`, askedMs: nowMs, cause: work, deadlineMs: null };
       this.#meanwhile = request;
     }
-    if (request.deadlineMs === null) this.#pursue(request, look);
+    if (request.deadlineMs === null) this.#pursue(request, situation);
   }
 
-  #return({ state, lease, isNeeded, propose }: RestartLook): void {
+  #return({ state, lease, isNeeded, propose }: RestartSituation): void {
     const host = state.host(this.#hostId);
     const index = host?.restarting?.index ?? host?.shutdownIndex;
     if (index === undefined) return;

@@ -19,7 +19,7 @@ export class CommitNotices {
   readonly #send: (message: Message) => void;
   readonly #held = new Map<NodeId, Held>();
   /** Highest commit index sent to each follower. */
-  readonly #told = new Map<NodeId, LogIndex>();
+  readonly #announced = new Map<NodeId, LogIndex>();
   /** For each follower, the index up to which somebody waits for commits. */
   readonly #awaited = new Map<NodeId, LogIndex>();
 
@@ -38,14 +38,14 @@ export class CommitNotices {
     const { to } = message;
     switch (message.type) {
       case 'MsgApp': {
-        const told = this.#told.get(to) ?? 0;
-        const news = message.commit > told;
+        const announced = this.#announced.get(to) ?? 0;
+        const news = message.commit > announced;
         if (message.entries.length === 0 && news && message.commit > (this.#awaited.get(to) ?? 0)) {
           const old = this.#held.get(to)?.old ?? false;
           this.#held.set(to, { message, old });
           return;
         }
-        if (news) this.#told.set(to, message.commit);
+        if (news) this.#announced.set(to, message.commit);
         this.#held.delete(to);
         break;
       }
@@ -75,7 +75,7 @@ export class CommitNotices {
   /** Forgets everything, because leadership has changed. */
   clear(): void {
     this.#held.clear();
-    this.#told.clear();
+    this.#announced.clear();
     this.#awaited.clear();
   }
 
@@ -83,7 +83,7 @@ export class CommitNotices {
     const held = this.#held.get(to);
     if (held === undefined) return;
     this.#held.delete(to);
-    this.#told.set(to, held.message.commit);
+    this.#announced.set(to, held.message.commit);
     this.#send(held.message);
   }
 }

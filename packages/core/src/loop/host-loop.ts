@@ -397,7 +397,7 @@ export class HostLoop {
     // A host whose answers are all dropped gets no lease. It must not count as reachable, or it would get VMs.
     this.#heard.heard(from, this.#nowMs);
     if (message.type === 'members') {
-      this.#introductions.told(this.state, from, message, this.#nowMs);
+      this.#introductions.received(this.state, from, message, this.#nowMs);
       return;
     }
     if (message.type === 'raft' && message.message.type === 'MsgPreVote' && message.message.index < this.state.index) {
@@ -418,7 +418,7 @@ export class HostLoop {
 
   #renewal(from: NodeId, message: LeaseRenewMessage): void {
     if (message.stateHash !== undefined) this.#comparisons.reported(from, message.stateHash);
-    this.#control.keepingUp.told(from, message.isDiskSlow === true);
+    this.#control.keepingUp.received(from, message.isDiskSlow === true);
     // A host that lags behind the log cannot use a lease, but each grant would delay the failover of its VMs.
     if (this.#control.keepingUp.isBehind(from)) return;
     this.#leases.received(from, message);

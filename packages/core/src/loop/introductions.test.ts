@@ -11,7 +11,7 @@ t.test('an introduction with an index that is too high gives way to a later one 
   const transport = { send: () => undefined, setPeers: () => undefined };
   const introductions = new Introductions({ hostId: 1, bootstrapPeers: [], directHosts: 16 }, transport, () => conf);
   const tell = (from: number, index: number, leaders: number[]) =>
-    introductions.told(state, from, { type: 'members', index, members: [], leaders }, 0);
+    introductions.received(state, from, { type: 'members', index, members: [], leaders }, 0);
   tell(2, 1_000_000, [2, 3]);
   tell(3, state.index + 1, [2, 3, 4]);
   t.notOk(introductions.mayLead(state, 4));

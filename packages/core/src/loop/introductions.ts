@@ -132,7 +132,7 @@ export class Introductions {
   }
 
   /** Handles an introduction by another host. It counts only if that host may lead. */
-  told(state: ClusterState, from: NodeId, message: MembersMessage, nowMs: number): void {
+  received(state: ClusterState, from: NodeId, message: MembersMessage, nowMs: number): void {
     const { index, leaders } = message;
     if (index < state.index && leaders !== undefined && leaders.join() !== this.#leaders(state)?.join()) {
       this.introduce(state, from);

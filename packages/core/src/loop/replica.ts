@@ -164,9 +164,9 @@ export class Replica {
   encode({ requestId, command, principal, permit, atMs }: Asked): Uint8Array {
     const format = this.#formatInForce;
     const host = this.#state.host(this.#parts.options.hostId)?.name ?? 'unknown';
-    const isTold = principal !== undefined && format >= ACTOR_SINCE;
+    const hasActor = principal !== undefined && format >= ACTOR_SINCE;
     // Formats before permits have no users. Leaving the permit out there skips no check, only details of the audit log.
-    const by = isTold ? { principal, host, ...(format >= PERMIT_SINCE ? permit : {}) } : undefined;
+    const by = hasActor ? { principal, host, ...(format >= PERMIT_SINCE ? permit : {}) } : undefined;
     return encodeProposal({ format, requestId, atMs, by, command: writtenIn(format, command) });
   }
 

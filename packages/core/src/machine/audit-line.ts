@@ -83,7 +83,7 @@ export function auditLineFor(
   const grant = 'grant' in command ? command.grant : undefined;
   return ({ result, objectChanges }) => {
     if (result.ok ? command.type === 'lockRenew' : isOutdated(result.error)) return undefined;
-    // Strangers can try to join, and must not be able to fill the log of changes.
+    // Non-members can try to join, and must not be able to fill the log of changes.
     if (isJoin && !(result.ok && result.changed)) return undefined;
     const { index } = result;
     return {

@@ -1,4 +1,4 @@
-/** What a machine says about its hardware. Strangers send it too, so every text is short and printable. */
+/** What a machine says about its hardware. Non-members send it too, so every text is short and printable. */
 
 import { z } from 'zod';
 import { nixSystemSchema } from './names.ts';

@@ -63,11 +63,11 @@ export const bootStateSchema = z.strictObject({
 export type BootState = z.infer<typeof bootStateSchema>;
 
 /** `live`: the guest never stops. `cold`: it shuts down, and boots again. */
-export const moveWaySchema = z.enum(['live', 'cold']);
+export const moveModeSchema = z.enum(['live', 'cold']);
 
 /** What a user may ask of a move. Without a way, it is live where that is possible. */
 export const MOVE_WISHES = {
-  way: since(6, 'refuse', since(6, 'omit', moveWaySchema.optional(), ['cold']), ['live']),
+  way: since(6, 'refuse', since(6, 'omit', moveModeSchema.optional(), ['cold']), ['live']),
   /** Limits a live move. */
   mibPerSecond: since(6, 'omit', z.int().min(1).max(1_048_576).optional()),
 } as const;

@@ -36,9 +36,9 @@ export const rolloutStepSchema = z.enum([
 export type RolloutStep = z.infer<typeof rolloutStepSchema>;
 
 /** How a host takes a new system. `reboot`: parts of it, like the kernel, need one. */
-export const rolloutWaySchema = z.enum(['live', 'reboot']);
+export const rolloutModeSchema = z.enum(['live', 'reboot']);
 /** How a host takes a new system. */
-export type RolloutWay = z.infer<typeof rolloutWaySchema>;
+export type RolloutMode = z.infer<typeof rolloutModeSchema>;
 
 /** The progress of one host in one rollout. */
 export const rolloutHostSchema = z.strictObject({
@@ -59,7 +59,7 @@ export const rolloutHostSchema = z.strictObject({
   /** The system that it ran before, and the new one. Absent until it has built. */
   from: systemPathSchema.optional(),
   to: systemPathSchema.optional(),
-  way: rolloutWaySchema.optional(),
+  way: rolloutModeSchema.optional(),
   /** Why it needs a reboot, and what differs between the two systems. */
   changes: z.string().max(2048).optional(),
   /** Set when it did not stay well after its update. It keeps the new system, and counts as a failure. */

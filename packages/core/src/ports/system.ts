@@ -7,7 +7,7 @@
  * in time.
  */
 import type { RolloutCheck, RolloutSpec } from '../model/rollout.ts';
-import type { RolloutWay } from '../model/rollout-host.ts';
+import type { RolloutMode } from '../model/rollout-host.ts';
 
 /** A change of a host's system. */
 export interface SystemChange {
@@ -17,7 +17,7 @@ export interface SystemChange {
   readonly createdIndex: number;
   readonly from: string;
   readonly to: string;
-  readonly way: RolloutWay;
+  readonly way: RolloutMode;
   readonly checks: readonly RolloutCheck[];
   readonly timeoutSeconds: number;
 }
@@ -69,7 +69,7 @@ export interface BuiltSystem {
   readonly createdIndex: number;
   /** Null when the build failed, and another attempt would not help. */
   readonly to: string | null;
-  readonly way: RolloutWay;
+  readonly way: RolloutMode;
   /** What differs, or why the build failed. */
   readonly message: string;
 }

@@ -85,11 +85,11 @@ export function isQuorum(conf: ConfState, nodes: ReadonlySet<NodeId>): boolean {
 function checkReports(reports: readonly RecoveryReport[]): void {
   const [first, ...others] = reports;
   if (first === undefined) throw new N3xError(ERROR_CODES.invalid, 'there are no reports to compare');
-  const stranger = others.find((report) => report.clusterId !== first.clusterId);
-  if (stranger !== undefined) {
+  const foreign = others.find((report) => report.clusterId !== first.clusterId);
+  if (foreign !== undefined) {
     throw new N3xError(
       ERROR_CODES.conflict,
-      `the reports are from two clusters: ${first.host.name} is in ${first.clusterId}, ${stranger.host.name} in ${stranger.clusterId}`,
+      `the reports are from two clusters: ${first.host.name} is in ${first.clusterId}, ${foreign.host.name} in ${foreign.clusterId}`,
     );
   }
   const ids = new Set<number>();

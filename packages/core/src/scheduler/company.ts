@@ -94,6 +94,6 @@ export function hostsTogether(
     return first === undefined ? host.name : `${host.name} ${describeMisfit(first.misfit)} (for ${first.vm.name})`;
   });
   const shown = reasons.length > 4 ? [...reasons.slice(0, 4), `and ${reasons.length - 4} more hosts`] : reasons;
-  const mend = wayOut({ host: closest.host, misfits: closest.found.map(({ misfit }) => misfit) });
-  return { message: `${head}, but they fit on no other host: ${shown.join('; ')}. To make them fit: ${mend}` };
+  const advice = wayOut({ host: closest.host, misfits: closest.found.map(({ misfit }) => misfit) });
+  return { message: `${head}, but they fit on no other host: ${shown.join('; ')}. To make them fit: ${advice}` };
 }

@@ -44,7 +44,7 @@ export function placedByHand({ name }: Vm): Unplaceable {
   return { reason: 'Manual', message: `waits for manual placement: n3xctl vm place ${name} --host HOST` };
 }
 
-interface Verdict {
+interface HostMisfits {
   readonly host: Host;
   readonly misfits: readonly Misfit[];
 }
@@ -73,7 +73,7 @@ function effort(against: readonly Misfit[]): number {
 }
 
 /** What would make a VM fit on the host where least is missing. */
-export function wayOut({ host, misfits: against }: Verdict): string {
+export function wayOut({ host, misfits: against }: HostMisfits): string {
   const text = against.map((misfit) => remedy(misfit, host.name)).join(' and ');
   return text.length > REMEDY_MAX ? `${text.slice(0, REMEDY_MAX - 3)}...` : text;
 }
@@ -82,7 +82,7 @@ export function wayOut({ host, misfits: against }: Verdict): string {
 export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads): Unplaceable | undefined {
   const pinnedTo = vm.spec.placement.host;
   const reason = pinnedTo === undefined ? 'NoHostFits' : 'HostUnavailable';
-  const verdicts: Verdict[] = [];
+  const verdicts: HostMisfits[] = [];
   const rules = new Set<string>();
   for (const host of hosts) {
     // For a VM that may run on one host only, the other hosts do not matter.

@@ -139,10 +139,10 @@ class Pass {
    * per pass.
    */
   finish(): PlacementCommand[] {
-    const isTold = ({ status }: Vm) => UNPLACEABLE_REASONS.has(status.reason);
-    const told = this.#left.filter(({ vm }) => isTold(vm));
-    const untold = this.#left.filter(({ vm }) => !isTold(vm));
-    for (const { vm, kind } of [...untold, ...rotated(told, this.#state.index)]) {
+    const isReported = ({ status }: Vm) => UNPLACEABLE_REASONS.has(status.reason);
+    const reported = this.#left.filter(({ vm }) => isReported(vm));
+    const unreported = this.#left.filter(({ vm }) => !isReported(vm));
+    for (const { vm, kind } of [...unreported, ...rotated(reported, this.#state.index)]) {
       if (!this.#reasons.has(kind)) {
         if (this.#reasons.size >= this.#limits.explanations) continue;
         const why = explainUnplaceable(vm, this.#hosts.all, this.#loads);

@@ -60,7 +60,7 @@ export interface PeerAddress {
 
 /**
  * Introduces the members as of `index` to a host with an older state. Without this message, a host that was away while
- * another one joined and became leader would refuse that leader as a stranger forever.
+ * another one joined and became leader would refuse that leader as a non-member forever.
  */
 export interface MembersMessage {
   readonly type: 'members';

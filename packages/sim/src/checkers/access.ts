@@ -3,38 +3,40 @@ import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
 import { isOutdated } from '@n3x/core/machine/permit';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import { AccessModel, POWERS, type Power, type Sender } from './access-model.ts';
 import type { AppliedProposal } from './reference-machine.ts';
-import { rule } from '../world/rule.ts';
 
 export const PERMITTED = rule('access permitted', {
-summary: 'a change succeeds only if its sender has the right at the index of its entry',
-promise: "A host allows a request by its own state. The state machine refuses it if the rights have changed since that state.",
-broken: "A change succeeded without the right. Look at the index at which a host allowed the request, and at the revocations after it.",
-shows: ["applies"],
+  summary: 'a change succeeds only if its sender has the right at the index of its entry',
+  promise:
+    'A host allows a request by its own state. The state machine refuses it if the rights have changed since that state.',
+  broken:
+    'A change succeeded without the right. Look at the index at which a host allowed the request, and at the revocations after it.',
+  shows: ['applies'],
 });
 
 export const INVITATION_ONCE = rule('access invitation-once', {
-summary: 'an invitation gives one client a login',
-promise: "The entry of a login marks its invitation as used. Only the same client can repeat that login.",
-broken: "Two clients logged in with one invitation. Look at both requests for keyLogin.",
-shows: ["applies"],
+  summary: 'an invitation gives one client a login',
+  promise: 'The entry of a login marks its invitation as used. Only the same client can repeat that login.',
+  broken: 'Two clients logged in with one invitation. Look at both requests for keyLogin.',
+  shows: ['applies'],
 });
 
 export const NO_ESCALATION = rule('access no-escalation', {
-summary: 'nobody gives or takes a role that they do not have',
-promise: "The state machine compares each grant with the roles of the requesting user and key.",
-broken: "A sender gave or took more than it has. Look at the grants of its user, and at the grant of its key.",
-shows: ["applies"],
+  summary: 'nobody gives or takes a role that they do not have',
+  promise: 'The state machine compares each grant with the roles of the requesting user and key.',
+  broken: 'A sender gave or took more than it has. Look at the grants of its user, and at the grant of its key.',
+  shows: ['applies'],
 });
 
 export const LAST_ADMIN = rule('access last-admin', {
-summary: 'only root on a server can remove the last admin',
-promise: "The state machine refuses to disable, delete or demote the last enabled admin, except for root on a server.",
-broken: "A user left the cluster without an admin. Look at the last changes of the other admins.",
-shows: ["applies"],
+  summary: 'only root on a server can remove the last admin',
+  promise:
+    'The state machine refuses to disable, delete or demote the last enabled admin, except for root on a server.',
+  broken: 'A user left the cluster without an admin. Look at the last changes of the other admins.',
+  shows: ['applies'],
 });
-
 
 type Remote = Exclude<Sender, 'socket'>;
 type Needed = readonly [power: Power, project?: string | undefined];

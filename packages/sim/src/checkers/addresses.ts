@@ -5,37 +5,40 @@
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
-import { leaseFor } from '../world/simulated-lan.ts';
 import { rule } from '../world/rule.ts';
+import { leaseFor } from '../world/simulated-lan.ts';
 
 export const ADDRESS_ONCE = rule('S4 address-once', {
-summary: 'no two VMs have the same address',
-promise: "The entry that assigns an address also reserves it. Entries take effect in log order, so no two VMs get the same address.",
-broken: "Two VMs have the same address. Look at the two entries that assigned it, and at why the second one did not see that it was in use.",
-shows: ["applies"],
+  summary: 'no two VMs have the same address',
+  promise:
+    'The entry that assigns an address also reserves it. Entries take effect in log order, so no two VMs get the same address.',
+  broken:
+    'Two VMs have the same address. Look at the two entries that assigned it, and at why the second one did not see that it was in use.',
+  shows: ['applies'],
 });
 
 export const ADDRESS_HOLD = rule('S4 address-hold', {
-summary: 'a released address is held for the time that its network sets before another VM gets it',
-promise: "A released address stays unused for the time that its network sets, so that traffic for the old VM never reaches another one.",
-broken: "The address was assigned again too early. Look at the entry that released it, at the entry that ended its hold, and at the clock of the host that proposed that.",
-shows: ["applies"],
+  summary: 'a released address is held for the time that its network sets before another VM gets it',
+  promise:
+    'A released address stays unused for the time that its network sets, so that traffic for the old VM never reaches another one.',
+  broken:
+    'The address was assigned again too early. Look at the entry that released it, at the entry that ended its hold, and at the clock of the host that proposed that.',
+  shows: ['applies'],
 });
 
 export const PORT_ONCE = rule('S4 cluster-port-once', {
-summary: "no two VMs have the same port of the cluster's address, except in one set",
-promise: "A port of the cluster's address belongs to one VM, until that VM is gone.",
-broken: "Two VMs have the same port. Look at the entry that gave it to the second, and at the state of the first.",
-shows: ["applies"],
+  summary: "no two VMs have the same port of the cluster's address, except in one set",
+  promise: "A port of the cluster's address belongs to one VM, until that VM is gone.",
+  broken: 'Two VMs have the same port. Look at the entry that gave it to the second, and at the state of the first.',
+  shows: ['applies'],
 });
 
 export const LEASE_TRUE = rule('lease-of-router', {
-summary: 'the log takes a lease only from the router, never from a guest',
-promise: "The leased address of a VM comes from the router, and never from the word of its guest.",
-broken: "The state has a lease that the router did not give. Look at the last report of addresses from its host.",
-shows: ["applies"],
+  summary: 'the log takes a lease only from the router, never from a guest',
+  promise: 'The leased address of a VM comes from the router, and never from the word of its guest.',
+  broken: 'The state has a lease that the router did not give. Look at the last report of addresses from its host.',
+  shows: ['applies'],
 });
-
 
 /** Known facts about one address. */
 interface Seen {

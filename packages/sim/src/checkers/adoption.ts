@@ -7,12 +7,13 @@ import { type ObservedHost, Violation, type WorldObserver } from '../world/obser
 import { rule } from '../world/rule.ts';
 
 export const LEFT_ALONE = rule('V8 adopted-left-alone', {
-summary: 'an adopted VM keeps running, and n3x does not touch it after handing it back',
-promise: "A VM that existed before n3x is adopted without a restart, and handed back the same way. n3x does not stop, build or remove it.",
-broken: "A host was about to do that, or to touch a VM that n3x had handed back. Look at the adoption or release before, and at what the host knew about it.",
-shows: ["entries", "applies"],
+  summary: 'an adopted VM keeps running, and n3x does not touch it after handing it back',
+  promise:
+    'A VM that existed before n3x is adopted without a restart, and handed back the same way. n3x does not stop, build or remove it.',
+  broken:
+    'A host was about to do that, or to touch a VM that n3x had handed back. Look at the adoption or release before, and at what the host knew about it.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Watches the actions of hosts on VMs that they did not create. */
 export class LeftAlone implements WorldObserver {

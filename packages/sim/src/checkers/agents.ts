@@ -1,15 +1,15 @@
 /** An agent only proposes commands about its own host. */
 import { Violation } from '../world/observer.ts';
-import type { AppliedProposal } from './reference-machine.ts';
 import { rule } from '../world/rule.ts';
+import type { AppliedProposal } from './reference-machine.ts';
 
 export const AGENTS_CONFINED = rule('access agents-confined', {
-summary: 'in a cluster with users, an agent gets only commands about its own host into the log',
-promise: "In a cluster with users, hosts take only those proposals from an agent that concern its own host.",
-broken: "A forbidden proposal is in the log. Look at the host that received it: did it lead, or did it pass the proposal on?",
-shows: ["entries", "applies"],
+  summary: 'in a cluster with users, an agent gets only commands about its own host into the log',
+  promise: 'In a cluster with users, hosts take only those proposals from an agent that concern its own host.',
+  broken:
+    'A forbidden proposal is in the log. Look at the host that received it: did it lead, or did it pass the proposal on?',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Looks for forbidden proposals of agents in the committed log. */
 export class AgentRules {

@@ -10,37 +10,37 @@ import type { Vm } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { type ObservedHost, type SnapshotEvent, Violation, type WorldObserver } from '../world/observer.ts';
 import type { Kept, Repository } from '../world/repository.ts';
-import type { RepositoryObserver } from '../world/simulated-backups.ts';
 import { rule } from '../world/rule.ts';
+import type { RepositoryObserver } from '../world/simulated-backups.ts';
 
 export const BACKUP_THERE = rule('S7 backup-there', {
-summary: 'the last good backup of a VM is whole in its target, with the data of its snapshot',
-promise: "The backup that the log calls good is whole in its target, with the data of its snapshot.",
-broken: "It is missing or has other data. Look at the jobs that deleted from that target, and at the base of the backup.",
-shows: ["clients", "applies"],
+  summary: 'the last good backup of a VM is whole in its target, with the data of its snapshot',
+  promise: 'The backup that the log calls good is whole in its target, with the data of its snapshot.',
+  broken:
+    'It is missing or has other data. Look at the jobs that deleted from that target, and at the base of the backup.',
+  shows: ['clients', 'applies'],
 });
 
 export const BACKUP_KEPT = rule('S7 backup-kept', {
-summary: 'a backup stays until its user or its own schedule gives it up',
-promise: "A backup stays until a user deletes it, or the schedule that made it has enough newer ones.",
-broken: "Nobody asked for this loss. Look at jumps of clocks, and at schedules that were removed and added again.",
-shows: ["clients", "applies"],
+  summary: 'a backup stays until its user or its own schedule gives it up',
+  promise: 'A backup stays until a user deletes it, or the schedule that made it has enough newer ones.',
+  broken: 'Nobody asked for this loss. Look at jumps of clocks, and at schedules that were removed and added again.',
+  shows: ['clients', 'applies'],
 });
 
 export const BACKUP_NEWEST = rule('S7 backup-newest', {
-summary: 'a restore by name takes the newest backup by the order of the log',
-promise: "A restore by name takes the backup that the log has ordered last.",
-broken: "It got older data. Look at the wall clocks of the hosts that made both backups.",
-shows: ["clients", "applies"],
+  summary: 'a restore by name takes the newest backup by the order of the log',
+  promise: 'A restore by name takes the backup that the log has ordered last.',
+  broken: 'It got older data. Look at the wall clocks of the hosts that made both backups.',
+  shows: ['clients', 'applies'],
 });
 
 export const BACKUP_TOLD = rule('S7 backup-told', {
-summary: 'the end of a backup job says what has really happened',
-promise: "The end of a job says what has really happened.",
-broken: "The log and the disks disagree. Look at what the driver answered to the last actions of that job.",
-shows: ["clients", "applies"],
+  summary: 'the end of a backup job says what has really happened',
+  promise: 'The end of a job says what has really happened.',
+  broken: 'The log and the disks disagree. Look at what the driver answered to the last actions of that job.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** One life of a schedule, from its creation to its removal. */
 interface Life {

@@ -11,15 +11,14 @@ import { isPending } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { lineOf } from '@n3x/core/model/volume';
 import { type ObservedHost, type SnapshotEvent, Violation, type WorldObserver } from '../world/observer.ts';
-import type { DataWorld } from './snapshots.ts';
 import { rule } from '../world/rule.ts';
+import type { DataWorld } from './snapshots.ts';
 
 export const CLONE_RENAME = rule('S5 clone-rename', {
-summary: 'a clone gets the volumes of its source, and a renamed VM keeps all that it has',
-broken: "Look at the entry that cloned or renamed the VM, and at the next reports of its host.",
-shows: ["clients", "applies"],
+  summary: 'a clone gets the volumes of its source, and a renamed VM keeps all that it has',
+  broken: 'Look at the entry that cloned or renamed the VM, and at the next reports of its host.',
+  shows: ['clients', 'applies'],
 });
-
 
 function checkClone(state: ClusterState, source: Vm, clone: Vm): void {
   for (const { name, origin } of vmVolumes(clone)) {

@@ -11,22 +11,21 @@ import {
 import { differences, same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { Violation } from '../world/observer.ts';
-import type { AppliedProposal } from './reference-machine.ts';
 import { rule } from '../world/rule.ts';
+import type { AppliedProposal } from './reference-machine.ts';
 
 export const APPLY_AS_SHOWN = rule('apply as-shown', {
-summary: 'an apply does exactly what its plan has shown, or nothing',
-broken: "An object differs from the plan. Look at the entries between the plan and its apply.",
-shows: ["applies"],
+  summary: 'an apply does exactly what its plan has shown, or nothing',
+  broken: 'An object differs from the plan. Look at the entries between the plan and its apply.',
+  shows: ['applies'],
 });
 
 export const APPLY_HARMLESS = rule('apply harmless', {
-summary: 'an apply keeps volumes, and takes or prunes objects only when asked',
-promise: "An apply keeps volumes. It takes or prunes objects only when the user asks for that.",
-broken: "An apply went too far. Look at the collection of the object before the entry.",
-shows: ["applies"],
+  summary: 'an apply keeps volumes, and takes or prunes objects only when asked',
+  promise: 'An apply keeps volumes. It takes or prunes objects only when the user asks for that.',
+  broken: 'An apply went too far. Look at the collection of the object before the entry.',
+  shows: ['applies'],
 });
-
 
 /** Most plans that are remembered. Requests time out long before so many others are made. */
 const PLANS_KEPT = 2_000;

@@ -5,24 +5,26 @@
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import type { Entry, LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import { sameEntry } from './log-matching.ts';
 import type { LogView } from './log-views.ts';
-import { rule } from '../world/rule.ts';
 
 export const LEADER_COMPLETENESS = rule('S1 leader-completeness', {
-summary: 'a leader has every entry committed in earlier terms',
-promise: "A majority has every committed entry, and a new leader needs the votes of a majority. So a new leader has all committed entries.",
-broken: "A leader lacks a committed entry. Either a candidate with an outdated log got votes, or the entry counted as committed without a majority. Look at the votes in that term, and at which hosts had acknowledged the entry.",
-shows: ["votes", "entries", "writes"],
+  summary: 'a leader has every entry committed in earlier terms',
+  promise:
+    'A majority has every committed entry, and a new leader needs the votes of a majority. So a new leader has all committed entries.',
+  broken:
+    'A leader lacks a committed entry. Either a candidate with an outdated log got votes, or the entry counted as committed without a majority. Look at the votes in that term, and at which hosts had acknowledged the entry.',
+  shows: ['votes', 'entries', 'writes'],
 });
 
 export const COMMITTED_AGREE = rule('S1 state-machine-safety', {
-summary: 'every host has the same committed entry and the same state at each index',
-promise: "At the same index, every host has applied the same entries and therefore has the same state.",
-broken: "States differ, or an uncommitted entry was applied. Either an entry was skipped, repeated or replaced, or applying it depends on more than the state and the entry. Look at what the host has applied since its last start, and at the source of its state.",
-shows: ["entries", "applies", "snapshots", "writes"],
+  summary: 'every host has the same committed entry and the same state at each index',
+  promise: 'At the same index, every host has applied the same entries and therefore has the same state.',
+  broken:
+    'States differ, or an uncommitted entry was applied. Either an entry was skipped, repeated or replaced, or applying it depends on more than the state and the entry. Look at what the host has applied since its last start, and at the source of its state.',
+  shows: ['entries', 'applies', 'snapshots', 'writes'],
 });
-
 
 /** Number of entries after which older ones are forgotten. No log is that long. */
 const KEPT = 25_000;

@@ -6,23 +6,26 @@ import { CONTROL_OPTIONS } from '@n3x/core/control/decision';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { Entry, LogIndex, NodeId } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
-import type { LogViews } from './log-views.ts';
 import { rule } from '../world/rule.ts';
+import type { LogViews } from './log-views.ts';
 
 export const ONE_CHANGE = rule('S1 one-change-at-a-time', {
-summary: 'no configuration change begins before the last one is committed',
-promise: "Majorities of two configurations are certain to share a host only if the configurations are one change apart. So a change begins only after the previous one is committed.",
-broken: "A leader wrote a configuration change while another one was uncommitted. Look at both entries, and at the term in which each was written.",
-shows: ["entries", "votes", "writes"],
+  summary: 'no configuration change begins before the last one is committed',
+  promise:
+    'Majorities of two configurations are certain to share a host only if the configurations are one change apart. So a change begins only after the previous one is committed.',
+  broken:
+    'A leader wrote a configuration change while another one was uncommitted. Look at both entries, and at the term in which each was written.',
+  shows: ['entries', 'votes', 'writes'],
 });
 
 export const CAUGHT_UP = rule('S1 caught-up-before-vote', {
-summary: 'no host gets a vote before it has caught up with the log',
-promise: "A host gets a vote once it has nearly the whole log. An earlier vote would only make majorities harder to reach.",
-broken: "A host got a vote while it was far behind. Look at how much it had acknowledged when the change was written, and at the progress that the leader had recorded for it.",
-shows: ["entries", "snapshots", "heartbeats"],
+  summary: 'no host gets a vote before it has caught up with the log',
+  promise:
+    'A host gets a vote once it has nearly the whole log. An earlier vote would only make majorities harder to reach.',
+  broken:
+    'A host got a vote while it was far behind. Look at how much it had acknowledged when the change was written, and at the progress that the leader had recorded for it.',
+  shows: ['entries', 'snapshots', 'heartbeats'],
 });
-
 
 /** Number of entries that may be committed between the decision and its write. */
 const SLACK = 64;

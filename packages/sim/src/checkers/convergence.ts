@@ -8,21 +8,22 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import { isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { standstillIn } from '../world/micro-vm.ts';
+import { rule } from '../world/rule.ts';
 import type { World } from '../world/world.ts';
 import { lacksImage } from './images.ts';
 import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
 import { whyNeedNotStay, whyNeedNotWait } from './room.ts';
 import { lacksOthers } from './upkeep.ts';
-import { rule } from '../world/rule.ts';
 
 export const CONVERGENCE = rule('L1 convergence', {
-summary: 'once faults stop, the cluster settles with every VM in the requested state',
-promise: "After the last fault, the cluster elects a leader, all hosts catch up, and every VM reaches its requested state within the stated time.",
-broken: "The cluster is stuck, and the message says what it still waits for. Look at the last events of the host in the message: which request does it repeat, and which host should answer?",
-shows: ["votes", "entries", "snapshots", "reads"],
+  summary: 'once faults stop, the cluster settles with every VM in the requested state',
+  promise:
+    'After the last fault, the cluster elects a leader, all hosts catch up, and every VM reaches its requested state within the stated time.',
+  broken:
+    'The cluster is stuck, and the message says what it still waits for. Look at the last events of the host in the message: which request does it repeat, and which host should answer?',
+  shows: ['votes', 'entries', 'snapshots', 'reads'],
 });
-
 
 /** Reasons for which a VM may wait. Without a host chosen by a user it may wait forever. */
 const WAITS: ReadonlySet<string> = new Set(['NoHostFits', 'WaitsForData', 'Manual']);

@@ -11,11 +11,10 @@ import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from 
 import { rule } from '../world/rule.ts';
 
 export const DEVICE_ONCE = rule('device-once', {
-summary: 'no VM gets a device that the process of another has, even a frozen one',
-broken: "A claim ended too early. Look at the last update or failover of the holder, and at the release.",
-shows: ["entries", "applies"],
+  summary: 'no VM gets a device that the process of another has, even a frozen one',
+  broken: 'A claim ended too early. Look at the last update or failover of the holder, and at the release.',
+  shows: ['entries', 'applies'],
 });
-
 
 interface Holder {
   readonly hostId: number;

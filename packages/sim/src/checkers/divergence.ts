@@ -7,28 +7,27 @@ import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const NO_FALSE_ALARM = rule('no-false-divergence', {
-summary: 'a comparison of states blames no host whose state is right',
-promise: "A comparison names only hosts whose state is wrong.",
-broken: "The leader compared different indexes, or trusted the wrong hosts. Look at what each host had applied.",
-shows: ["entries", "applies"],
+  summary: 'a comparison of states blames no host whose state is right',
+  promise: 'A comparison names only hosts whose state is wrong.',
+  broken: 'The leader compared different indexes, or trusted the wrong hosts. Look at what each host had applied.',
+  shows: ['entries', 'applies'],
 });
 
 /** See {@link NO_FALSE_ALARM}. */
 export const DIVERGENCE_NAMED = rule('divergence-named', {
-summary: 'without other faults, a host with a changed record is named within a minute',
-promise: "The cluster finds a host whose state differs.",
-broken: "The host did not learn the index, or its hash did not reach the leader. Look at the renewals of its lease.",
-shows: ["entries", "applies"],
+  summary: 'without other faults, a host with a changed record is named within a minute',
+  promise: 'The cluster finds a host whose state differs.',
+  broken: 'The host did not learn the index, or its hash did not reach the leader. Look at the renewals of its lease.',
+  shows: ['entries', 'applies'],
 });
 
 /** See {@link NO_FALSE_ALARM}. */
 export const RESYNC_DURABLE = rule('resync-durable', {
-summary: 'a host reports a fresh state only when its disk has it',
-promise: "A fresh state survives a power cut once its host has reported it.",
-broken: "The report came before the end of the write. Look at the last entries about that host.",
-shows: ["entries", "applies"],
+  summary: 'a host reports a fresh state only when its disk has it',
+  promise: 'A fresh state survives a power cut once its host has reported it.',
+  broken: 'The report came before the end of the write. Look at the last entries about that host.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** The record with a planted change. No decision depends on that field, and no command repairs it. */
 export function altered(cluster: Cluster): Cluster {

@@ -7,16 +7,17 @@ import type { StoredState } from '@n3x/core/ports/storage';
 import type { LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import { type ObservedHost, Violation } from '../world/observer.ts';
-import type { LogView } from './log-views.ts';
 import { rule } from '../world/rule.ts';
+import type { LogView } from './log-views.ts';
 
 export const DURABLE_PROMISES = rule('S1 durable-promises', {
-summary: 'after a restart, a host still has the term, vote and entries that it reported to others',
-promise: "A host reports only what its disk would still have after a power cut: its term, its vote and the entries that it acknowledges.",
-broken: "A host reported something that it no longer knows. Either the message left before its write was durable, or the write was lost or not read back. Look at the last write before the message, and at the restart after it.",
-shows: ["votes", "entries", "writes"],
+  summary: 'after a restart, a host still has the term, vote and entries that it reported to others',
+  promise:
+    'A host reports only what its disk would still have after a power cut: its term, its vote and the entries that it acknowledges.',
+  broken:
+    'A host reported something that it no longer knows. Either the message left before its write was durable, or the write was lost or not read back. Look at the last write before the message, and at the restart after it.',
+  shows: ['votes', 'entries', 'writes'],
 });
-
 
 /**
  * Messages whose sender must remember its term: votes, requests for votes, acknowledgements, and messages from a

@@ -9,12 +9,13 @@ import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const ELECTION_SAFETY = rule('S1 election-safety', {
-summary: 'one leader per term, one vote per host and term',
-promise: "A leader needs votes from a majority, and each host votes once per term. Two majorities always share a host, so each term has at most one leader.",
-broken: "A host voted twice in the term, forgot its vote in a restart, or a candidate counted votes that it did not have. Look for two granted MsgVoteResp from one host in the same term, and for a restart between them.",
-shows: ["votes", "writes"],
+  summary: 'one leader per term, one vote per host and term',
+  promise:
+    'A leader needs votes from a majority, and each host votes once per term. Two majorities always share a host, so each term has at most one leader.',
+  broken:
+    'A host voted twice in the term, forgot its vote in a restart, or a candidate counted votes that it did not have. Look for two granted MsgVoteResp from one host in the same term, and for a restart between them.',
+  shows: ['votes', 'writes'],
 });
-
 
 /** Watches leaders and votes. */
 export class ElectionSafety {

@@ -5,18 +5,17 @@
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { LogViews } from './log-views.ts';
 import { otherHolders, replicasOf } from './replicas.ts';
-import { rule } from '../world/rule.ts';
 
 export const FAILS_OVER = rule('L1 fails-over', {
-summary: 'a VM that has lost its host continues from a replica within its limit of loss',
-promise: "A VM that has lost its host continues automatically if its newest replica is within its limit of loss.",
-broken: "The leader was idle for seconds, and the VM still waited. Look at why the leader found no host for it.",
-shows: ["clients", "applies"],
+  summary: 'a VM that has lost its host continues from a replica within its limit of loss',
+  promise: 'A VM that has lost its host continues automatically if its newest replica is within its limit of loss.',
+  broken: 'The leader was idle for seconds, and the VM still waited. Look at why the leader found no host for it.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** Number of consecutive checks at which a VM may be found waiting. */
 const LOOKS_MAX = 4;

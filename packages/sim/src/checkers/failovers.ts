@@ -8,28 +8,27 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { SNAPSHOT_USER } from '../workloads/snapshot-users.ts';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { DataHistory } from './data-history.ts';
 import { PLANNED_WORK } from './single-faults.ts';
-import { rule } from '../world/rule.ts';
 
 export const REPLICA_NEWEST = rule('S5 replica-newest', {
-summary: 'a VM fails over to the newest replica that the log knows',
-broken: "The VM got older data. Look at which replicas were reported before its failover.",
-shows: ["clients", "applies"],
+  summary: 'a VM fails over to the newest replica that the log knows',
+  broken: 'The VM got older data. Look at which replicas were reported before its failover.',
+  shows: ['clients', 'applies'],
 });
 
 export const REPLICA_LOSS = rule('S5 replica-loss', {
-summary: 'a VM that fails over automatically loses no more than its limit',
-broken: "The replica was too old. Look at when it was taken, and at how long the guest ran afterwards.",
-shows: ["clients", "applies"],
+  summary: 'a VM that fails over automatically loses no more than its limit',
+  broken: 'The replica was too old. Look at when it was taken, and at how long the guest ran afterwards.',
+  shows: ['clients', 'applies'],
 });
 
 export const REPLICA_FENCED = rule('S5 replica-fenced', {
-summary: 'a VM fails over with its data only after its process has ended',
-broken: "The VM still ran on its old host. Look at when that host last renewed its lease.",
-shows: ["clients", "applies"],
+  summary: 'a VM fails over with its data only after its process has ended',
+  broken: 'The VM still ran on its old host. Look at when that host last renewed its lease.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** A replica that some other host has, as the log knows it. */
 export interface Usable {

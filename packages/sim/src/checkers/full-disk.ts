@@ -5,17 +5,16 @@
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
-import { rule } from '../world/rule.ts';
 
 export const FULL_DISK = rule('full-disk-lets-go', {
-summary: 'a VM can be stopped and deleted on a host whose disk is full',
-promise: "A host whose disk is full still stops and removes the VMs that should leave it.",
-broken: "A VM stayed on such a host for too long. Look at the failed action of the host, and at what it tries next.",
-shows: ["applies"],
+  summary: 'a VM can be stopped and deleted on a host whose disk is full',
+  promise: 'A host whose disk is full still stops and removes the VMs that should leave it.',
+  broken: 'A VM stayed on such a host for too long. Look at the failed action of the host, and at what it tries next.',
+  shows: ['applies'],
 });
-
 
 /**
  * Time limit in ms for a host that knows about the request. A build may have to end first, and the guest shuts down.

@@ -8,12 +8,12 @@ import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const GUEST_MEMORY = rule('S3 guest-memory', {
-summary: 'after one side of a live move has executed the guest, the other side never does',
-promise: "A guest that moves live goes on exactly where it was paused.",
-broken: "A guest went on with old or incomplete memory. Look at when the source let go, at the hand-over in the log, and at which host let the guest go on.",
-shows: ["entries", "applies"],
+  summary: 'after one side of a live move has executed the guest, the other side never does',
+  promise: 'A guest that moves live goes on exactly where it was paused.',
+  broken:
+    'A guest went on with old or incomplete memory. Look at when the source let go, at the hand-over in the log, and at which host let the guest go on.',
+  shows: ['entries', 'applies'],
 });
-
 
 type Holder = Pick<MicroVm, 'name' | 'process' | 'transfer'>;
 

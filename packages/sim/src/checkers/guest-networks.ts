@@ -4,23 +4,25 @@
  */
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
-import { bridgesOf } from '../world/simulated-lan.ts';
 import { rule } from '../world/rule.ts';
+import { bridgesOf } from '../world/simulated-lan.ts';
 
 export const GUEST_NETWORKS = rule('guest-networks', {
-summary: 'a VM starts only on a host that has its networks',
-promise: "A host starts a VM only after it has set up the networks that connect the VM to other hosts.",
-broken: "A guest booted without its network, so it could not reach its neighbours. Look at when the host learned about the network, and at the start.",
-shows: ["entries", "applies"],
+  summary: 'a VM starts only on a host that has its networks',
+  promise: 'A host starts a VM only after it has set up the networks that connect the VM to other hosts.',
+  broken:
+    'A guest booted without its network, so it could not reach its neighbours. Look at when the host learned about the network, and at the start.',
+  shows: ['entries', 'applies'],
 });
 
 export const CLUSTER_ADDRESS = rule('cluster-address', {
-summary: 'at most one machine has the address of the cluster',
-promise: "Only the leader has the address of the cluster. A host without a leadership that a majority confirms removes it.",
-broken: "Two hosts had the address at the same time, so users could reach the wrong one. Look at the last elections, and at when the previous leader last heard from a majority.",
-shows: ["votes", "heartbeats"],
+  summary: 'at most one machine has the address of the cluster',
+  promise:
+    'Only the leader has the address of the cluster. A host without a leadership that a majority confirms removes it.',
+  broken:
+    'Two hosts had the address at the same time, so users could reach the wrong one. Look at the last elections, and at when the previous leader last heard from a majority.',
+  shows: ['votes', 'heartbeats'],
 });
-
 
 /** Watches starts of VMs on networks that connect hosts. */
 export class GuestNetworks implements WorldObserver {

@@ -12,19 +12,21 @@ import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from 
 import { rule } from '../world/rule.ts';
 
 export const GUEST_REACH = rule('guest-reach', {
-summary: 'within 6 s, a guest gets exactly the connections that the rules of its network allow',
-promise: "A guest gets exactly the connections that the rules of its network allow. A host with a quorum follows a change, or repairs lost links and tables, within 6 s.",
-broken: "A guest was cut off or unprotected for too long. Look at the last change of the network that its host applied.",
-shows: ["entries", "applies"],
+  summary: 'within 6 s, a guest gets exactly the connections that the rules of its network allow',
+  promise:
+    'A guest gets exactly the connections that the rules of its network allow. A host with a quorum follows a change, or repairs lost links and tables, within 6 s.',
+  broken:
+    'A guest was cut off or unprotected for too long. Look at the last change of the network that its host applied.',
+  shows: ['entries', 'applies'],
 });
 
 export const GUEST_ADDRESS = rule('guest-address', {
-summary: 'no two guests run with the same address',
-promise: "No two guests run with the same address at the same time.",
-broken: "A guest started with an address that another one still used. Look at when the cluster released that address.",
-shows: ["entries", "applies"],
+  summary: 'no two guests run with the same address',
+  promise: 'No two guests run with the same address at the same time.',
+  broken:
+    'A guest started with an address that another one still used. Look at when the cluster released that address.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Time in ms for which a host with a running daemon and a quorum may be wrong, and time between two looks. */
 const WRONG_MS = 6_000;

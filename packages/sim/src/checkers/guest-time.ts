@@ -6,16 +6,15 @@ import { restartOf } from '@n3x/core/model/care';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import type { NodeId } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
-import type { SimulatedHost } from '../world/simulated-host.ts';
 import { rule } from '../world/rule.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
 
 export const GUEST_TIME = rule('guest-time', {
-summary: 'no wall clock change restarts an unhealthy guest too early',
-promise: "An unhealthy guest is restarted after the time that its user set, whatever happens to the wall clock.",
-broken: "It was restarted too early or too late. Look at changes of the clocks of that host.",
-shows: ["applies"],
+  summary: 'no wall clock change restarts an unhealthy guest too early',
+  promise: 'An unhealthy guest is restarted after the time that its user set, whatever happens to the wall clock.',
+  broken: 'It was restarted too early or too late. Look at changes of the clocks of that host.',
+  shows: ['applies'],
 });
-
 
 /** Allowed excess in ms, because a daemon reads its clock once per tick. */
 const TICKS_MS = 200;
@@ -44,9 +43,9 @@ export class GuestTime implements WorldObserver {
     // After a stall, the daemon receives all events together and cannot tell when each one happened.
     if (sinceMs === undefined || unhealthySeconds === undefined || machine.resumedAtMs >= sinceMs) return;
     this.#restarts++;
-    const illMs = machine.clock.nowMs - sinceMs;
-    if (illMs >= unhealthySeconds * 1_000 - TICKS_MS) return;
-    const message = `VM ${vm.name} on ${host.name} restarts after being unhealthy for ${Math.round(illMs)} ms, not ${unhealthySeconds} s`;
+    const unhealthyMs = machine.clock.nowMs - sinceMs;
+    if (unhealthyMs >= unhealthySeconds * 1_000 - TICKS_MS) return;
+    const message = `VM ${vm.name} on ${host.name} restarts after being unhealthy for ${Math.round(unhealthyMs)} ms, not ${unhealthySeconds} s`;
     throw new Violation(GUEST_TIME, message);
   }
 }

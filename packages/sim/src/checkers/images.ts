@@ -12,19 +12,18 @@ import type { Vm } from '@n3x/core/model/vm';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { IMAGE_MIB, type SimulatedImages } from '../world/simulated-images.ts';
 import type { World } from '../world/world.ts';
 import { wrongKeys } from './guest-keys.ts';
-import { rule } from '../world/rule.ts';
 
 export const IMAGE_CONTENT = rule('image-content', {
-summary: 'copies, new volumes and CD-ROMs have the content that the log records for their image',
-promise: "Holders, new volumes and CD-ROMs have the whole content of their image.",
-broken: "A host did not wait for the image, or kept another download. Look at its reports about that image.",
-shows: ["clients", "applies"],
+  summary: 'copies, new volumes and CD-ROMs have the content that the log records for their image',
+  promise: 'Holders, new volumes and CD-ROMs have the whole content of their image.',
+  broken: 'A host did not wait for the image, or kept another download. Look at its reports about that image.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** The rules about images. */
 export class ImageRules {

@@ -6,17 +6,16 @@ import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const NAMED_DISKS = rule('named-disks', {
-summary: 'an installer wipes only the disks that an accept names for this boot, and only once',
-broken: "Data is lost that nobody gave up. Look at the last accept, and at the disks of the machine.",
-shows: ["entries", "applies"],
+  summary: 'an installer wipes only the disks that an accept names for this boot, and only once',
+  broken: 'Data is lost that nobody gave up. Look at the last accept, and at the disks of the machine.',
+  shows: ['entries', 'applies'],
 });
 
 export const ACCEPTED_KEYS = rule('accepted-keys', {
-summary: 'only an accepted key gets a token, and no other key can use it',
-broken: "The wrong machine can join, or the right one cannot. Look at the reports of its install.",
-shows: ["entries", "applies"],
+  summary: 'only an accepted key gets a token, and no other key can use it',
+  broken: 'The wrong machine can join, or the right one cannot. Look at the reports of its install.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** The rules about installs. They know the log, and what really happens to disks. */
 export class InstallRules {

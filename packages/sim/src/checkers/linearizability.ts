@@ -5,25 +5,26 @@
  */
 import type { History, Moment, Recorded } from '../workloads/history.ts';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import { LOCK_MODEL } from './lock-model.ts';
 import { type ObjectModel, PROJECT_MODEL, TOKEN_MODEL, VM_MODEL } from './object-models.ts';
-import { ObjectSearch, type Verdict } from './object-search.ts';
-import { rule } from '../world/rule.ts';
+import { ObjectSearch, type SearchResult } from './object-search.ts';
 
 export const LINEARIZABILITY = rule('S2 linearizability', {
-summary: 'the history of every object is linearizable',
-promise: "Every operation takes effect at one moment between its request and its answer, and one order of these moments explains all answers.",
-broken: "No such order explains an answer. Most often, a read missed a write that was answered earlier, or a write took effect although its answer said otherwise. Look at which host answered, whether it was leader, and how far it had applied the log.",
-shows: ["clients", "reads", "applies"],
+  summary: 'the history of every object is linearizable',
+  promise:
+    'Every operation takes effect at one moment between its request and its answer, and one order of these moments explains all answers.',
+  broken:
+    'No such order explains an answer. Most often, a read missed a write that was answered earlier, or a write took effect although its answer said otherwise. Look at which host answered, whether it was leader, and how far it had applied the log.',
+  shows: ['clients', 'reads', 'applies'],
 });
-
 
 /** Number of kept operations per object, to describe a violation. */
 const RECENT = 60;
 
 /** A search for any kind of object. */
 interface AnySearch {
-  readonly verdict: Verdict;
+  readonly verdict: SearchResult;
   readonly size: number;
   tell(moment: Moment): void;
 }
@@ -84,7 +85,7 @@ function searchOf(object: string): AnySearch {
 }
 
 /** Searches the whole history of one object. */
-export function searchHistory<State>(model: ObjectModel<State>, history: readonly Recorded[]): Verdict {
+export function searchHistory<State>(model: ObjectModel<State>, history: readonly Recorded[]): SearchResult {
   const moments = history.flatMap((recorded) => {
     const began = { at: recorded.invokedAt, recorded, isReturn: false };
     const ended = { at: recorded.returnedAt, recorded, isReturn: true };

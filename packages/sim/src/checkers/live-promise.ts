@@ -2,16 +2,16 @@
 
 import { Violation } from '../world/observer.ts';
 import { seenCpu } from '../world/processors.ts';
-import type { Side } from '../world/simulated-transfers.ts';
 import { rule } from '../world/rule.ts';
+import type { Side } from '../world/simulated-transfers.ts';
 
 export const LIVE_PROMISE = rule('S8 live-promise', {
-summary: 'a live move begins only if its receiver has exactly the CPU of the guest',
-promise: "A move that the cluster plans as live is not refused for its CPU.",
-broken: "A receiver got another CPU than its guest. Look at what the guest booted on, and at the facts of both hosts.",
-shows: ["entries", "applies"],
+  summary: 'a live move begins only if its receiver has exactly the CPU of the guest',
+  promise: 'A move that the cluster plans as live is not refused for its CPU.',
+  broken:
+    'A receiver got another CPU than its guest. Look at what the guest booted on, and at the facts of both hosts.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** The two processes of a move have met. Throws `Violation`. */
 export function checkLivePromise(source: Side, target: Side): void {

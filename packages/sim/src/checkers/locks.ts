@@ -7,26 +7,30 @@ import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const LOCK_LIMIT = rule('S4 lock-limit', {
-summary: 'a lock never has more holders than slots, including holders whose own clock still grants them the lock',
-promise: "A lock never has more holders than slots. This includes holders that still have the lock according to their own clock.",
-broken: "A claim got the lock too early. Look at when the last lease of the previous holder was granted, and when the lock was taken from it.",
-shows: ["clients", "applies"],
+  summary: 'a lock never has more holders than slots, including holders whose own clock still grants them the lock',
+  promise:
+    'A lock never has more holders than slots. This includes holders that still have the lock according to their own clock.',
+  broken:
+    'A claim got the lock too early. Look at when the last lease of the previous holder was granted, and when the lock was taken from it.',
+  shows: ['clients', 'applies'],
 });
 
 export const LOCK_TOKENS = rule('S4 lock-tokens', {
-summary: 'the fencing tokens of a lock only grow, and each holder gets its own one',
-promise: "Each grant of a lock has a larger fencing token than all earlier ones, and its holder receives exactly this token.",
-broken: "A token was repeated, was smaller, or differs between the log and the holder. Look at both grants, and at which host answered.",
-shows: ["clients", "applies"],
+  summary: 'the fencing tokens of a lock only grow, and each holder gets its own one',
+  promise:
+    'Each grant of a lock has a larger fencing token than all earlier ones, and its holder receives exactly this token.',
+  broken:
+    'A token was repeated, was smaller, or differs between the log and the holder. Look at both grants, and at which host answered.',
+  shows: ['clients', 'applies'],
 });
 
 export const LOCK_FENCING = rule('S4 lock-fencing', {
-summary: 'a resource that refuses older tokens never mixes the work of two holders',
-promise: "A resource that is guarded by a lock and refuses older tokens never mixes the work of two holders.",
-broken: "It did, because the tokens of two holders did not tell them apart. Look at the grants before the mixed work.",
-shows: ["clients", "applies"],
+  summary: 'a resource that refuses older tokens never mixes the work of two holders',
+  promise: 'A resource that is guarded by a lock and refuses older tokens never mixes the work of two holders.',
+  broken:
+    'It did, because the tokens of two holders did not tell them apart. Look at the grants before the mixed work.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** A client that believes it holds a lock. */
 interface Belief {

@@ -6,22 +6,22 @@
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { Entry, LogIndex, Term } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
-import type { LogView } from './log-views.ts';
 import { rule } from '../world/rule.ts';
+import type { LogView } from './log-views.ts';
 
 export const LOG_MATCHING = rule('S1 log-matching', {
-summary: 'if two logs have an entry with the same index and term, they are equal up to that entry',
-broken: "Two hosts have different entries with the same index and term, or a log has a gap. Either two leaders of one term wrote them, or a follower accepted entries that do not continue its log. Look for the append that it accepted.",
-shows: ["entries", "writes", "snapshots"],
+  summary: 'if two logs have an entry with the same index and term, they are equal up to that entry',
+  broken:
+    'Two hosts have different entries with the same index and term, or a log has a gap. Either two leaders of one term wrote them, or a follower accepted entries that do not continue its log. Look for the append that it accepted.',
+  shows: ['entries', 'writes', 'snapshots'],
 });
 
 export const LEADER_APPEND_ONLY = rule('S1 leader-append-only', {
-summary: 'a leader never replaces an entry of its own log',
-promise: "A leader only appends to its log and never replaces entries. Only followers do that.",
-broken: "A host replaced entries of its own log while it was leader. Look at its role before and after the write.",
-shows: ["entries", "writes"],
+  summary: 'a leader never replaces an entry of its own log',
+  promise: 'A leader only appends to its log and never replaces entries. Only followers do that.',
+  broken: 'A host replaced entries of its own log while it was leader. Look at its role before and after the write.',
+  shows: ['entries', 'writes'],
 });
-
 
 /** Number of entries after which older ones are forgotten. No log is that long. */
 const KEPT = 25_000;

@@ -9,16 +9,17 @@ import type { ConfChange, LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import { linkKey } from '../world/link.ts';
 import type { NetworkEvent } from '../world/network.ts';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
-import type { LogViews } from './log-views.ts';
 import { rule } from '../world/rule.ts';
+import type { LogViews } from './log-views.ts';
 
 export const SAFE_MEMBERSHIP = rule('S1 safe-membership', {
-summary: 'a leader changes the voters only when needed, and only if the reachable ones can commit the change',
-promise: "A leader changes the voters only when this is needed, the new voters have caught up, and it hears from majorities of both the old and the new voters.",
-broken: "A leader wrote a change that could not be committed at that moment, or that was not needed. Look at which hosts were down or cut off at that time, and at when the leader last heard from them.",
-shows: ["entries", "writes", "snapshots"],
+  summary: 'a leader changes the voters only when needed, and only if the reachable ones can commit the change',
+  promise:
+    'A leader changes the voters only when this is needed, the new voters have caught up, and it hears from majorities of both the old and the new voters.',
+  broken:
+    'A leader wrote a change that could not be committed at that moment, or that was not needed. Look at which hosts were down or cut off at that time, and at when the leader last heard from them.',
+  shows: ['entries', 'writes', 'snapshots'],
 });
-
 
 /** Maximum age in true ms of a message that may still count as recent, because the leader's clock may be slow. */
 const HEARD_MS = 3_000;

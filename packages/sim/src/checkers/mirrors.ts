@@ -4,34 +4,33 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { vmVolumes } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { MirrorObserver, SimulatedMirrors, Writer } from '../world/simulated-mirrors.ts';
 import type { AppliedProposal } from './reference-machine.ts';
-import { rule } from '../world/rule.ts';
 
 export const MIRROR_START = rule('S5 mirror-start', {
-summary: 'a guest finds every acknowledged write on its mirror',
-broken: "It got older data. Look at the last takeover, and at lost disks before it.",
-shows: ["clients", "applies"],
+  summary: 'a guest finds every acknowledged write on its mirror',
+  broken: 'It got older data. Look at the last takeover, and at lost disks before it.',
+  shows: ['clients', 'applies'],
 });
 
 export const MIRROR_WRITES = rule('S5 mirror-writes', {
-summary: 'the owner of a mirror, and a peer that the log calls in sync, have every acknowledged write',
-broken: "A failover would lose data now. Look at the order of the entries that call the peer behind and in sync.",
-shows: ["clients", "applies"],
+  summary: 'the owner of a mirror, and a peer that the log calls in sync, have every acknowledged write',
+  broken: 'A failover would lose data now. Look at the order of the entries that call the peer behind and in sync.',
+  shows: ['clients', 'applies'],
 });
 
 export const MIRROR_WRITER = rule('S5 mirror-writer', {
-summary: 'once a guest has started on a mirror, no write of an earlier one reaches its data',
-broken: "The former host was not shut out. Look at the opening that the log had at the takeover.",
-shows: ["clients", "applies"],
+  summary: 'once a guest has started on a mirror, no write of an earlier one reaches its data',
+  broken: 'The former host was not shut out. Look at the opening that the log had at the takeover.',
+  shows: ['clients', 'applies'],
 });
 
 export const MIRROR_FENCED = rule('S5 mirror-fenced', {
-summary: 'a mirror gets another owner only after the process of its guest has ended',
-broken: "That process still has the device. Look at the lease of its host, and at the dead-man's switch.",
-shows: ["clients", "applies"],
+  summary: 'a mirror gets another owner only after the process of its guest has ended',
+  broken: "That process still has the device. Look at the lease of its host, and at the dead-man's switch.",
+  shows: ['clients', 'applies'],
 });
-
 
 /** What has happened to one mirror. */
 interface Story {
@@ -157,7 +156,7 @@ export class MirrorRules implements MirrorObserver {
     const partial = reliedOn(known).find(({ hostId }) => engine.data(hostId, name) === undefined);
     if (partial !== undefined) return `${partial.host} has no whole image of mirror ${name}`;
     const old = mirror.members.find(({ hostId, epoch }) =>
-      engine.look(hostId).some((one) => one.name === name && one.epoch < epoch),
+      engine.inspect(hostId).some((one) => one.name === name && one.epoch < epoch),
     );
     if (old !== undefined) return `host ${old.hostId} could not take mirror ${name} over, because its stamp is old`;
     if (vm !== undefined && this.#story(name).isWritten !== true)

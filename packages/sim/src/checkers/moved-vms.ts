@@ -11,17 +11,16 @@ import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const DRAIN_WAITS = rule('L2 drain-waits', {
-summary: 'a host counts as drained only when the VMs that ran there have started elsewhere',
-broken: "A drain reported success while its VM was down. Look at the reports about the VM after its move.",
-shows: ["entries", "applies"],
+  summary: 'a host counts as drained only when the VMs that ran there have started elsewhere',
+  broken: 'A drain reported success while its VM was down. Look at the reports about the VM after its move.',
+  shows: ['entries', 'applies'],
 });
 
 export const TARGET_STARTS = rule('L2 target-starts', {
-summary: 'drains and rebalancing stop no VM for a host on which a moved VM fails to start',
-broken: "A running VM was stopped for such a host. Look at the reports of that host before the move.",
-shows: ["entries", "applies"],
+  summary: 'drains and rebalancing stop no VM for a host on which a moved VM fails to start',
+  broken: 'A running VM was stopped for such a host. Look at the reports of that host before the move.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** The first command format with these rules. */
 const SINCE_FORMAT = 6;

@@ -13,12 +13,13 @@ import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from 
 import { rule } from '../world/rule.ts';
 
 export const NOT_ENDED = rule('L2 not-ended', {
-summary: 'a guest is ended only if a user or its own policy wants that, or the log gave it to another host',
-promise: "A host without a lease freezes its VMs. It ends one only if a user or its policy wants that, or another host has got it.",
-broken: "A guest was ended for no such reason. Look at whether the VM lost its assignment, which host got it next, and under which epoch.",
-shows: ["heartbeats", "applies"],
+  summary: 'a guest is ended only if a user or its own policy wants that, or the log gave it to another host',
+  promise:
+    'A host without a lease freezes its VMs. It ends one only if a user or its policy wants that, or another host has got it.',
+  broken:
+    'A guest was ended for no such reason. Look at whether the VM lost its assignment, which host got it next, and under which epoch.',
+  shows: ['heartbeats', 'applies'],
 });
-
 
 /** One process. */
 interface Run {

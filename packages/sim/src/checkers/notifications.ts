@@ -9,16 +9,15 @@ import type { Channel, Notice } from '@n3x/core/model/channel';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { NotifyAction } from '@n3x/core/ports/notify';
 import { Violation } from '../world/observer.ts';
-import { type ReceiverWatch, type Sender, SILENT_CHANNEL } from '../world/simulated-receivers.ts';
 import { rule } from '../world/rule.ts';
+import { type ReceiverWatch, type Sender, SILENT_CHANNEL } from '../world/simulated-receivers.ts';
 
 export const NOTIFIED_ONCE = rule('notified-once', {
-summary: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
-promise: "Every lasting warning and its end arrive. A notice arrives twice only after a lost answer or sender.",
-broken: "A notice was lost or repeated. Look at the leader's orders to send, and at the results of the hosts.",
-shows: ["entries", "applies"],
+  summary: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
+  promise: 'Every lasting warning and its end arrive. A notice arrives twice only after a lost answer or sender.',
+  broken: "A notice was lost or repeated. Look at the leader's orders to send, and at the results of the hosts.",
+  shows: ['entries', 'applies'],
 });
-
 
 function idOf({ index, event, warning }: Notice): string {
   return `${index}/${warning?.key ?? event}`;

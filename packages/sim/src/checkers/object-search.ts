@@ -23,7 +23,7 @@ interface Configuration<State> {
 }
 
 /** The result of a search. */
-export type Verdict =
+export type SearchResult =
   | { readonly type: 'linearizable' }
   /** The first operation that no order explains. */
   | { readonly type: 'violated'; readonly at: Recorded }
@@ -38,14 +38,14 @@ export class ObjectSearch<State> {
   readonly #asks = new Map<Recorded, string>();
   #next = 0;
   #configurations: Configuration<State>[];
-  #verdict: Verdict = { type: 'linearizable' };
+  #verdict: SearchResult = { type: 'linearizable' };
 
   constructor(model: ObjectModel<State>) {
     this.#model = model;
     this.#configurations = [{ state: model.initial, answered: new Set(), unanswered: new Set() }];
   }
 
-  get verdict(): Verdict {
+  get verdict(): SearchResult {
     return this.#verdict;
   }
 

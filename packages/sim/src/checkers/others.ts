@@ -7,12 +7,13 @@ import { type ObservedHost, Violation, type WorldObserver } from '../world/obser
 import { rule } from '../world/rule.ts';
 
 export const OTHERS_LEFT_ALONE = rule('V9 others-left-alone', {
-summary: 'VMs and volumes that another cluster or host left on a disk are neither changed nor used',
-promise: "Disks outlive the data directory of their host, and they move between machines. VMs and volumes from another cluster or host are not changed or used until a user says so.",
-broken: "A daemon acted on such a VM or volume. It mistook the ids of the other cluster for its own. Look at how the machine got its disks, and at the mark next to the VM or volume.",
-shows: ["entries", "applies"],
+  summary: 'VMs and volumes that another cluster or host left on a disk are neither changed nor used',
+  promise:
+    'Disks outlive the data directory of their host, and they move between machines. VMs and volumes from another cluster or host are not changed or used until a user says so.',
+  broken:
+    'A daemon acted on such a VM or volume. It mistook the ids of the other cluster for its own. Look at how the machine got its disks, and at the mark next to the VM or volume.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Watches what daemons do to VMs and volumes of others. */
 export class OthersLeftAlone implements WorldObserver {

@@ -10,28 +10,27 @@ import { snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { lineOf } from '@n3x/core/model/volume';
 import { Violation } from '../world/observer.ts';
-import type { DataWorld } from './snapshots.ts';
 import { rule } from '../world/rule.ts';
+import type { DataWorld } from './snapshots.ts';
 
 export const REMOVED_GONE = rule('S7 removed-gone', {
-summary: 'a volume that the log calls removed is gone from its disk',
-promise: "A volume that the log calls removed is gone from the disk of its host.",
-broken: "The host took a pool that it could not read for an empty one. Look at when that pool failed or was mounted.",
-shows: ["clients", "applies"],
+  summary: 'a volume that the log calls removed is gone from its disk',
+  promise: 'A volume that the log calls removed is gone from the disk of its host.',
+  broken: 'The host took a pool that it could not read for an empty one. Look at when that pool failed or was mounted.',
+  shows: ['clients', 'applies'],
 });
 
 export const POOL_AVOIDED = rule('S7 pool-avoided', {
-summary: 'a pool that is known to have failed gets no new volumes or replicas',
-broken: "A placement ignored the failure. Look at the last report of that host, and at the entry after it.",
-shows: ["clients", "applies"],
+  summary: 'a pool that is known to have failed gets no new volumes or replicas',
+  broken: 'A placement ignored the failure. Look at the last report of that host, and at the entry after it.',
+  shows: ['clients', 'applies'],
 });
 
 export const REPLICA_HOST_REPLACED = rule('S7 replica-host-replaced', {
-summary: 'replicas leave a pool that stays failed or full, if another host can take them',
-broken: "The leader kept that host. Look at since when the log knows of the problem, and at the other hosts.",
-shows: ["entries", "applies"],
+  summary: 'replicas leave a pool that stays failed or full, if another host can take them',
+  broken: 'The leader kept that host. Look at since when the log knows of the problem, and at the other hosts.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** The manual's time in ms after which a host is replaced, unless half of the VM's limit of loss is shorter. */
 const GRACE_MS = 300_000;

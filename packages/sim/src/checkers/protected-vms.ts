@@ -8,16 +8,15 @@ import type { Snapshot } from '@n3x/core/model/snapshot';
 import type { Vm } from '@n3x/core/model/vm';
 import { lineOf, type VmVolume } from '@n3x/core/model/volume';
 import { Violation } from '../world/observer.ts';
-import type { AppliedProposal } from './reference-machine.ts';
 import { rule } from '../world/rule.ts';
+import type { AppliedProposal } from './reference-machine.ts';
 
 export const STAYS_PROTECTED = rule('S7 protected', {
-summary: 'a protected VM and its data stay until a user lifts the protection',
-promise: "A protected VM, its volumes and its snapshots stay until a user lifts the protection.",
-broken: "An entry has cost the VM or its data. Look at its command, and at why the guard has let its changes pass.",
-shows: ["clients", "applies"],
+  summary: 'a protected VM and its data stay until a user lifts the protection',
+  promise: 'A protected VM, its volumes and its snapshots stay until a user lifts the protection.',
+  broken: 'An entry has cost the VM or its data. Look at its command, and at why the guard has let its changes pass.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** What a VM has had since it was protected. */
 interface Promised {

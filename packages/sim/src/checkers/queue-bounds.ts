@@ -1,17 +1,17 @@
 /** No queue grows without bound. Checks the queues of hosts, disks and the network once per virtual second. */
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { World } from '../world/world.ts';
 import type { LogViews } from './log-views.ts';
-import { rule } from '../world/rule.ts';
 
 export const QUEUE_BOUNDS = rule('queue-bounds', {
-summary: 'no queue grows without bound',
-promise: "Every queue is bounded, and excess work is refused.",
-broken: "A queue grew beyond its bound. Look at which host should have drained it, and whether it was down or cut off.",
-shows: ["entries", "snapshots", "heartbeats"],
+  summary: 'no queue grows without bound',
+  promise: 'Every queue is bounded, and excess work is refused.',
+  broken:
+    'A queue grew beyond its bound. Look at which host should have drained it, and whether it was down or cut off.',
+  shows: ['entries', 'snapshots', 'heartbeats'],
 });
-
 
 /** Maximum number of writes waiting for one disk. A host with a stalled disk still accepts messages. */
 const WRITES_MAX = 50_000;

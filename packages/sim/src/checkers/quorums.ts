@@ -7,23 +7,26 @@ import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import type { ConfState, LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import { type ObservedHost, Violation } from '../world/observer.ts';
-import type { LogView } from './log-views.ts';
 import { rule } from '../world/rule.ts';
+import type { LogView } from './log-views.ts';
 
 export const ELECTION_QUORUM = rule('S1 election-quorum', {
-summary: 'a leader has the votes of a majority',
-promise: "A host becomes leader after a majority of the voters has voted for it. In a joint configuration it needs a majority of each half.",
-broken: "A host became leader with fewer votes. Look at the granted MsgVoteResp that it received in its term, and at the configuration that it counted them by.",
-shows: ["votes", "writes"],
+  summary: 'a leader has the votes of a majority',
+  promise:
+    'A host becomes leader after a majority of the voters has voted for it. In a joint configuration it needs a majority of each half.',
+  broken:
+    'A host became leader with fewer votes. Look at the granted MsgVoteResp that it received in its term, and at the configuration that it counted them by.',
+  shows: ['votes', 'writes'],
 });
 
 export const COMMIT_QUORUM = rule('S1 commit-quorum', {
-summary: 'an entry that a leader considers committed is on the disks of a majority',
-promise: "A leader considers an entry from its current term committed once it is on the disks of a majority of the voters.",
-broken: "It considered an entry committed that fewer voters have. Perhaps it counted an invalid answer, committed an entry of an older term by its copies, or used the wrong configuration. Look at the MsgAppResp before.",
-shows: ["entries", "writes"],
+  summary: 'an entry that a leader considers committed is on the disks of a majority',
+  promise:
+    'A leader considers an entry from its current term committed once it is on the disks of a majority of the voters.',
+  broken:
+    'It considered an entry committed that fewer voters have. Perhaps it counted an invalid answer, committed an entry of an older term by its copies, or used the wrong configuration. Look at the MsgAppResp before.',
+  shows: ['entries', 'writes'],
 });
-
 
 /** The state of a host at the last check. */
 interface Stood {

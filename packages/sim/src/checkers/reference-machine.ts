@@ -24,38 +24,37 @@ import { MemoryStorage } from '@n3x/core/raft/memory-storage';
 import { RawNode } from '@n3x/core/raft/raw-node';
 import type { Entry, LogIndex } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import { COMMITTED_AGREE, type CommittedLog } from './committed-log.ts';
 import { isAltered } from './divergence.ts';
-import { rule } from '../world/rule.ts';
 
 export const ACKNOWLEDGED = rule('S2 acknowledged-writes', {
-summary: 'every answer to a client matches the log',
-promise: "Every answer to a write matches the decision in the log.",
-broken: "An answer has no matching entry in the log. Look at what the answering host had applied when it answered.",
-shows: ["clients", "applies"],
+  summary: 'every answer to a client matches the log',
+  promise: 'Every answer to a write matches the decision in the log.',
+  broken: 'An answer has no matching entry in the log. Look at what the answering host had applied when it answered.',
+  shows: ['clients', 'applies'],
 });
 
 export const NO_MALFORMED_ENTRY = rule('no-malformed-entry', {
-summary: 'every committed entry can be read',
-promise: "Every host can read every committed entry.",
-broken: "A host cannot read an entry. Look at which host proposed it, and with which version.",
-shows: ["entries", "applies"],
+  summary: 'every committed entry can be read',
+  promise: 'Every host can read every committed entry.',
+  broken: 'A host cannot read an entry. Look at which host proposed it, and with which version.',
+  shows: ['entries', 'applies'],
 });
 
 export const ONCE = rule('S2 requests-once', {
-summary: 'a request takes effect once, even if it is repeated',
-promise: "A request has an id and takes effect once, even if it is sent several times.",
-broken: "The same id took effect twice. Look at both entries, and at what happened to the stored ids in between.",
-shows: ["clients", "entries", "applies"],
+  summary: 'a request takes effect once, even if it is repeated',
+  promise: 'A request has an id and takes effect once, even if it is sent several times.',
+  broken: 'The same id took effect twice. Look at both entries, and at what happened to the stored ids in between.',
+  shows: ['clients', 'entries', 'applies'],
 });
 
 export const INVARIANTS = rule('S4 invariants', {
-summary: 'capacity, allocation and bookkeeping hold at every index',
-promise: "The records agree with each other at every index: capacity, allocation and bookkeeping.",
-broken: "A command was accepted that should have been refused. Look at the command at that index.",
-shows: ["clients", "applies"],
+  summary: 'capacity, allocation and bookkeeping hold at every index',
+  promise: 'The records agree with each other at every index: capacity, allocation and bookkeeping.',
+  broken: 'A command was accepted that should have been refused. Look at the command at that index.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** Number of entries between two full recounts of the state. */
 const RECOUNT_EVERY = 1_024;

@@ -7,13 +7,13 @@ import { isTaken } from '@n3x/core/model/rollout-host';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
-import type { World } from '../world/world.ts';
 import { rule } from '../world/rule.ts';
+import type { World } from '../world/world.ts';
 
 export const ROLLOUT_RELAYS = rule('S6 rollout-relays', {
-summary: 'agents get time to return to a server before a rollout takes the next one',
-broken: "Two servers had their turns too close together. Look at the steps of the rollout.",
-shows: ["entries", "applies"],
+  summary: 'agents get time to return to a server before a rollout takes the next one',
+  broken: 'Two servers had their turns too close together. Look at the steps of the rollout.',
+  shows: ['entries', 'applies'],
 });
 
 /** That time in ms per agent, less the drift of a leader's clock. */

@@ -6,12 +6,13 @@ import { type ObservedHost, Violation, type WorldObserver } from '../world/obser
 import { rule } from '../world/rule.ts';
 
 export const REMOVED_HOSTS = rule('S3 removed-hosts', {
-summary: 'a removed host starts no VM once a member has refused it, and no member takes itself for removed',
-promise: "The VMs of a removed host may run elsewhere, so it starts none after a member has refused it. A member that has missed a join does not call the new host removed.",
-broken: "A removed host started a VM, or a member took itself for removed. Look at who refused and who accepted it, and at which joins and removals they had applied.",
-shows: ["applies"],
+  summary: 'a removed host starts no VM once a member has refused it, and no member takes itself for removed',
+  promise:
+    'The VMs of a removed host may run elsewhere, so it starts none after a member has refused it. A member that has missed a join does not call the new host removed.',
+  broken:
+    'A removed host started a VM, or a member took itself for removed. Look at who refused and who accepted it, and at which joins and removals they had applied.',
+  shows: ['applies'],
 });
-
 
 /** Watches what hosts make of refusals. */
 export class RemovedHosts implements WorldObserver {

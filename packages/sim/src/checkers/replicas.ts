@@ -12,24 +12,23 @@ import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { lineOf } from '@n3x/core/model/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { FailoverRules, Usable } from './failovers.ts';
 import type { DataWorld } from './snapshots.ts';
 import { VOLUME_DATA } from './volume-data.ts';
-import { rule } from '../world/rule.ts';
 
 export const REPLICA_REMAINS = rule('S5 replica-remains', {
-summary: 'a VM that had a replica always has one',
-promise: "A VM that had a replica has one until its holders are removed or a user gives it up.",
-broken: "The last replica was deleted. Look at whether a newer one was whole on another host.",
-shows: ["clients", "applies"],
+  summary: 'a VM that had a replica always has one',
+  promise: 'A VM that had a replica has one until its holders are removed or a user gives it up.',
+  broken: 'The last replica was deleted. Look at whether a newer one was whole on another host.',
+  shows: ['clients', 'applies'],
 });
 
 export const REPLACED_KEPT = rule('S5 replaced-kept', {
-summary: 'a volume that a failover or a restore has replaced stays until a user deletes it',
-broken: "What was written after the snapshot is gone. Look at what the old host knew when it came back.",
-shows: ["clients", "applies"],
+  summary: 'a volume that a failover or a restore has replaced stays until a user deletes it',
+  broken: 'What was written after the snapshot is gone. Look at what the old host knew when it came back.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** Whether a user wants replicas of this VM. */
 export function wantsReplicas(vm: Vm): boolean {

@@ -10,12 +10,13 @@ import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from 
 import { rule } from '../world/rule.ts';
 
 export const RESTART_POLICY = rule('restart-policy', {
-summary: 'a VM that ended restarts as its policy allows, and not after n3x has given up',
-promise: "A VM that ended on its own restarts only as often as its policy allows, until a user asks for another start.",
-broken: "The VM restarted too often. Look at what its host had recorded in its directory, and at what the log said about it before that start.",
-shows: ["clients", "applies"],
+  summary: 'a VM that ended restarts as its policy allows, and not after n3x has given up',
+  promise:
+    'A VM that ended on its own restarts only as often as its policy allows, until a user asks for another start.',
+  broken:
+    'The VM restarted too often. Look at what its host had recorded in its directory, and at what the log said about it before that start.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** The request that a process was started for, and how often it has ended on its own since. */
 interface Wish {

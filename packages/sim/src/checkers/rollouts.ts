@@ -10,60 +10,67 @@ import { type Rollout, shareOf } from '@n3x/core/model/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
 import { isFenced } from '@n3x/core/model/vm';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { PLANNED_WORK } from './single-faults.ts';
 import { lacksOthers } from './upkeep.ts';
-import { rule } from '../world/rule.ts';
 
 export const ROLLOUT_LIMIT = rule('S6 rollout-limit', {
-summary: 'a rollout changes no more hosts at the same time than its limit',
-promise: "A rollout changes the systems of at most as many hosts at the same time as its user allows.",
-broken: "One host more was changing. Look at the steps of the rollout before: which host lost its place in the count while its system was still changing?",
-shows: ["entries", "applies"],
+  summary: 'a rollout changes no more hosts at the same time than its limit',
+  promise: 'A rollout changes the systems of at most as many hosts at the same time as its user allows.',
+  broken:
+    'One host more was changing. Look at the steps of the rollout before: which host lost its place in the count while its system was still changing?',
+  shows: ['entries', 'applies'],
 });
 
 export const ROLLOUT_QUORUM = rule('S6 rollout-quorum', {
-summary: 'a rollout takes no voter that the cluster cannot spare',
-promise: "A rollout takes a voter only while the others can lose one more, or while all of them are well. So it never brings the cluster close to losing its quorum.",
-broken: "A voter was taken although others had long been down. Look at when the leader last heard from them, and at the step that gave the host its turn.",
-shows: ["heartbeats", "entries", "applies"],
+  summary: 'a rollout takes no voter that the cluster cannot spare',
+  promise:
+    'A rollout takes a voter only while the others can lose one more, or while all of them are well. So it never brings the cluster close to losing its quorum.',
+  broken:
+    'A voter was taken although others had long been down. Look at when the leader last heard from them, and at the step that gave the host its turn.',
+  shows: ['heartbeats', 'entries', 'applies'],
 });
 
 export const ROLLOUT_TRUTH = rule('S6 rollout-truth', {
-summary: 'every host of a rollout ends with the system that is reported',
-promise: "Every host that a rollout touches ends with its new system or with its previous one, also after a power cut. The cluster shows which.",
-broken: "The host runs another system than the one it was reported with. Look at the last report of the host, and at whether its timer or a restart came in between.",
-shows: ["entries", "applies"],
+  summary: 'every host of a rollout ends with the system that is reported',
+  promise:
+    'Every host that a rollout touches ends with its new system or with its previous one, also after a power cut. The cluster shows which.',
+  broken:
+    'The host runs another system than the one it was reported with. Look at the last report of the host, and at whether its timer or a restart came in between.',
+  shows: ['entries', 'applies'],
 });
 
 export const ROLLOUT_PAUSE = rule('S6 rollout-pause', {
-summary: 'a rollout takes no further host after a failure until a user decides',
-promise: "When a host fails in a rollout, no further host begins until a user has decided.",
-broken: "Another host was given its turn after a failure. Look at the order of the two entries.",
-shows: ["entries", "applies"],
+  summary: 'a rollout takes no further host after a failure until a user decides',
+  promise: 'When a host fails in a rollout, no further host begins until a user has decided.',
+  broken: 'Another host was given its turn after a failure. Look at the order of the two entries.',
+  shows: ['entries', 'applies'],
 });
 
 export const SHARED_SLOTS = rule('S4 shared-slots', {
-summary: 'hosts of rollouts and clients together never have more than the slots of a lock',
-promise: "A host of a rollout with a lock is away only while it holds a slot of that lock. So all users of the lock together never exceed its number of slots.",
-broken: "A host was away without a slot, or more claims than slots were held. Look at the entries that gave the slot and took it back.",
-shows: ["entries", "applies"],
+  summary: 'hosts of rollouts and clients together never have more than the slots of a lock',
+  promise:
+    'A host of a rollout with a lock is away only while it holds a slot of that lock. So all users of the lock together never exceed its number of slots.',
+  broken:
+    'A host was away without a slot, or more claims than slots were held. Look at the entries that gave the slot and took it back.',
+  shows: ['entries', 'applies'],
 });
 
 export const ROLLOUT_REVISION = rule('S6 rollout-revision', {
-summary: 'all hosts of a rollout build the same revision of its flake',
-promise: "All hosts of a rollout build the same revision of its flake, also if the branch moves on meanwhile.",
-broken: "Two hosts have built different revisions. Look at the revisions that hosts reported, and at which one the rollout took.",
-shows: ["entries", "applies"],
+  summary: 'all hosts of a rollout build the same revision of its flake',
+  promise: 'All hosts of a rollout build the same revision of its flake, also if the branch moves on meanwhile.',
+  broken:
+    'Two hosts have built different revisions. Look at the revisions that hosts reported, and at which one the rollout took.',
+  shows: ['entries', 'applies'],
 });
 
 export const ROLLOUT_HOOKS = rule('S6 rollout-hooks', {
-summary: 'a host changes only between its two hooks',
-promise: "A host changes only after its first hook, and counts as well only after its second.",
-broken: "A hook had failed or not ended, or a set lost a member during it. Look at the reports of that host.",
-shows: ["entries", "applies"],
+  summary: 'a host changes only between its two hooks',
+  promise: 'A host changes only after its first hook, and counts as well only after its second.',
+  broken: 'A hook had failed or not ended, or a set lost a member during it. Look at the reports of that host.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Time in ms within which the leader must have noticed that a host is down. */
 const NOTICED_MS = 30_000;

@@ -6,12 +6,11 @@ import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const SAME_HARDWARE = rule('L2 same-hardware', {
-summary: 'a guest keeps its hardware revision through restarts, updates and moves',
-promise: "A guest has the hardware revision that it was created with, unless its spec names another.",
-broken: "A host started it with another revision. Look at its creation and its updates.",
-shows: ["entries", "applies"],
+  summary: 'a guest keeps its hardware revision through restarts, updates and moves',
+  promise: 'A guest has the hardware revision that it was created with, unless its spec names another.',
+  broken: 'A host started it with another revision. Look at its creation and its updates.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Compares each start and each arrival of a guest with what its owner has asked for. */
 export class SameHardware {

@@ -7,31 +7,30 @@ import { RECOVERY, type Secret, type Wrap } from '@n3x/core/model/secret';
 import { isHalted } from '@n3x/core/model/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import { fits, INVALID_RECIPIENT, type SecretWatch, type SimulatedSecrets } from '../world/simulated-secrets.ts';
 import type { AppliedProposal } from './reference-machine.ts';
-import { rule } from '../world/rule.ts';
 
 export const SECRET_READERS = rule('secrets readers', {
-summary: 'a host gets a wrap or a file only if the state has a reason for it',
-promise: "Servers wrap a secret for an agent only while that host or a VM there needs it.",
-broken: "A host has a secret without a reason. Look at the hosts of the VMs with that secret.",
-shows: ["applies"],
+  summary: 'a host gets a wrap or a file only if the state has a reason for it',
+  promise: 'Servers wrap a secret for an agent only while that host or a VM there needs it.',
+  broken: 'A host has a secret without a reason. Look at the hosts of the VMs with that secret.',
+  shows: ['applies'],
 });
 
 export const SECRET_READY = rule('secrets ready', {
-summary: 'a VM starts only after its host got a wrap, and each wrap opens the current version',
-promise: "A VM waits until its host has a wrap for each of its secrets. Wraps of earlier versions are dropped.",
-broken: "A host cannot read a secret. Look at its last rotation, and at the assignment of the VM.",
-shows: ["applies"],
+  summary: 'a VM starts only after its host got a wrap, and each wrap opens the current version',
+  promise: 'A VM waits until its host has a wrap for each of its secrets. Wraps of earlier versions are dropped.',
+  broken: 'A host cannot read a secret. Look at its last rotation, and at the assignment of the VM.',
+  shows: ['applies'],
 });
 
 export const SECRET_KEPT = rule('secrets kept', {
-summary: 'n3x never gives up the last key of a secret, or a value that its host still needs',
-promise: "A server keeps a key for each secret, and a host keeps the values that it needs.",
-broken: "n3x has given one up. Look at the last changes of seal keys, and at the restarts of the host.",
-shows: ["applies"],
+  summary: 'n3x never gives up the last key of a secret, or a value that its host still needs',
+  promise: 'A server keeps a key for each secret, and a host keeps the values that it needs.',
+  broken: 'n3x has given one up. Look at the last changes of seal keys, and at the restarts of the host.',
+  shows: ['applies'],
 });
-
 
 /** The secret whose wraps open nothing. It comes first in each list, and must delay no other. */
 export const DAMAGED = 'a-damaged';

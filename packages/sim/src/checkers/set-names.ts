@@ -4,14 +4,14 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
-import { serves } from './sets.ts';
 import { rule } from '../world/rule.ts';
+import { serves } from './sets.ts';
 
 export const SET_NAME = rule('sets name', {
-summary: 'the name of a set leaves a member seconds before a planned stop',
-promise: "If another member can take the clients, the name of a set leaves a member seconds before a planned stop.",
-broken: "Clients of a set got errors. Look at the entry that changed the member, and at the action of its host.",
-shows: ["entries", "applies"],
+  summary: 'the name of a set leaves a member seconds before a planned stop',
+  promise: 'If another member can take the clients, the name of a set leaves a member seconds before a planned stop.',
+  broken: 'Clients of a set got errors. Look at the entry that changed the member, and at the action of its host.',
+  shows: ['entries', 'applies'],
 });
 
 /** Least time in ms between the removal from the name and the stop. */

@@ -10,19 +10,19 @@ import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const SET_AVAILABLE = rule('sets max-unavailable', {
-summary: 'an update of a set never takes down more VMs than allowed',
-promise: "An update of a set never takes down more VMs than the set allows.",
-broken: "The update took down one VM too many. Look at which VMs counted as ready when the step was applied, and at which ones had already failed on their own.",
-shows: ["clients", "applies"],
+  summary: 'an update of a set never takes down more VMs than allowed',
+  promise: 'An update of a set never takes down more VMs than the set allows.',
+  broken:
+    'The update took down one VM too many. Look at which VMs counted as ready when the step was applied, and at which ones had already failed on their own.',
+  shows: ['clients', 'applies'],
 });
 
 export const SET_GATE = rule('sets gate', {
-summary: 'a revision that failed on one VM of a set reaches no other VM',
-promise: "A revision that did not become ready on one VM of a set reaches no other VM.",
-broken: "The update continued. Look at the reports about the first VM, and at the next proposed step.",
-shows: ["clients", "applies"],
+  summary: 'a revision that failed on one VM of a set reaches no other VM',
+  promise: 'A revision that did not become ready on one VM of a set reaches no other VM.',
+  broken: 'The update continued. Look at the reports about the first VM, and at the next proposed step.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** Whether a member is available, as far as the log knows and its host is up. */
 export function serves({ status, revision, power, deleting, restarts }: Vm): boolean {

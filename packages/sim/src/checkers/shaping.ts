@@ -4,20 +4,19 @@ import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const SHAPING_ENDS = rule('shaping-ends', {
-summary: 'an order shapes its host for no longer than its time, also across restarts',
-promise: "An order shapes a host for no longer than its time.",
-broken: "A host began the order again, or with too much time. Look at the restarts of its daemon.",
-shows: ["entries", "applies"],
+  summary: 'an order shapes its host for no longer than its time, also across restarts',
+  promise: 'An order shapes a host for no longer than its time.',
+  broken: 'A host began the order again, or with too much time. Look at the restarts of its daemon.',
+  shows: ['entries', 'applies'],
 });
 
 /** See {@link SHAPING_ENDS}. */
 export const SHAPING_SHOWN = rule('shaping-shown', {
-summary: 'while a host is shaped, the state says so',
-promise: "The cluster shows that a host is shaped, for as long as it is.",
-broken: "The order left the state before its host had ended it. Look at the last entries about that host.",
-shows: ["entries", "applies"],
+  summary: 'while a host is shaped, the state says so',
+  promise: 'The cluster shows that a host is shaped, for as long as it is.',
+  broken: 'The order left the state before its host had ended it. Look at the last entries about that host.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** The rules about shaped hosts. */
 export class ShapingRules {

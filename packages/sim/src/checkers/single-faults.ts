@@ -12,39 +12,42 @@ import type { Fault } from '../faults/fault.ts';
 import { lastsMs, RECOVERY_MS } from '../faults/one-by-one.ts';
 import type { RunOptions } from '../run-types.ts';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
 import { VOTE_FIRST } from './upkeep.ts';
-import { rule } from '../world/rule.ts';
 
 export const UNDISTURBED = rule('L2 undisturbed', {
-summary: 'a fault of one host stops no VM of another host',
-promise: "While the others are a quorum, a fault of one host costs no other host its lease.",
-broken: "A healthy host lost its lease or a VM. Look at who led during the fault, and at whether that host could store entries and grant leases.",
-shows: ["heartbeats", "entries"],
+  summary: 'a fault of one host stops no VM of another host',
+  promise: 'While the others are a quorum, a fault of one host costs no other host its lease.',
+  broken:
+    'A healthy host lost its lease or a VM. Look at who led during the fault, and at whether that host could store entries and grant leases.',
+  shows: ['heartbeats', 'entries'],
 });
 
 export const RUNS_ELSEWHERE = rule('L2 runs-elsewhere', {
-summary: 'the VMs of a host with a lasting fault are given to other hosts',
-promise: "A host that is lost, or cannot keep up with the log, gets no lease. So its VMs fail over.",
-broken: "A VM stayed down on such a host. Look at whether the leader went on granting leases, or gave it the VM again.",
-shows: ["entries", "applies"],
+  summary: 'the VMs of a host with a lasting fault are given to other hosts',
+  promise: 'A host that is lost, or cannot keep up with the log, gets no lease. So its VMs fail over.',
+  broken:
+    'A VM stayed down on such a host. Look at whether the leader went on granting leases, or gave it the VM again.',
+  shows: ['entries', 'applies'],
 });
 
 export const PLANNED_WORK = rule('L2 planned-work', {
-summary: 'an orderly restart or shutdown freezes no guest, cuts none short, and loses no write',
-promise: "A host announces a restart or a shutdown. It gets a longer lease, and so do the hosts that lose the quorum with it. A VM with replicas waits for it.",
-broken: "Planned work froze or killed a guest, or cost its last writes. Look at which hosts had their promises when the quorum went.",
-shows: ["entries", "applies"],
+  summary: 'an orderly restart or shutdown freezes no guest, cuts none short, and loses no write',
+  promise:
+    'A host announces a restart or a shutdown. It gets a longer lease, and so do the hosts that lose the quorum with it. A VM with replicas waits for it.',
+  broken:
+    'Planned work froze or killed a guest, or cost its last writes. Look at which hosts had their promises when the quorum went.',
+  shows: ['entries', 'applies'],
 });
 
 export const STAYS_UP = rule('L2 stays-up', {
-summary: 'a VM that stays with its host is restarted without a quorum',
-promise: "A host without a quorum restarts the VMs that stay with it.",
-broken: "Such a VM stayed down. Look at how long the host had no quorum, and at the entries that it has not applied.",
-shows: ["applies"],
+  summary: 'a VM that stays with its host is restarted without a quorum',
+  promise: 'A host without a quorum restarts the VMs that stay with it.',
+  broken: 'Such a VM stayed down. Look at how long the host had no quorum, and at the entries that it has not applied.',
+  shows: ['applies'],
 });
-
 
 /** Number of looks in a row, a second apart, at which a VM may be found down. */
 const DOWN_LOOKS = 15;

@@ -13,36 +13,35 @@ import { holds, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { vmVolumes } from '@n3x/core/model/vm';
 import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume';
 import { type ObservedHost, type SnapshotEvent, Violation, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { DataHistory } from './data-history.ts';
-import { rule } from '../world/rule.ts';
 
 export const SNAPSHOT_MOMENT = rule('S5 snapshot-moment', {
-summary: 'a snapshot has all its volumes at one moment, and every copy of it has the same content',
-promise: "A snapshot has all its volumes at one moment after its request. Every copy of it has the same content.",
-broken: "The snapshot has other data. Look at where its volumes were, and at which VM the host paused.",
-shows: ["clients", "applies"],
+  summary: 'a snapshot has all its volumes at one moment, and every copy of it has the same content',
+  promise: 'A snapshot has all its volumes at one moment after its request. Every copy of it has the same content.',
+  broken: 'The snapshot has other data. Look at where its volumes were, and at which VM the host paused.',
+  shows: ['clients', 'applies'],
 });
 
 export const SNAPSHOT_HELD = rule('S5 snapshot-held', {
-summary: 'a host that the log calls a holder has the whole snapshot on its disk',
-broken: "The log counts on a copy that does not exist. Look at what the host knew when it reported or deleted it.",
-shows: ["clients", "applies"],
+  summary: 'a host that the log calls a holder has the whole snapshot on its disk',
+  broken: 'The log counts on a copy that does not exist. Look at what the host knew when it reported or deleted it.',
+  shows: ['clients', 'applies'],
 });
 
 export const SNAPSHOT_KEPT = rule('S5 snapshot-kept', {
-summary: 'a snapshot stays until its user or its retention gives it up, also when its volume moves',
-promise: "A snapshot stays until its user or its retention gives it up.",
-broken: "Nobody asked for this loss. Look at the last entry, and at the moves of the volume before it.",
-shows: ["clients", "applies"],
+  summary: 'a snapshot stays until its user or its retention gives it up, also when its volume moves',
+  promise: 'A snapshot stays until its user or its retention gives it up.',
+  broken: 'Nobody asked for this loss. Look at the last entry, and at the moves of the volume before it.',
+  shows: ['clients', 'applies'],
 });
 
 export const SNAPSHOT_COPY = rule('L2 snapshot-copy', {
-summary: 'only a user or a backup has a running VM copied in full',
-broken: "n3x loads a pool without being asked. Look at the purpose of the snapshot, and at what its pool can do.",
-shows: ["clients", "applies"],
+  summary: 'only a user or a backup has a running VM copied in full',
+  broken: 'n3x loads a pool without being asked. Look at the purpose of the snapshot, and at what its pool can do.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** What the rules about snapshots and replicas look at. */
 export interface DataWorld {

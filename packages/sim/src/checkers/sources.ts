@@ -7,16 +7,16 @@ import type { Pin } from '@n3x/core/model/built';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
-import { FORGED } from './vouching.ts';
 import { rule } from '../world/rule.ts';
+import { FORGED } from './vouching.ts';
 
 export const SOURCES = rule('sources', {
-summary: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
-promise: "A new VM gets the cluster's sources, and keeps them until a rebuild. The VMs of a set share theirs.",
-broken: "A VM was built from other sources. Look at the last change of the sources, and at the last update of the VM.",
-shows: ["entries", "applies"],
+  summary: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
+  promise: "A new VM gets the cluster's sources, and keeps them until a rebuild. The VMs of a set share theirs.",
+  broken:
+    'A VM was built from other sources. Look at the last change of the sources, and at the last update of the VM.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Follows the cluster's sources and all builds. */
 export class SourceRules {

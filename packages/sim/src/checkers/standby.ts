@@ -10,20 +10,19 @@ import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { wantedBuild } from '@n3x/core/model/wanted-build';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { RunnerSource, SimulatedStores } from '../world/simulated-stores.ts';
 import type { World } from '../world/world.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 import { FORGED } from './vouching.ts';
-import { rule } from '../world/rule.ts';
 
 export const NEVER_BUILDS = rule('failover-never-builds', {
-summary: 'a failover goes to a ready host if one fits, and that host has the runner',
-promise: "A failover goes to a ready host if one fits, and a host that says it is ready has the runner.",
-broken: "A VM had to be built or copied after a failover. Look at its standby hosts, and at their last reports.",
-shows: ["entries", "applies"],
+  summary: 'a failover goes to a ready host if one fits, and that host has the runner',
+  promise: 'A failover goes to a ready host if one fits, and a host that says it is ready has the runner.',
+  broken: 'A VM had to be built or copied after a failover. Look at its standby hosts, and at their last reports.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Time in ms without an entry about standby hosts after which the log is at rest. It exceeds the first back-offs. */
 const QUIET_MS = 10_000;

@@ -6,16 +6,15 @@ import type { DriverAction } from '@n3x/core/ports/driver';
 import type { NodeId } from '@n3x/core/raft/types';
 import { standstillIn } from '../world/micro-vm.ts';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
-import type { SimulatedHost } from '../world/simulated-host.ts';
 import { rule } from '../world/rule.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
 
 export const STANDSTILL = rule('standstill', {
-summary: 'a crashed guest is killed without a wait, and a paused one is not killed for its health',
-promise: "A guest that QEMU has stopped is killed without a wait. A paused guest is not killed for its health.",
-broken: "A host took one for the other. Look at the state in the message, and at the last reports of that host.",
-shows: ["applies"],
+  summary: 'a crashed guest is killed without a wait, and a paused one is not killed for its health',
+  promise: 'A guest that QEMU has stopped is killed without a wait. A paused guest is not killed for its health.',
+  broken: 'A host took one for the other. Look at the state in the message, and at the last reports of that host.',
+  shows: ['applies'],
 });
-
 
 /** Time in ms after which a daemon has surely heard of a change. */
 const HEARD_MS = 200;

@@ -9,44 +9,43 @@ import { type Rollout, shareOf } from '@n3x/core/model/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
 import { isHalted, type Vm } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import { whyNeedNotStay } from './room.ts';
 import { serves } from './sets.ts';
-import { rule } from '../world/rule.ts';
 
 export const SET_SPARED = rule('L2 set-spared', {
-summary: 'drains, rebalancing and reboots of rollouts never take down more VMs of a set than allowed',
-promise: "Drains, rebalancing and rollouts stop a ready VM of a set only while the set can spare it.",
-broken: "A VM was stopped while too many others were down. Look at the entries that began its move and let it leave.",
-shows: ["entries", "applies"],
+  summary: 'drains, rebalancing and reboots of rollouts never take down more VMs of a set than allowed',
+  promise: 'Drains, rebalancing and rollouts stop a ready VM of a set only while the set can spare it.',
+  broken: 'A VM was stopped while too many others were down. Look at the entries that began its move and let it leave.',
+  shows: ['entries', 'applies'],
 });
 
 export const ROLLOUT_WAITS = rule('L2 rollout-waits', {
-summary: 'a rollout goes on only when the VMs that it has moved or stopped are ready again',
-broken: "A host began or switched, or the rollout ended, too early. Look at the last reports about the VM.",
-shows: ["entries", "applies"],
+  summary: 'a rollout goes on only when the VMs that it has moved or stopped are ready again',
+  broken: 'A host began or switched, or the rollout ended, too early. Look at the last reports about the VM.',
+  shows: ['entries', 'applies'],
 });
 
 export const PAUSE_HOLDS = rule('L2 pause-holds', {
-summary: 'a paused rollout drains and switches no host',
-promise: "A paused rollout moves no further VM, and lets no further host switch.",
-broken: "A host went on after the pause. Look at its step when the pause was applied.",
-shows: ["entries", "applies"],
+  summary: 'a paused rollout drains and switches no host',
+  promise: 'A paused rollout moves no further VM, and lets no further host switch.',
+  broken: 'A host went on after the pause. Look at its step when the pause was applied.',
+  shows: ['entries', 'applies'],
 });
 
 export const VMS_RETURN = rule('L2 vms-return', {
-summary: 'a canary gets a guest, and VMs return to their spread, before a rollout goes on',
-promise: "After a reboot, a canary gets a guest, and the VMs of a set return to their spread.",
-broken: "The rollout went on, although a VM could have returned at any time. Look at the steps after the update.",
-shows: ["entries", "applies"],
+  summary: 'a canary gets a guest, and VMs return to their spread, before a rollout goes on',
+  promise: 'After a reboot, a canary gets a guest, and the VMs of a set return to their spread.',
+  broken: 'The rollout went on, although a VM could have returned at any time. Look at the steps after the update.',
+  shows: ['entries', 'applies'],
 });
 
 export const VOTE_FIRST = rule('L2 vote-first', {
-summary: 'a rollout never takes the only voter of several hosts',
-promise: "The vote moves to another host before a rollout takes the only voter.",
-broken: "The other hosts are left without a quorum. Look at the configuration when the host got its turn.",
-shows: ["entries", "applies"],
+  summary: 'a rollout never takes the only voter of several hosts',
+  promise: 'The vote moves to another host before a rollout takes the only voter.',
+  broken: 'The other hosts are left without a quorum. Look at the configuration when the host got its turn.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** The first command format with these rules. */
 const SINCE_FORMAT = 6;

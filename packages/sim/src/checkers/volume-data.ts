@@ -23,12 +23,13 @@ import {
 import { rule } from '../world/rule.ts';
 
 export const VOLUME_DATA = rule('S5 volume-data', {
-summary: 'a VM always finds the latest data on its volumes, and wanted data always exists somewhere',
-promise: "A VM that starts finds the latest data on each volume, and no other VM has that volume open. Data that must be kept is removed from a host only after another host has all of it.",
-broken: "The VM found other data, another VM writes to the volume too, or the last copy was removed. Look at which VM got the volume on which host, and at what that host knew at the time.",
-shows: ["clients", "applies"],
+  summary: 'a VM always finds the latest data on its volumes, and wanted data always exists somewhere',
+  promise:
+    'A VM that starts finds the latest data on each volume, and no other VM has that volume open. Data that must be kept is removed from a host only after another host has all of it.',
+  broken:
+    'The VM found other data, another VM writes to the volume too, or the last copy was removed. Look at which VM got the volume on which host, and at what that host knew at the time.',
+  shows: ['clients', 'applies'],
 });
-
 
 /** A VM running on a host. */
 interface User {

@@ -6,12 +6,11 @@ import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const BUILDS_VOUCHED = rule('builds-vouched', {
-summary: 'no host uses a runner or a source that only a confined agent has named',
-promise: "No host uses what only a confined agent has named. Servers vouch for the sources of honest agents.",
-broken: "A report got the wrong `agentId`, or a host ignored it. Look at the reports about that VM.",
-shows: ["applies"],
+  summary: 'no host uses a runner or a source that only a confined agent has named',
+  promise: 'No host uses what only a confined agent has named. Servers vouch for the sources of honest agents.',
+  broken: 'A report got the wrong `agentId`, or a host ignored it. Look at the reports about that VM.',
+  shows: ['applies'],
 });
-
 
 /** The ending of every runner and source that an agent has made up. */
 export const FORGED = '-forged';

@@ -3,8 +3,8 @@ import type { KnownViolation } from '../commands/case-file.ts';
 import type { TraceEvent } from '../trace/event.ts';
 import { describeEvent, describeMessage } from '../trace/format.ts';
 import { WrittenPromises } from '../trace/written-promises.ts';
+import { type Meaning, RULES, type StoryKind } from '../world/rule.ts';
 import { FlightRecorder, kindOf, type StoryEvent } from './flight-recorder.ts';
-import { RULES, type Meaning, type StoryKind } from '../world/rule.ts';
 import { messageChart } from './message-chart.ts';
 
 const OTHER: Meaning = {
@@ -231,7 +231,7 @@ export class StoryTeller {
 
 /** Whether this note is the violation itself, which the story already shows at the top. */
 function isVerdict(event: TraceEvent): boolean {
-  return event.type === 'note' && RULES.keys().some((rule) => event.text.startsWith(`${rule}: `));
+  return event.type === 'note' && [...RULES.keys()].some((rule) => event.text.startsWith(`${rule}: `));
 }
 
 /** Whether a message carries no news. */

@@ -20,8 +20,8 @@ import type {
 } from '@n3x/core/raft/types';
 import { DURABLE_PROMISES } from '../checkers/durable-promises.ts';
 import { ELECTION_SAFETY } from '../checkers/election-safety.ts';
-import { NO_CRASH } from '../world/rule.ts';
 import { Violation } from '../world/observer.ts';
+import { NO_CRASH } from '../world/rule.ts';
 import type { Defect } from './defect.ts';
 import { changeOf, type NodeInput } from './node-input.ts';
 import { ELECTION_TICKS, firstState, type Scenario } from './scenario.ts';

@@ -7,8 +7,8 @@ const COMMON = { budget: 20, workload: 'adoption', profile: 'default', durationM
 /** The planted bugs of adoption. */
 export const ADOPTION_MUTATIONS: readonly Mutation[] = [
   bug('adopted-without-its-host', 'what is adopted waits for a host as a new VM does', COMMON, {
-    find: 'const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: told };',
-    replace: 'const vm = { ...settled, assignment: null, decision: told };',
+    find: 'const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: recorded };',
+    replace: 'const vm = { ...settled, assignment: null, decision: recorded };',
   }),
   bug(
     'adopted-built-anew',

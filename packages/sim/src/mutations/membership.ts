@@ -15,8 +15,8 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     // Not a defect itself: a log of hundreds of entries is long in such a short run.
     { find: 'caughtUpEntries: 256', replace: 'caughtUpEntries: 8' },
     {
-      find: 'return isHeard(look, id) && match + options.caughtUpEntries >= view.committed;',
-      replace: 'return isHeard(look, id) && match >= 0 * (options.caughtUpEntries + view.committed);',
+      find: 'return isHeard(situation, id) && match + options.caughtUpEntries >= view.committed;',
+      replace: 'return isHeard(situation, id) && match >= 0 * (options.caughtUpEntries + view.committed);',
     },
   ),
   bug(
@@ -24,12 +24,12 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     'a host is given a vote although nobody hears from it',
     HEALING,
     {
-      find: 'return isHeard(look, id) && match + options.caughtUpEntries >= view.committed;',
+      find: 'return isHeard(situation, id) && match + options.caughtUpEntries >= view.committed;',
       replace: 'return match + options.caughtUpEntries + 100_000 >= view.committed;',
     },
     {
-      find: 'return !wasLost(host) || (host.reachable && isSteady(look, host.id, look.graceMs));',
-      replace: 'return wasLost(host) || !isSteady(look, host.id, look.graceMs) || true;',
+      find: 'return !wasLost(host) || (host.reachable && isSteady(situation, host.id, situation.graceMs));',
+      replace: 'return wasLost(host) || !isSteady(situation, host.id, situation.graceMs) || true;',
     },
     { find: 'return safe ? [', replace: 'return safe || changes.length > 0 ? [' },
   ),

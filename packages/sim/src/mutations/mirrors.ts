@@ -53,7 +53,7 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
     'client-not-recorded',
     'a guest starts before its client of Ceph is recorded',
     { ...CEPH, make: lostOpenings, hosts: 5 },
-    { file: 'host/mirrors/gate', find: 'isRecorded(known, found)', replace: 'volume.created' },
+    { file: 'host/mirrors/start-hold', find: 'isRecorded(known, found)', replace: 'volume.created' },
   ),
   bug('filled-image-unstamped', 'an image that the peer has filled counts as old', DRBD, {
     find: "{ work: { type: 'stamp', epoch }, ...step }",

@@ -35,8 +35,8 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
   }),
   bug('rules-not-followed', 'a host takes new rules only when one of its VMs starts', REACH, {
     file: 'host/networks/worker',
-    find: 'if (text === this.#told) return;',
-    replace: 'if (this.#told !== undefined && this.#observed.size === networks.networks.length) return;',
+    find: 'if (text === this.#lastSent) return;',
+    replace: 'if (this.#lastSent !== undefined && this.#observed.size === networks.networks.length) return;',
   }),
   bug('rules-of-open-network', 'an open network enforces the rules that it keeps', REACH, {
     file: 'host/networks/host-networks',

@@ -85,8 +85,8 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     'a host gives its lease back while its guests shut down',
     { ...AWAY, profile: 'shutdowns' },
     {
-      find: 'if (this.#areGuestsOff && look.current) this.#release(look);',
-      replace: 'if (look.current) this.#release(look);',
+      find: 'if (this.#areGuestsOff && situation.current) this.#release(situation);',
+      replace: 'if (situation.current) this.#release(situation);',
     },
     { find: 'runsAlone || this.#givesUp(state) ?', replace: "this.#restart.state === 'held' ?" },
   ),

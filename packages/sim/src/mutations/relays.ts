@@ -7,7 +7,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     'vote-through-relay',
     'a former agent gets a vote before the leader has heard it',
     { budget: 200, workload: 'relay-roles', profile: 'constrained', hosts: 5, durationMs: 30_000 },
-    { find: 'if (look.view.peers.get(id)?.isRelayed) return false;', replace: '' },
+    { find: 'if (situation.view.peers.get(id)?.isRelayed) return false;', replace: '' },
   ),
   bug(
     'uplink-fails-all-over',
@@ -55,7 +55,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     'servers-in-a-row',
     'a rollout takes the next server before the agents are back',
     { budget: 30, workload: 'relay-rollouts', profile: 'default', hosts: 3 },
-    { find: 'serverPauseMs: look.pauseMs', replace: 'serverPauseMs: 0' },
+    { find: 'serverPauseMs: situation.pauseMs', replace: 'serverPauseMs: 0' },
   ),
   bug(
     'relay-feeds-uncommitted',

@@ -1,13 +1,13 @@
 /** Creates the page of a recorded run, with its options, result and story. */
+
+import { deflateRawSync } from 'node:zlib';
 import { type Case, formatCase } from '../commands/case-file.ts';
 import type { Story } from '../explain/story.ts';
 import type { RunResult } from '../simulator.ts';
-import type { Recording, Verdict } from './page/recording.ts';
-import type { RunRecorder } from './recorder.ts';
-import { deflateRawSync } from 'node:zlib';
 import { encodeRun } from './encode.ts';
-import type { RecordedRun } from './page/recording.ts';
+import type { RecordedRun, Recording, RunOutcome } from './page/recording.ts';
 import { pagePart, pageScript } from './page-script.ts';
+import type { RunRecorder } from './recorder.ts';
 
 function escapeHtml(text: string): string {
   return text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
@@ -29,7 +29,6 @@ function pageOf(run: RecordedRun): string {
     return part;
   });
 }
-
 
 /** Maximum length of a case on the page, in characters. */
 const CASE_MAX = 20_000;
@@ -71,7 +70,7 @@ function spaced(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
-function verdictOf({ rule, message, atMs, happenedMs, meaning, votes, leaders, faults, chart }: Story): Verdict {
+function verdictOf({ rule, message, atMs, happenedMs, meaning, votes, leaders, faults, chart }: Story): RunOutcome {
   const section = (title: string, lines: readonly string[], isChart = false) => ({ title, lines, isChart });
   return {
     rule,

@@ -148,22 +148,22 @@ export class BackupParts implements Parts {
     const repository = this.#living[random.below(this.#living.length)];
     const kind = random.below(CONDITIONS.length + 3);
     const condition = CONDITIONS[kind];
-    let mend = (): void => this.#setClocks();
+    let repair = (): void => this.#setClocks();
     if (repository !== undefined && condition !== undefined) {
       this.#note(`target ${repository.name} is ${condition}`);
       repository.condition = condition;
-      mend = () => void Object.assign(repository, { condition: 'fine' });
+      repair = () => void Object.assign(repository, { condition: 'fine' });
     } else if (kind === CONDITIONS.length && repository?.mayLock(true) === true) {
       this.#note(`another cluster prunes ${repository.name}`);
       const lock = { isExclusive: true };
       repository.locks.add(lock);
-      mend = () => void repository.locks.delete(lock);
+      repair = () => void repository.locks.delete(lock);
     } else {
       const days = (400 + random.below(4_000)) * (random.below(2) === 0 ? 1 : -1);
       const wrong = random.below(2) === 0 ? hosts : hosts.slice(random.below(hosts.length)).slice(0, 1);
       this.#note(`the clocks of ${wrong.map(({ name }) => name).join(', ')} jump by ${days} days`);
       for (const { clock } of wrong) clock.jumpWall(days * DAY_MS);
     }
-    timeline.after(random.below(LASTS_MS), mend);
+    timeline.after(random.below(LASTS_MS), repair);
   }
 }

@@ -87,7 +87,7 @@ export class LiveParts implements Parts {
   readonly #hardware = new SameHardware();
   readonly #counts: Record<string, number> = {};
   /** Ends the fault that goes on. */
-  #mend: (() => void) | undefined;
+  #repair: (() => void) | undefined;
   #users: Asker<Asked> | undefined;
   #trace: Trace | undefined;
 
@@ -158,7 +158,7 @@ export class LiveParts implements Parts {
   finish(): void {
     this.#users?.finish();
     this.#transfers.isFlaky = false;
-    this.#mend?.();
+    this.#repair?.();
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
@@ -179,22 +179,22 @@ export class LiveParts implements Parts {
     this.#count('liveLateHandOvers');
     this.#trace?.record({ type: 'note', text: `${source.name} will learn late of a hand-over to ${target.name}` });
     if (this.#random.below(2) === 0) {
-      const mend = this.#world().network.block((from, to) => from === source.id || to === source.id);
-      this.#mendAfter(FAULT_MS / 2, mend);
+      const repair = this.#world().network.block((from, to) => from === source.id || to === source.id);
+      this.#repairAfter(FAULT_MS / 2, repair);
       return;
     }
     target.stall();
     source.crash('process');
     source.start();
-    this.#mendAfter(FAULT_MS / 4, () => target.resume());
+    this.#repairAfter(FAULT_MS / 4, () => target.resume());
   }
 
-  #mendAfter(ms: number, mend: () => void): void {
-    this.#mend = () => {
-      this.#mend = undefined;
-      mend();
+  #repairAfter(ms: number, repair: () => void): void {
+    this.#repair = () => {
+      this.#repair = undefined;
+      repair();
     };
-    this.#world().timeline.after(ms, () => this.#mend?.());
+    this.#world().timeline.after(ms, () => this.#repair?.());
   }
 
   /** One fault at a time, beside the profile's faults. */
@@ -202,7 +202,7 @@ export class LiveParts implements Parts {
     const world = this.#world();
     const random = this.#random;
     const odds = stage === 'whole' || stage === 'letGo' ? FAULT_ODDS / 2 : FAULT_ODDS * 2;
-    if (!this.#transfers.isFlaky || this.#mend !== undefined || random.below(odds) > 0) return;
+    if (!this.#transfers.isFlaky || this.#repair !== undefined || random.below(odds) > 0) return;
     if (stage === 'whole' && random.below(3) === 0) {
       this.#delayHandOver(source.host, target.host);
       return;
@@ -218,10 +218,10 @@ export class LiveParts implements Parts {
       host.driver.processes.tell();
       return;
     }
-    let mend = (): void => (fault === 'stall' ? host.resume() : host.start());
-    if (fault === 'cut') mend = world.network.block((from, to) => from === host.id || to === host.id);
+    let repair = (): void => (fault === 'stall' ? host.resume() : host.start());
+    if (fault === 'cut') repair = world.network.block((from, to) => from === host.id || to === host.id);
     else if (fault === 'stall') host.stall();
     else host.crash(fault === 'power' ? 'power' : 'process');
-    this.#mendAfter(100 + random.below(random.below(3) === 0 ? FAULT_MS : 1_500), mend);
+    this.#repairAfter(100 + random.below(random.below(3) === 0 ? FAULT_MS : 1_500), repair);
   }
 }

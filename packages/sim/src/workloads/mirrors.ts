@@ -81,7 +81,7 @@ export class MirrorParts implements Parts {
     const [record] = [...state.vms(), ...state.table('volume').all(), ...state.table('mirror').all()];
     if (record !== undefined) return `${record.kind} ${record.name} is left over in the log`;
     for (const { id, name } of state.hosts()) {
-      const [found] = this.observer.look(id);
+      const [found] = this.observer.inspect(id);
       if (found !== undefined) return `mirror ${found.name} is left over on ${name}`;
     }
     const [image] = this.observer.engines.rbd.shared();

@@ -6,18 +6,18 @@ import { ERROR_CODES, type N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
 import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
 import type { History } from './history.ts';
-import { rule } from '../world/rule.ts';
 
 export const COMMANDS_READABLE = rule('commands-readable', {
-summary: 'every voter can read every command in force',
-promise: "Every voter can read every command in force. The format rises only after all of them can read the new one.",
-broken: "A voter must stop because its build cannot read a command. Look at the version of its build, and at the last join, downgrade or format change.",
-shows: ["entries", "applies"],
+  summary: 'every voter can read every command in force',
+  promise: 'Every voter can read every command in force. The format rises only after all of them can read the new one.',
+  broken:
+    'A voter must stop because its build cannot read a command. Look at the version of its build, and at the last join, downgrade or format change.',
+  shows: ['entries', 'applies'],
 });
-
 
 /** Time in ms until an operator notices a host that is down, and between two checks. */
 const NOTICE_MS = 2_000;

@@ -108,8 +108,8 @@ export class RemovalParts implements Parts {
     const server = world.hosts.find((host) => host !== world.leader && host.id !== 1);
     if (this.#isOver || server === undefined) return;
     const apart = new Set([server.id]);
-    const mend = world.network.block((from, to) => apart.has(from) !== apart.has(to));
-    world.timeline.after(APART_MS, mend);
+    const repair = world.network.block((from, to) => apart.has(from) !== apart.has(to));
+    world.timeline.after(APART_MS, repair);
     this.#joining = true;
     world.join((host) => {
       this.#joining = false;

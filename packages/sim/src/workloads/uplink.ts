@@ -22,12 +22,12 @@ export function uplinkParts(world: () => World, random: Random, isCalm: boolean)
     // The first hosts have most VMs, so they return last.
     for (const { id } of hosts.toReversed()) {
       if (leader?.loop?.state.host(id)?.settings.role !== 'agent') continue;
-      const mend = network.block((from, to) => from === id || to === id);
+      const repair = network.block((from, to) => from === id || to === id);
       cut.add(id);
       backMs += drawn(BETWEEN_AGENTS_MS);
       timeline.after(backMs, () => {
         cut.delete(id);
-        mend();
+        repair();
         if (cut.size === 2 && random.below(2) === 0) world().leader?.input({ type: 'handOver' });
       });
     }

@@ -58,11 +58,11 @@ export function planMishaps(vm: MicroVm, fate: Fate): void {
   const { profile, random, care, kills, bootMs, later, exit } = fate;
   planStandstill(vm, fate);
   if (care.below(1_000) < profile.illPermille) {
-    const illMs = 1_000 + care.below(19_000);
+    const unhealthyMs = 1_000 + care.below(19_000);
     later(2_500 + care.below(7_500), () => {
       vm.unhealthy = true;
-      vm.illSinceMs = bootMs();
-      later(illMs, () => {
+      vm.unhealthySinceMs = bootMs();
+      later(unhealthyMs, () => {
         vm.unhealthy = false;
       });
     });

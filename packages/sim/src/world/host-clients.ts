@@ -11,12 +11,12 @@ import { rule } from './rule.ts';
 const ANSWERED_KEPT = 4_096;
 
 export const ANSWERED_ONCE = rule('S2 answered-once', {
-summary: 'a request is answered once, by its deadline',
-promise: "Every request gets exactly one answer by its deadline: the result, or that the result is unknown.",
-broken: "A request got no answer, or two. Look at whether the host restarted, lost its role or dropped the request in between.",
-shows: ["clients", "reads", "applies"],
+  summary: 'a request is answered once, by its deadline',
+  promise: 'Every request gets exactly one answer by its deadline: the result, or that the result is unknown.',
+  broken:
+    'A request got no answer, or two. Look at whether the host restarted, lost its role or dropped the request in between.',
+  shows: ['clients', 'reads', 'applies'],
 });
-
 
 /** A command from a client. */
 export type AskedCommand = Extract<LoopInput, { type: 'command' }>['command'];

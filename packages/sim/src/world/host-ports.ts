@@ -3,9 +3,9 @@ import { joinedLater } from '@n3x/core/loop/exclusion';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { DriverListener } from './driver-parts.ts';
 import type { DaemonRun, HostParts } from './host-parts.ts';
+import type { ObservedHost, WorldObserver } from './observer.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import { bridgesOf } from './simulated-lan.ts';
-import type { ObservedHost, WorldObserver } from './observer.ts';
 
 /** The same ports. `observer` sees each write, action and message first. */
 function observedPorts(ports: Ports, host: ObservedHost, observer: WorldObserver): Ports {
@@ -36,7 +36,6 @@ function observedPorts(ports: Ports, host: ObservedHost, observer: WorldObserver
     },
   };
 }
-
 
 /** The ports of a daemon that starts. */
 export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>, run: DaemonRun): Ports {

@@ -24,7 +24,7 @@ export interface MicroVm {
   evaluated: { readonly vcpu: number; readonly memoryMib: number } | undefined;
   unhealthy: boolean;
   /** Since when its guest is or was ill, on the host's clock; undefined for a process whose guest was well so far. */
-  illSinceMs: number | undefined;
+  unhealthySinceMs: number | undefined;
   bootedRunner: string;
   cdroms?: Cdroms | undefined;
   /** The keys that open its guest, and what the driver knows about them. */
@@ -74,7 +74,7 @@ export function unstarted(name: string, uid: string, { mark }: Tenant): MicroVm 
     unhealthy: false,
     bootedRunner: '',
     process: undefined,
-    illSinceMs: undefined,
+    unhealthySinceMs: undefined,
     ready: false,
     fenced: false,
     lastExit: undefined,

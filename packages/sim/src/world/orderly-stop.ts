@@ -11,17 +11,18 @@ import { Violation } from './observer.ts';
 import { rule } from './rule.ts';
 
 export const RESTART_UNDISTURBED = rule('S3 restart-undisturbed', {
-summary: 'VMs keep running during an orderly restart of n3xd, until the lease for it ends',
-promise: "A daemon that stops in an orderly way gets a longer lease, and sets its dead-man's switch to the end of that lease before it exits. VMs under the switch keep running until then.",
-broken: "The dead-man's switch fired earlier. Look at when the daemon asked for the lease, at the last deadline that it set, and at whether something shortened it later.",
-shows: ["entries", "applies"],
+  summary: 'VMs keep running during an orderly restart of n3xd, until the lease for it ends',
+  promise:
+    "A daemon that stops in an orderly way gets a longer lease, and sets its dead-man's switch to the end of that lease before it exits. VMs under the switch keep running until then.",
+  broken:
+    "The dead-man's switch fired earlier. Look at when the daemon asked for the lease, at the last deadline that it set, and at whether something shortened it later.",
+  shows: ['entries', 'applies'],
 });
-
 
 /** Longest time in ms that a guest needs when its host shuts down. That is longer than a lease. */
 export const GUEST_SHUTDOWN_MS = 15_000;
 /** Time in ms between two checks. */
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 /** The parts of a machine that this needs. */
 export interface StoppableHost {
@@ -107,15 +108,15 @@ export class OrderlyStop {
   #leave(loop: HostLoop, left: () => void, lost: () => void = () => undefined): void {
     const host = this.#host;
     const beganMs = host.clock.nowMs;
-    const look = (): void => {
+    const inspect = (): void => {
       if (host.loop !== loop) lost();
-      else if (staysFor(loop.restartLease, host.clock.nowMs - beganMs)) this.#after(LOOK_MS, look);
+      else if (staysFor(loop.restartLease, host.clock.nowMs - beganMs)) this.#after(POLL_MS, inspect);
       else {
         host.input({ type: 'handOver' });
-        this.#after(LOOK_MS, () => (host.loop === loop ? left() : lost()));
+        this.#after(POLL_MS, () => (host.loop === loop ? left() : lost()));
       }
     };
-    look();
+    inspect();
   }
 
   /** A daemon starts or the machine loses power, so the earlier promise no longer applies. */
@@ -127,7 +128,7 @@ export class OrderlyStop {
   fenced(): void {
     const { name, clock, isUp } = this.#host;
     // Allow for the delay between request and arming, and for a clock rate that changes between two checks.
-    if (isUp || this.#promisedMs === null || clock.nowMs >= this.#promisedMs - LOOK_MS) return;
+    if (isUp || this.#promisedMs === null || clock.nowMs >= this.#promisedMs - POLL_MS) return;
     const earlyMs = Math.round(this.#promisedMs - clock.nowMs);
     const message = `${name} fenced its VMs ${earlyMs} ms before the end of its lease for the restart`;
     this.#onViolation(new Violation(RESTART_UNDISTURBED, message));

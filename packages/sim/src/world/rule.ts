@@ -33,9 +33,8 @@ export function rule(name: string, texts: Omit<Rule, 'promise'> & { readonly pro
 }
 
 export const NO_CRASH = rule('no-crash', {
-summary: 'no daemon ends because of a broken invariant or an unexpected error',
-promise: "A daemon ends when it is told to, and restarts when its disk fails. It never reaches an impossible state.",
-broken: "A daemon reached an impossible state. Look at the last input of that host, and at its state before.",
-shows: ["entries", "snapshots", "writes", "applies"],
+  summary: 'no daemon ends because of a broken invariant or an unexpected error',
+  promise: 'A daemon ends when it is told to, and restarts when its disk fails. It never reaches an impossible state.',
+  broken: 'A daemon reached an impossible state. Look at the last input of that host, and at its state before.',
+  shows: ['entries', 'snapshots', 'writes', 'applies'],
 });
-

@@ -40,8 +40,8 @@ const SLOW_FACTOR = 10;
 const WRITE_MS: readonly [number, number] = [300, 3_000];
 
 /** Time in ms between two regular checks of the host. */
-const LOOK_MS = 5_000;
-const SHUTDOWN_LOOK_MS = 250;
+const POLL_MS = 5_000;
+const SHUTDOWN_POLL_MS = 250;
 
 /** The VMs of one host, and their driver. */
 export class SimulatedDriver {
@@ -134,7 +134,7 @@ export class SimulatedDriver {
     const vm = this.#vms.get(name);
     return vm?.process === undefined
       ? undefined
-      : (vm.illSinceMs ?? (vm.thawedAtMs ?? vm.process.startedAtMs) + readyTimeoutMs);
+      : (vm.unhealthySinceMs ?? (vm.thawedAtMs ?? vm.process.startedAtMs) + readyTimeoutMs);
   }
 
   /** The machine has disappeared, with everything on it. */
@@ -195,16 +195,16 @@ export class SimulatedDriver {
     this.#isShuttingDown = true;
     const power = this.#power;
     const left = [...this.#vms.values()].map((vm) => ({ vm, atMs: this.#time.nowMs + this.#between([1, mostMs]) }));
-    const look = (): void => {
+    const inspect = (): void => {
       if (power !== this.#power) return;
       for (const { vm, atMs } of left) {
         if (vm.frozen || this.#time.nowMs >= atMs) this.#order(vm, vm.frozen ? 'shutdown' : undefined);
       }
       this.#tell();
-      if (left.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_LOOK_MS, look);
+      if (left.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_POLL_MS, inspect);
       else off();
     };
-    look();
+    inspect();
   }
 
   /** Ends a process, if there is one, which did not end on its own. */
@@ -275,7 +275,7 @@ export class SimulatedDriver {
   attach(listener: DriverListener): DriverPort {
     const incarnation = ++this.#incarnation;
     this.#listener = listener;
-    this.#time.after(0, () => this.#look(incarnation));
+    this.#time.after(0, () => this.#inspect(incarnation));
     return {
       perform: (token, action) => {
         if (incarnation === this.#incarnation) this.#perform(incarnation, token, action);
@@ -319,10 +319,10 @@ export class SimulatedDriver {
     vm.thawedAtMs = undefined;
   }
 
-  #look(incarnation: number): void {
+  #inspect(incarnation: number): void {
     if (incarnation !== this.#incarnation) return;
     this.#tell();
-    this.#time.after(LOOK_MS, () => this.#look(incarnation));
+    this.#time.after(POLL_MS, () => this.#inspect(incarnation));
   }
 
   #tell(): void {
@@ -444,7 +444,7 @@ export class SimulatedDriver {
     bootWithKeys(vm, wanted);
     this.#list(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
     vm.leaseLost = false;
-    vm.illSinceMs = undefined;
+    vm.unhealthySinceMs = undefined;
     const process = { pid: this.#nextPid++, startedAtMs: this.#bootMs() };
     vm.process = process;
     vm.starts++;
@@ -474,7 +474,7 @@ export class SimulatedDriver {
     const bootMs = this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs);
     const boot = (): void => {
       // A real host reboots to leave such a system, which starts the guest again. A simulated host only switches.
-      if (!this.bootsGuests) this.#later(vm, bootMs + LOOK_MS, boot);
+      if (!this.bootsGuests) this.#later(vm, bootMs + POLL_MS, boot);
       else if (!isBad) vm.ready = true;
     };
     this.#later(vm, bootMs, boot);
@@ -494,7 +494,7 @@ export class SimulatedDriver {
     const { process } = vm;
     this.#time.after(delayMs, () => {
       if (vm.process !== process || process === undefined) return;
-      if (vm.frozen) return this.#later(vm, LOOK_MS, happen);
+      if (vm.frozen) return this.#later(vm, POLL_MS, happen);
       happen();
       this.#tell();
     });

@@ -12,8 +12,8 @@ export interface FenceTime {
 }
 
 /** Time between two checks, in ms of the host's clock, whose rate may change in between. */
-const LOOK_MS = 200;
-const GRACE_LOOK_MS = 50;
+const POLL_MS = 200;
+const GRACE_POLL_MS = 50;
 /** Time in ms that arming takes. */
 const ARM_MS: readonly [number, number] = [2, 40];
 
@@ -91,15 +91,15 @@ export class SimulatedFence {
 
   #arm(deadlineMs: number): void {
     this.#deadlineMs = deadlineMs;
-    this.#look(++this.#armed);
+    this.#inspect(++this.#armed);
   }
 
-  #look(armed: number): void {
+  #inspect(armed: number): void {
     if (armed !== this.#armed) return;
     const leftMs = this.#deadlineMs - this.#clock.nowMs;
     if (leftMs <= 0 && this.#goesOff(-leftMs) !== true) return;
-    this.#time.after(this.#clock.trueMs(leftMs > 0 ? Math.min(leftMs, LOOK_MS) : GRACE_LOOK_MS), () =>
-      this.#look(armed),
+    this.#time.after(this.#clock.trueMs(leftMs > 0 ? Math.min(leftMs, POLL_MS) : GRACE_POLL_MS), () =>
+      this.#inspect(armed),
     );
   }
 }

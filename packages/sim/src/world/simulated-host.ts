@@ -20,6 +20,7 @@ import type { HostParts } from './host-parts.ts';
 import { Inbox } from './inbox.ts';
 import { type ObservedHost, Violation } from './observer.ts';
 import { OrderlyStop } from './orderly-stop.ts';
+import { NO_CRASH } from './rule.ts';
 import { SimulatedDriver } from './simulated-driver.ts';
 import { SimulatedFence } from './simulated-fence.ts';
 import { SimulatedNetworks } from './simulated-networks.ts';
@@ -27,7 +28,6 @@ import { SimulatedSnapshots } from './simulated-snapshots.ts';
 import { SimulatedSystem } from './simulated-system.ts';
 import { SimulatedVolumes } from './simulated-volumes.ts';
 import type { Tenant } from './tenant.ts';
-import { NO_CRASH } from './rule.ts';
 
 /** Time in ms until the supervisor restarts a daemon that has ended on its own. */
 const RESTART_MS = 2_000;

@@ -19,7 +19,7 @@ import type { World } from './world.ts';
 export const IMAGE_MIB = 32;
 const PIECES = 3;
 /** In ms: the time between two regular checks, and the longest time for a step. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 const STEP_MS = 900;
 const DONE: DriverOutcome = { ok: true };
 
@@ -79,9 +79,9 @@ export class SimulatedImages {
         images: found.map(([id, { pieces: _, ...one }]) => ({ id, ...one, mark: tenant.mark })),
       });
     };
-    const look = (): void => {
+    const inspect = (): void => {
       tell();
-      later(LOOK_MS, look);
+      later(POLL_MS, inspect);
     };
     const run = (token: number, action: ImageAction): void =>
       later(1 + this.#random.below(STEP_MS), () => {
@@ -103,7 +103,7 @@ export class SimulatedImages {
       },
     };
     this.#ports.set(host, port);
-    later(0, look);
+    later(0, inspect);
     return port;
   }
 

@@ -23,7 +23,7 @@ const LABELS = Object.values(SAMPLE_LAYOUT.disks).flat();
 /** One machine. */
 export class SimulatedInstaller {
   peerId = '';
-  /** What it has found at its last look. */
+  /** What it has found at its last poll. */
   machine: BareMachine;
   /** The action that is under way. */
   action: InstallerAction | undefined;

@@ -18,8 +18,8 @@ import type { SimulatedHost } from './simulated-host.ts';
 import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
 
-/** In ms: time between two looks, and the longest time of an action or a look. A slow one takes ten times as long. */
-const LOOK_MS = 1_000;
+/** In ms: time between two polls, and the longest time of an action or a poll. A slow one takes ten times as long. */
+const POLL_MS = 1_000;
 const STEP_MS = 150;
 /** In permille: slow actions and looks, and failing actions. */
 const SLOW_PERMILLE = 50;
@@ -108,8 +108,8 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
   }
 
   /** All that a machine has of mirrors. */
-  look(hostId: number): ObservedMirror[] {
-    return Object.values(this.engines).flatMap((engine) => engine.look(hostId));
+  inspect(hostId: number): ObservedMirror[] {
+    return Object.values(this.engines).flatMap((engine) => engine.inspect(hostId));
   }
 
   /** The processes that have a mirror open. */
@@ -169,15 +169,16 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
   }
 
   #powerOff(hostId: number, isDiskLost: boolean): void {
-    for (const { name } of isDiskLost ? this.engines.drbd.look(hostId) : []) this.#observer.destroyed(name);
+    for (const { name } of isDiskLost ? this.engines.drbd.inspect(hostId) : []) this.#observer.destroyed(name);
     this.#writers = this.#writers.filter(({ host }) => host.id !== hostId);
     for (const engine of Object.values(this.engines)) engine.powerOff(hostId, isDiskLost);
   }
 
   #devices(hostId: number): MirrorDevices {
     return {
-      isOpen: (name, epoch) => this.look(hostId).some((one) => one.name === name && one.isOpen && one.epoch === epoch),
-      hasImages: () => this.look(hostId).length > 0,
+      isOpen: (name, epoch) =>
+        this.inspect(hostId).some((one) => one.name === name && one.isOpen && one.epoch === epoch),
+      hasImages: () => this.inspect(hostId).length > 0,
       powerOff: (isDiskLost) => this.#powerOff(hostId, isDiskLost),
       cut: () => {
         const cut = { hostId };
@@ -199,9 +200,9 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
       timeline.after(delayMs, () => this.#ports.get(id) === port && run());
     let told = '';
     let toldMs = 0;
-    // What a look has found is old when it arrives, but looks and results stay in order.
+    // What a poll has found is old when it arrives, but looks and results stay in order.
     const tell = (...after: LoopInput[]): void => {
-      const mirrors = volumes.failure === undefined ? this.look(id) : [];
+      const mirrors = volumes.failure === undefined ? this.inspect(id) : [];
       const text = JSON.stringify(mirrors);
       const news =
         text === told ? [] : [{ type: 'mirrorsObserved', mirrors, storageAddress: `10.77.0.${id}` } as const];
@@ -211,7 +212,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     };
     const poll = (): void => {
       tell();
-      later(LOOK_MS, poll);
+      later(POLL_MS, poll);
     };
     const port: MirrorPort = {
       perform: (token, action) => {

@@ -37,8 +37,8 @@ export class SimulatedNetworks {
   /** When an order with each pair of name and address was last replaced. */
   readonly #namedUntilMs = new Map<string, number>();
   #observed: ((networks: readonly ObservedNetwork[]) => void) | undefined;
-  /** The next look of the daemon. It carries out the last order. */
-  #look: object | undefined;
+  /** The next poll of the daemon. It carries out the last order. */
+  #inspect: object | undefined;
 
   readonly #nowMs: () => number;
   readonly #onAddress: (has: boolean) => void;
@@ -106,7 +106,7 @@ export class SimulatedNetworks {
   detach(kind: 'process' | 'power'): void {
     this.#observed = undefined;
     this.#wanted = undefined;
-    this.#look = undefined;
+    this.#inspect = undefined;
     if (kind === 'process') return;
     this.#links = [];
     this.#tables = [];
@@ -130,16 +130,16 @@ export class SimulatedNetworks {
   }
 
   #later(rangeMs: readonly [number, number]): void {
-    if (this.#look !== undefined) return;
-    const look = {};
-    this.#look = look;
+    if (this.#inspect !== undefined) return;
+    const inspect = {};
+    this.#inspect = inspect;
     this.#within(rangeMs, () => {
-      if (look === this.#look) this.#make();
+      if (inspect === this.#inspect) this.#make();
     });
   }
 
   #make(): void {
-    this.#look = undefined;
+    this.#inspect = undefined;
     const { networks = [], lans = [] } = this.#wanted ?? {};
     // Never twice in a row, so that a repair has a time limit.
     this.#hasFailed = !this.#hasFailed && this.#random.below(FAILS_ONCE_IN) === 0;

@@ -12,7 +12,7 @@ import type { DriverListener, DriverTime } from './driver-parts.ts';
 import type { SimulatedDriver } from './simulated-driver.ts';
 
 /** Time in ms for looking up sources. Long enough for two hosts to do it at the same time. */
-const LOOK_MS = 400;
+const POLL_MS = 400;
 
 /** Adds sources to the builds of a simulated driver. */
 export class SimulatedSources {
@@ -41,7 +41,7 @@ export class SimulatedSources {
       if (action.type === 'build') {
         const found = action.needs?.map((need) => this.#find(need)) ?? this.#pinsOf(action.vm);
         if (action.sourcesOnly === true) {
-          this.#time.after(LOOK_MS, () => listener.done(token, { ok: true, found }));
+          this.#time.after(POLL_MS, () => listener.done(token, { ok: true, found }));
           return;
         }
         this.#built.set(`${action.vm.uid}/${action.vm.generation}`, found);

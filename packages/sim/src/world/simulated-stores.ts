@@ -18,8 +18,8 @@ const COLLECT_MS = 1_500;
 /** Longest time in ms for a copy, and the time after which a silent peer is given up. */
 const COPY_MS = 600;
 const SILENCE_MS = 5_000;
-/** Longest time in ms between the order to build and the look into the store. */
-const LOOK_MS = 1_500;
+/** Longest time in ms between the order to build and the poll into the store. */
+const POLL_MS = 1_500;
 
 /** The store of one machine. It outlasts daemons and power cuts. */
 export interface Store {
@@ -126,7 +126,7 @@ export class SimulatedStores {
         if (action.type !== 'build' || runner === undefined) return driver.perform(token, action);
         const { loop } = host;
         cancels.set(token, false);
-        this.#world().timeline.after(this.#random.below(LOOK_MS), () => {
+        this.#world().timeline.after(this.#random.below(POLL_MS), () => {
           if (host.loop !== loop) return;
           const source = this.of(host).paths.has(runner) ? 'store' : this.#isOffered(host, runner) ? 'peer' : 'build';
           this.#onRunner(host, action.vm, source);

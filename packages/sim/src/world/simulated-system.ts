@@ -6,7 +6,7 @@
  * it is tried again.
  */
 import type { Random } from '@n3x/core/base/random';
-import type { RolloutWay } from '@n3x/core/model/rollout-host';
+import type { RolloutMode } from '@n3x/core/model/rollout-host';
 import type {
   BuiltSystem,
   Interruption,
@@ -45,8 +45,8 @@ const REBOOTS = 3;
 const REVISION_MS = 7_000;
 /** So many revisions there are. Then the first one comes again, so that hosts meet systems that they know. */
 const REVISIONS = 3;
-/** Time between two looks at the timer, in ms of the host's clock. */
-const LOOK_MS = 200;
+/** Time between two polls of the timer, in ms of the host's clock. */
+const POLL_MS = 200;
 
 /** The record on the machine's disk. */
 interface Record {
@@ -104,7 +104,7 @@ export class SimulatedSystem {
   /** Increases with each activation, way back or commit. Only the last one takes effect. */
   #switch = 0;
   /** If it is set, every new configuration works, and needs this way. */
-  sureWay: RolloutWay | undefined;
+  sureWay: RolloutMode | undefined;
   readonly hooks = new SimulatedHooks();
 
   constructor(
@@ -207,7 +207,7 @@ export class SimulatedSystem {
     return MISDEEDS[random.below(MISDEEDS.length)];
   }
 
-  #wayTo(path: string): RolloutWay {
+  #wayTo(path: string): RolloutMode {
     if (path.includes(KERNELS.good)) return 'reboot';
     return this.sureWay ?? (this.#of(`${path}/way`).below(10) < REBOOTS ? 'reboot' : 'live');
   }
@@ -393,14 +393,14 @@ export class SimulatedSystem {
 
   #arm(change: SystemChange): void {
     this.#timerMs = this.#clock.nowMs + change.timeoutSeconds * 1000;
-    this.#look(this.#timerMs, this.#boot);
+    this.#inspect(this.#timerMs, this.#boot);
   }
 
-  #look(timerMs: number, boot: number): void {
+  #inspect(timerMs: number, boot: number): void {
     if (timerMs !== this.#timerMs || boot !== this.#boot) return;
     const leftMs = timerMs - this.#clock.nowMs;
     if (leftMs > 0) {
-      this.#time.after(this.#clock.trueMs(Math.min(leftMs, LOOK_MS)), () => this.#look(timerMs, boot));
+      this.#time.after(this.#clock.trueMs(Math.min(leftMs, POLL_MS)), () => this.#inspect(timerMs, boot));
     } else if (this.#record?.decision === 'open') {
       this.#goBack(this.#record, { reason: 'the change was not complete in time' }, () => undefined);
     }

@@ -51,7 +51,7 @@ const PART_MS: readonly [number, number] = [20, 1_500];
 /**
  * In ms: time between two regular checks, duration of an action, and time until a disk is mounted after a power cut.
  */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 const ACTION_MS: readonly [number, number] = [5, 200];
 const MOUNT_MS: readonly [number, number] = [1_000, 8_000];
 /** In permille: power cuts after which the disk is mounted late, and failing actions. */
@@ -102,7 +102,7 @@ export class SimulatedVolumes {
   attach(listener: VolumeListener): VolumePort {
     const incarnation = ++this.#incarnation;
     this.#listener = listener;
-    this.#time.after(0, () => this.#look(incarnation));
+    this.#time.after(0, () => this.#inspect(incarnation));
     if (!this.#isMounted) {
       const power = this.#power;
       this.#time.after(this.#between(MOUNT_MS), () => {
@@ -166,7 +166,7 @@ export class SimulatedVolumes {
     return this.#isMounted ? undefined : NOT_MOUNTED;
   }
 
-  /** Breaks the pool, which the daemon notices at its next look. Returns a function that mends it. */
+  /** Breaks the pool, which the daemon notices at its next poll. Returns a function that mends it. */
   break(): () => void {
     this.#breaks += 1;
     return () => {
@@ -254,10 +254,10 @@ export class SimulatedVolumes {
     return from + this.#random.below(to - from);
   }
 
-  #look(incarnation: number): void {
+  #inspect(incarnation: number): void {
     if (incarnation !== this.#incarnation) return;
     this.#tell();
-    this.#time.after(LOOK_MS, () => this.#look(incarnation));
+    this.#time.after(POLL_MS, () => this.#inspect(incarnation));
   }
 
   #tell(): void {

@@ -17,13 +17,13 @@ const DRY_RUN_MS = 350;
 /** After these errors, the request has certainly changed nothing. */
 const REFUSALS = ['N3X_INVALID', 'N3X_REFUSED', 'N3X_CONFLICT', 'N3X_NOT_FOUND', 'N3X_FORBIDDEN', 'N3X_DRIVER'];
 
-type Verdict = readonly [Tone, string, ...string[]];
+type Preview = readonly [Tone, string, ...string[]];
 
 function messageOf(error: unknown): string {
   return error instanceof UsageError ? [error.message, error.hint ?? []].flat().join('; ') : problemOf(error).message;
 }
 
-async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Verdict> {
+async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Preview> {
   const found = [];
   for (const one of steps) found.push(await one.dryRun(signal));
   const effects = found.flatMap((one) => one.effects ?? []);
@@ -58,7 +58,7 @@ function FormDialog({ form }: { form: Form }): View {
   const [entered, setEntered] = useState<Values>({});
   const [file, setFile] = useState<File>();
   const [lines, setLines] = useState<readonly string[]>([]);
-  const [tried, setTried] = useState<{ key: string; verdict: Verdict }>();
+  const [tried, setTried] = useState<{ key: string; verdict: Preview }>();
   const [work, setWork] = useState<{ text: string; share?: number | undefined }>();
   const [failure, setFailure] = useState('');
   const [done, closed] = useMemo(() => [new Set<string>(), new AbortController()] as const, []);
@@ -76,7 +76,7 @@ function FormDialog({ form }: { form: Form }): View {
   useEffect(() => {
     const outdated = new AbortController();
     const { signal } = outdated;
-    const look = async (): Promise<Verdict> => {
+    const look = async (): Promise<Preview> => {
       await pause(tried ? COMMAND_MS : 0, signal);
       const steps = (await form.steps(values, file)).filter(({ line }) => !done.has(line));
       signal.throwIfAborted();
@@ -88,7 +88,7 @@ function FormDialog({ form }: { form: Form }): View {
     if (isBusy) addEventListener('beforeunload', (event) => event.preventDefault(), { signal });
     else
       void look()
-        .catch((error): Verdict => ['bad', 'This would fail', messageOf(error)])
+        .catch((error): Preview => ['bad', 'This would fail', messageOf(error)])
         .then((verdict) => signal.aborted || setTried({ key, verdict }));
     return () => outdated.abort();
   }, [key, isBusy]);
@@ -123,7 +123,7 @@ function FormDialog({ form }: { form: Form }): View {
   };
   // Only the button ends a long upload.
   const onKeyDown = (event: KeyboardEvent) => isBusy && event.key === 'Escape' && event.preventDefault();
-  const [tone, title, ...texts]: Verdict = tried?.key === key ? tried.verdict : ['quiet', 'Checking…'];
+  const [tone, title, ...texts]: Preview = tried?.key === key ? tried.verdict : ['quiet', 'Checking…'];
   return h(
     'form',
     { class: 'form', onSubmit, onKeyDown },

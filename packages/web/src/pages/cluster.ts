@@ -46,7 +46,7 @@ function attention({ items }: { readonly items: readonly Warning[] }): View {
     columns: [
       { head: 'Object', cell: objectOf },
       { head: 'State', cell: (one) => badge(one.severity === 'error' ? 'bad' : 'warn', stateOf(one)) },
-      { head: 'Why', look: 'prose', cell: ({ message }) => box('reason', message) },
+      { head: 'Why', classes: 'prose', cell: ({ message }) => box('reason', message) },
       { head: 'For', cell: ({ sinceMs }) => sinceMs !== undefined && age(sinceMs) },
     ],
   });

@@ -78,9 +78,9 @@ export function NetworksPage(): View {
           cell: ({ spec: { link } }) =>
             link && (link.bridge ?? (link.vlan === undefined ? 'VXLAN' : `VLAN ${link.vlan}`)),
         },
-        { head: 'Used', look: 'number', cell: (one) => one.uses },
-        { head: 'Held', look: 'number', cell: (one) => one.held },
-        { head: 'Free', look: 'number', cell: free },
+        { head: 'Used', classes: 'number', cell: (one) => one.uses },
+        { head: 'Held', classes: 'number', cell: (one) => one.held },
+        { head: 'Free', classes: 'number', cell: free },
       ],
     }),
     name && h(Addresses, { name }),

@@ -28,9 +28,9 @@ export function SetsPage(): View {
         { head: 'Name', cell: ({ name }) => link(`/vms?q=set=${name}`, name) },
         { head: 'State', cell: ({ state }) => badge(SET_STATES[state], state) },
         { head: 'Ready', cell: (set) => meter(set.ready, set.replicas, figure, 'good') },
-        { head: 'Up to date', look: 'number', cell: (set) => set.updated },
-        { head: 'Revision', look: 'number', cell: (set) => set.current },
-        { head: 'Waits for', look: 'prose', cell: (set) => set.waitsFor },
+        { head: 'Up to date', classes: 'number', cell: (set) => set.updated },
+        { head: 'Revision', classes: 'number', cell: (set) => set.current },
+        { head: 'Waits for', classes: 'prose', cell: (set) => set.waitsFor },
       ],
     }),
   );
@@ -55,7 +55,7 @@ export function LocksPage(): View {
         { head: 'Slots taken', cell: (lock) => meter(lock.holders.length, lock.slots, figure, 'busy') },
         {
           head: 'Holders',
-          look: 'prose',
+          classes: 'prose',
           cell: (lock) =>
             lock.holders.map((one) =>
               box(

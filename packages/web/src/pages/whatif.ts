@@ -53,7 +53,7 @@ function answer(forecast: HostForecast): View {
           { head: 'Runner', cell: runnerText },
           {
             head: 'Why',
-            look: 'prose',
+            classes: 'prose',
             cell: (vm) => [vm.message, vm.remedy && h('span', { class: 'dim next' }, ` What helps: ${vm.remedy}`)],
           },
         ],
@@ -121,7 +121,7 @@ function AllHosts(): View {
               sort: (one) => Object.keys(VERDICTS).indexOf(one.verdict),
             },
             { head: 'VMs that run again', cell: ({ counts }) => meter(counts.moves, counts.total, figure, 'good') },
-            { head: 'Forecast', look: 'prose', cell: (one) => one.summary },
+            { head: 'Forecast', classes: 'prose', cell: (one) => one.summary },
           ],
         }),
         basis(coverage),

@@ -18,7 +18,7 @@ export interface Column<Row> {
   /** The value to sort by. */
   readonly sort?: (row: Row) => string | number;
   /** CSS classes. `minor` is left out on narrow screens, and `prose` takes the spare width. */
-  readonly look?: string;
+  readonly classes?: string;
 }
 
 /** A table. */
@@ -59,21 +59,21 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
   const gap = (key: string, left: number) =>
     left > 0 && h('tr', { key, 'aria-hidden': true, style: { height: `${left * ROW_PX}px` } });
 
-  const heads = columns.map(({ head, sort, look }, column) => {
+  const heads = columns.map(({ head, sort, classes }, column) => {
     const sign = order.column === column ? order.sign : 0;
     const direction = sign === 0 ? undefined : sign > 0 ? 'ascending' : 'descending';
     return h(
       'th',
-      { scope: 'col', class: look, 'aria-sort': direction },
+      { scope: 'col', class: classes, 'aria-sort': direction },
       sort ? button(head, () => setOrder({ column, sign: -sign || 1 })) : head,
     );
   });
   const cellsOf = (row: Row) =>
-    columns.map(({ head, cell, look = '' }) => {
+    columns.map(({ head, cell, classes = '' }) => {
       const value = cell(row);
-      if (!value && value !== 0) return h('td', { class: `${look} blank` }, look.includes('prose') || dim('–'));
+      if (!value && value !== 0) return h('td', { class: `${classes} blank` }, classes.includes('prose') || dim('–'));
       const title = long && typeof value === 'string' ? value : undefined;
-      return h('td', { class: look, title, 'data-head': typeof head === 'string' ? head : undefined }, value);
+      return h('td', { class: classes, title, 'data-head': typeof head === 'string' ? head : undefined }, value);
     });
   const drawn = all
     .slice(first, first + size)
@@ -104,5 +104,5 @@ export function table<Row>(props: TableProps<Row>): View {
 
 /** The last column of a short table, with the buttons of each row. */
 export function actionColumn<Row>(buttons: (row: Row) => View): Column<Row> {
-  return { head: 'Actions', look: 'buttons plain', cell: (row) => box('actions', buttons(row)) };
+  return { head: 'Actions', classes: 'buttons plain', cell: (row) => box('actions', buttons(row)) };
 }

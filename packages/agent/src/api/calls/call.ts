@@ -7,8 +7,8 @@ import type { CommandResult } from '@n3x/core/machine/command-result';
 import { isOutdated } from '@n3x/core/machine/permit';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cluster } from '@n3x/core/model/cluster';
+import { callerOf } from '../../access/authenticator.ts';
 import type { Caller } from '../../access/caller.ts';
-import { callerOf } from '../../access/gate.ts';
 import { abortWhenClosed, abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
 import type { DryRun } from './dry-run.ts';
@@ -34,7 +34,7 @@ export class Call<Id extends OperationId = OperationId> {
   /** Set if the request must change nothing. */
   readonly dryRun: DryRun | undefined;
   #signal: AbortSignal | undefined;
-  /** Whether the gate's read barrier can still stand for the first one of this request. */
+  /** Whether the authenticator's read barrier can still stand for the first one of this request. */
   #isCurrent: boolean;
 
   constructor(

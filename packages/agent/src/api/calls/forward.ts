@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { errorResponseSchema, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
-import { callerOf } from '../../access/gate.ts';
+import { callerOf } from '../../access/authenticator.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { ApiRequest, Reply } from './exchange.ts';
 

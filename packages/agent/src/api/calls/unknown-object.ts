@@ -74,8 +74,8 @@ export function unknownObject(state: ClusterState, kind: SubjectKind, name: stri
 /** Returns `error`. If it says that an object does not exist, adds the nearest existing name. */
 export function suggesting(state: ClusterState | null, error: unknown): unknown {
   if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_FOUND' || state === null) return error;
-  const { kind: told, name, suggestion: known } = error.details ?? {};
-  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === told);
+  const { kind: kindWord, name, suggestion: known } = error.details ?? {};
+  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === kindWord);
   if (typeof name !== 'string' || known !== undefined || kind === undefined) return error;
   // For the other kinds, the error already says what they were needed for.
   if (kind !== 'host' && kind !== 'network') return unknownObject(state, kind, name);
@@ -90,8 +90,8 @@ export function errorFor(caller: Caller | undefined, host: Pick<AccessHost, 'sta
   if (caller === undefined || caller.isSocket || !(error instanceof N3xError)) return error;
   const state = host.state();
   if (state === null || error.code === 'N3X_INTERNAL') return error;
-  const { kind: told, name, suggestion } = error.details ?? {};
-  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === told);
+  const { kind: kindWord, name, suggestion } = error.details ?? {};
+  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === kindWord);
   if (suggestion !== undefined && kind !== undefined) return unknownObject(state, kind, String(name), caller);
   const details = error.details === undefined ? {} : { details: Object(caller.shown(error.details)) };
   return new N3xError(error.code, String(caller.shown(error.message)), details);

@@ -10,7 +10,7 @@ export const LEFT_LINGER_MS = 2_000;
  */
 export function whenVmLeaves(backend: ApiBackend, vm: Vm, hostId: number, left: () => void): () => void {
   let stopped = false;
-  const look = (): void => {
+  const check = (): void => {
     const now = backend.state()?.vm(vm.name);
     if (stopped || (now?.uid === vm.uid && now.assignment?.hostId === hostId)) return;
     stop();
@@ -18,14 +18,14 @@ export function whenVmLeaves(backend: ApiBackend, vm: Vm, hostId: number, left: 
   };
   const unsubscribe = backend.subscribe({
     changed: (changes) => {
-      if (changes.some(({ kind, name }) => kind === 'vm' && name === vm.name)) look();
+      if (changes.some(({ kind, name }) => kind === 'vm' && name === vm.name)) check();
     },
-    reset: look,
+    reset: check,
   });
   const stop = (): void => {
     stopped = true;
     unsubscribe();
   };
-  look();
+  check();
   return stop;
 }

@@ -132,7 +132,7 @@ function asFound(call: Call<'adoptVm'>, found: z.infer<typeof foundSchema>): Pic
 }
 
 /** Time in ms between two checks whether the VM has been released, and time reserved for the answer. */
-const LOOK_MS = 50;
+const POLL_MS = 50;
 const ANSWER_MS = 250;
 
 function proposeRelease(call: Call<'releaseVm'>) {
@@ -174,7 +174,7 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
       const message = `VM ${name} was handed back on its host, but the cluster has not recorded that yet: check with \`n3xctl vm show ${name}\``;
       throw new N3xError('N3X_TIMEOUT', message, { details: { outcome: 'unknown', name } });
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return { changed, index };
 }

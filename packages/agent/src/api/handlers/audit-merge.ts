@@ -11,7 +11,7 @@ import { type AuditCall, catchUp, pageOf } from './audit-hosts.ts';
 
 type Item = RouteResult<'getAudit'>;
 
-/** Time in ms between two looks at the hosts, and lines per series in one look. */
+/** Time in ms between two polls of the hosts, and lines per series in one poll. */
 const FOLLOW_MS = 1_000;
 const FOLLOW_LINES = 1_000;
 /** Number of hosts that are asked at the same time. */
@@ -57,7 +57,7 @@ class Merge {
     yield* this.#warnings.splice(0);
   }
 
-  /** The lines since the last look. A host that was away continues where it stopped. */
+  /** The lines since the last poll. A host that was away continues where it stopped. */
   async *news(): AsyncGenerator<Item> {
     await setTimeout(this.#more ? 0 : FOLLOW_MS, undefined, { signal: this.#call.signal });
     this.#more = false;

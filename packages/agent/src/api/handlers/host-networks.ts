@@ -94,7 +94,7 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
   if (here.own.length === 0 && network.hosts !== undefined) {
     return { ...nothing, problems: ['the network has no free address for it: exclude fewer, or use a larger subnet'] };
   }
-  const look = async (to: string, id: number): Promise<NetworkCheck['items'][number]> => {
+  const check = async (to: string, id: number): Promise<NetworkCheck['items'][number]> => {
     const has = network.hosts?.find((host) => host.id === id);
     const [address] = FAMILIES.flatMap((family) => has?.[family] ?? []);
     if (address === undefined) return { to, bytes: 0, problem: 'it has no address on the network yet' };
@@ -106,7 +106,7 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
     (host) => host.name !== name && (!isVlan || host.facts?.trunk !== undefined),
   );
   const [items, neighbours] = await Promise.all([
-    Promise.all(others.map((host) => look(host.name, host.id))),
+    Promise.all(others.map((host) => check(host.name, host.id))),
     // A VXLAN has only hosts and their guests.
     isVlan ? probes.neighbours(here, call.signal) : { duplicates: [], offers: [] },
   ]);

@@ -44,7 +44,7 @@ async function setHost(call: Call<'setHost'>): Promise<RouteResult<'setHost'>> {
 }
 
 /** Time in ms between two checks whether a host has left, and time reserved for the answer. */
-const LOOK_MS = 50;
+const POLL_MS = 50;
 const ANSWER_MS = 250;
 
 /** Longest wait in ms for a compromised host to be gone. The answer must arrive, because the caller may have no key left. */
@@ -63,7 +63,7 @@ async function removeCompromised(call: Call<'removeHost'>): Promise<RouteResult<
   } = await call.command({ type: 'hostRemove', name, force: true, compromised: true });
   const count = (what: string): number => Number(values[what] ?? 0);
   const isLeaving = (): boolean => call.stateNow().host(count('hostId')) !== undefined;
-  while (isLeaving() && performance.now() < deadline) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  while (isLeaving() && performance.now() < deadline) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   const lines = String(values['named'] ?? '').matchAll(/^(\S+) (\S+) (.+)$/gm);
   const named = [...lines].map(([, id = '', type = '', principal = '']) => ({ id, type, principal }));
   const revoked = { keys: count('keys'), tokens: count('tokens'), named };
@@ -98,7 +98,7 @@ async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'remove
       const message = `host ${name} is being removed, but has not left the cluster yet: this needs a majority of the voters; repeat the request to keep waiting`;
       throw new N3xError('N3X_TIMEOUT', message, { details: { outcome: 'unknown' } });
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return { changed, index, vms: Number(values?.['vms'] ?? 0), ...exposure(call.stateNow(), name) };
 }

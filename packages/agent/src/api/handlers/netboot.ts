@@ -52,8 +52,8 @@ async function allMachines(call: AnyCall, state: ClusterState): Promise<{ machin
     }),
   );
   const all = [...(await Promise.all(theirs)).flat(), ...(call.backend.netboot?.machines() ?? [])];
-  const strangers = all.filter(({ peerId }) => state.hostByPeer(peerId) === undefined);
-  return { machines: [...new Map(strangers.map((one) => [one.peerId, one])).values()], silent };
+  const nonMembers = all.filter(({ peerId }) => state.hostByPeer(peerId) === undefined);
+  return { machines: [...new Map(nonMembers.map((one) => [one.peerId, one])).values()], silent };
 }
 
 function findMachine(machines: readonly Discovered[], text: string): Discovered {

@@ -21,7 +21,7 @@ export function followPart(backend: ApiBackend, { name, createdIndex }: Rollout,
   const built = new AbortController();
   const through = new AbortController();
   let timer: NodeJS.Timeout | undefined;
-  const look = (): void => {
+  const check = (): void => {
     const state = backend.state();
     const rollout = state?.table('rollout').get(name);
     const one = state == null || rollout?.createdIndex !== createdIndex ? undefined : hostOf(state, rollout, hostId);
@@ -31,8 +31,8 @@ export function followPart(backend: ApiBackend, { name, createdIndex }: Rollout,
     // A host that is taken back is not through any more.
     if (one === undefined || isThrough(one)) timer = setTimeout(() => through.abort(), LINGER_MS);
   };
-  const unsubscribe = backend.subscribe({ changed: look, reset: look });
-  look();
+  const unsubscribe = backend.subscribe({ changed: check, reset: check });
+  check();
   return {
     built: built.signal,
     through: through.signal,

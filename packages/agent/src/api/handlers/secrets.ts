@@ -15,9 +15,9 @@ import { secretView } from '../../views/secret-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject, knownProject } from '../calls/unknown-object.ts';
 
-/** Time limit in ms for wraps that an answer waits for, and the time between two looks. */
+/** Time limit in ms for wraps that an answer waits for, and the time between two polls. */
 const WRAPS_MS = 5_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
 
@@ -43,7 +43,7 @@ function checkedBase({ caller }: AnyCall, secret: Secret | undefined): number {
 /** Waits for a limited time until `open` finds nothing, and returns what is left. */
 async function settled<T>(call: AnyCall, open: (state: ClusterState) => T[]): Promise<T[]> {
   const deadline = performance.now() + Math.min(WRAPS_MS, call.timeoutMs / 3);
-  while (open(call.stateNow()).length > 0 && performance.now() < deadline && !call.signal.aborted) await sleep(LOOK_MS);
+  while (open(call.stateNow()).length > 0 && performance.now() < deadline && !call.signal.aborted) await sleep(POLL_MS);
   return open(call.stateNow());
 }
 

@@ -40,9 +40,9 @@ import { openTunnel } from './vm-streams.ts';
 
 type RestoreCall = Call<'restoreBackup'> | Call<'testBackup'> | Call<'importVm'>;
 
-/** In ms: the longest wait for a host that is just starting, and the time between two looks. */
+/** In ms: the longest wait for a host that is just starting, and the time between two polls. */
 const SETTLE_MS = 20_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 /** Plans a restore. Throws `N3X_REFUSED`. */
 async function planFor(call: RestoreCall, wanted: VmSpec, choices: RestoreChoices): Promise<RestorePlan> {
@@ -53,7 +53,7 @@ async function planFor(call: RestoreCall, wanted: VmSpec, choices: RestoreChoice
     const plan = planRestore(state, wanted, choices, Date.now());
     if (plan.ok) return plan;
     if (plan.isBrief !== true || performance.now() > endMs) throw new N3xError('N3X_REFUSED', plan.message);
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
 }
 

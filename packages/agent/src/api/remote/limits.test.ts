@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import t from 'tap';
 import { newKey, PLAIN } from '../../access/test-access.ts';
-import { Strangers } from '../../http/strangers.ts';
+import { UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 import { call } from '../test-cluster.ts';
 import { eventually, exchange, head, listening } from './test-remote.ts';
 
@@ -69,9 +69,9 @@ t.test('many silent connections displace only each other', async (t) => {
 t.test('the time of a stranger ends, unless it shows a key', async (t) => {
   const lab = await listening(t, {}, { connections: 64, timeMs: 100 });
   const cut: string[] = [];
-  const strangers = new Strangers({ connections: 2, timeMs: 1 });
-  strangers.add('192.0.2.1', () => cut.push('user'))();
-  strangers.add('192.0.2.2', () => cut.push('stranger'));
+  const unauthenticated = new UnauthenticatedConnections({ connections: 2, timeMs: 1 });
+  unauthenticated.add('192.0.2.1', () => cut.push('user'))();
+  unauthenticated.add('192.0.2.2', () => cut.push('stranger'));
   await once(connect(lab.port, '127.0.0.1'), 'close');
   t.same(cut, ['stranger']);
 });

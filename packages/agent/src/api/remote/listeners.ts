@@ -10,8 +10,8 @@ import { Proxies } from '../../http/client-address.ts';
 import { type Credentials, issuedCredentials, ownCredentials } from '../../http/credentials.ts';
 import { keepCertificate } from '../../http/kept-certificate.ts';
 import { clusterUrlOf, ownNames, ownUrls, type Situation } from '../../http/own-names.ts';
-import { type STRANGER_LIMITS, Strangers } from '../../http/strangers.ts';
 import { openTlsKeys, rotateTlsKeys, type TlsKeys } from '../../http/tls-keys.ts';
+import { type UNAUTHENTICATED_LIMITS, UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 import type { ApiServer } from '../server.ts';
 import { type ListenerContext, TlsListener } from './tls-listener.ts';
 
@@ -22,7 +22,7 @@ const WARNS_MS = 14 * 86_400_000;
 export interface RemoteHost extends Pick<ApiServer, 'accept'> {
   readonly dataDir: string;
   readonly journal: Pick<JournalPort, 'log'>;
-  readonly strangers?: typeof STRANGER_LIMITS;
+  readonly unauthenticated?: typeof UNAUTHENTICATED_LIMITS;
   situation(): Situation;
 }
 
@@ -51,13 +51,13 @@ export class Listeners {
   /** The last credentials that were compared with the stored certificate. */
   #kept: Credentials | undefined;
   /** The problems of the last round. The journal gets each only once. */
-  #told: readonly string[] = [];
+  #logged: readonly string[] = [];
 
   constructor(host: RemoteHost) {
     this.#host = host;
     this.#context = {
       journal: host.journal,
-      strangers: new Strangers(host.strangers),
+      unauthenticated: new UnauthenticatedConnections(host.unauthenticated),
       accept: (stream, entrance) => host.accept(stream, entrance),
       answers: () => host.situation().role === 'server',
       clientOf: (peer, { headers }) => this.#proxies.clientOf(peer, headers['x-forwarded-for']?.toString()),
@@ -84,10 +84,10 @@ export class Listeners {
     else this.#credentials = undefined;
     for (const place of wanted) await this.#serve(place).catch((error: unknown) => problems.push(describeError(error)));
     if (role === 'none') for (const { listener } of this.#open.values()) listener.cut();
-    for (const message of problems.filter((one) => !this.#told.includes(one))) {
+    for (const message of problems.filter((one) => !this.#logged.includes(one))) {
       this.#host.journal.log('error', 'remote.problem', { message });
     }
-    this.#told = problems;
+    this.#logged = problems;
     return this.#endpoint(situation);
   }
 

@@ -6,8 +6,8 @@ import type { AgentConfig } from '../../config/config.ts';
 import { ownNames, type Situation } from '../../http/own-names.ts';
 import type { Listeners, RemoteHost } from './listeners.ts';
 
-/** Time in ms between two looks at the host's role, addresses and certificate files. */
-const LOOK_MS = 2_000;
+/** Time in ms between two polls of the host's role, addresses and certificate files. */
+const POLL_MS = 2_000;
 
 /** The situation of a host. `view` is undefined while it has no cluster. */
 export function situationOf(
@@ -54,7 +54,7 @@ export class RemoteApi {
       if (this.#isClosed || (!isOn && this.#listeners === undefined)) return;
       clearTimeout(this.#timer);
       const endpoint = await (await this.#load()).reconcile();
-      if (isOn) this.#timer = setTimeout(() => void this.refresh(), LOOK_MS).unref();
+      if (isOn) this.#timer = setTimeout(() => void this.refresh(), POLL_MS).unref();
       if (isDeepStrictEqual(endpoint, this.#endpoint)) return;
       this.#endpoint = endpoint;
       this.#onChange();

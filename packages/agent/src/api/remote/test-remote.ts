@@ -34,7 +34,7 @@ export function exchange(socket: Socket, text: string): Promise<string> {
 export async function listening(
   t: Teardown,
   options: Partial<ApiServerOptions> = {},
-  strangers = { connections: 64, timeMs: 600_000 },
+  unauthenticated = { connections: 64, timeMs: 600_000 },
 ) {
   const lab = await guarded(t);
   const { directory, host } = lab.one;
@@ -71,7 +71,7 @@ export async function listening(
       lab.cluster.state === null ? undefined : { state: lab.cluster.state, hostId: 1 },
     );
   const remote = new RemoteApi(
-    { dataDir: directory, journal, strangers, situation, accept: server.accept },
+    { dataDir: directory, journal, unauthenticated, situation, accept: server.accept },
     () => undefined,
   );
   t.teardown(() => server.close().then(() => remote.close()));

@@ -7,7 +7,7 @@ import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { plainAddress } from '@n3x/serve/plain-address';
 import type { Credentials } from '../../http/credentials.ts';
-import type { Strangers } from '../../http/strangers.ts';
+import type { UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 import type { ApiServer } from '../server.ts';
 
 /** Time in ms of silence after which the kernel asks whether the client still exists. */
@@ -15,7 +15,7 @@ const PROBE_AFTER_MS = 30_000;
 
 /** Everything that the ports of a host share. */
 export interface ListenerContext extends Pick<ApiServer, 'accept'> {
-  readonly strangers: Strangers;
+  readonly unauthenticated: UnauthenticatedConnections;
   readonly journal: Pick<JournalPort, 'log'>;
   /** Whether the host may take keys now. */
   answers(): boolean;
@@ -92,7 +92,7 @@ export class TlsListener {
       return;
     }
     const ends = endsOf(socket);
-    const release = this.#context.strangers.add(peer, () => socket.destroy());
+    const release = this.#context.unauthenticated.add(peer, () => socket.destroy());
     this.#open.set(ends, { socket, peer, proven: release });
     socket.once('close', () => {
       release();

@@ -96,7 +96,7 @@ export async function hasOpen(pid: number, node: string): Promise<boolean> {
 /** Replaces the USB device at a position of a QEMU. False if that is still starting, and so opens the node itself. */
 export async function plugUsb(pid: number, at: number, node: string): Promise<boolean> {
   const socket = await controlSocket(pid);
-  if (socket === undefined || !(await exists(socket))) return false;
+  if (socket === undefined || !(await exists(socket.path))) return false;
   using qmp = await Qmp.open(socket);
   if (await hasOpen(pid, node)) return false;
   const { id, properties } = usbDevice(at, node);

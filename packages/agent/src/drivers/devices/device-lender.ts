@@ -25,8 +25,8 @@ import { type DeviceHost, whyNeeded } from './host-needs.ts';
 import { Inventory, matches } from './inventory.ts';
 import { type ShareHost, startShare, stopShare, watchShare } from './shares.ts';
 
-/** Time in ms between two looks, while there are loans. */
-const LOOK_MS = 2_000;
+/** Time in ms between two polls, while there are loans. */
+const POLL_MS = 2_000;
 /** Time in ms before a failed step is repeated. */
 const RETRY_MS = 10_000;
 
@@ -45,7 +45,7 @@ export interface LenderOptions extends DeviceHost, ShareHost {
   readonly journal: Pick<JournalPort, 'log'>;
   /** Called when {@link DeviceLender.lacks} has another answer. */
   readonly onChange: () => void;
-  /** Ends the looks. */
+  /** Ends the polls. */
   readonly signal: AbortSignal;
 }
 
@@ -79,7 +79,7 @@ export class DeviceLender {
     this.#lookSoon();
   }
 
-  /** What a running VM has lost, in one line, as of the last look. */
+  /** What a running VM has lost, in one line, as of the last poll. */
   lacks(vm: string): string | undefined {
     return this.#lacks.get(vm);
   }
@@ -310,14 +310,14 @@ export class DeviceLender {
   #lookSoon(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
-      this.#look().catch((error) => {
+      this.#inspect().catch((error) => {
         this.#host.journal.log('warn', 'devices.failed', { error: describeError(error) });
         this.#lookSoon();
       });
-    }, LOOK_MS).unref();
+    }, POLL_MS).unref();
   }
 
-  async #look(): Promise<void> {
+  async #inspect(): Promise<void> {
     if (this.#host.signal.aborted) return;
     for (const vm of await this.#borrowers()) {
       const isDue = performance.now() >= (this.#failures.get(vm)?.atMs ?? -RETRY_MS) + RETRY_MS;

@@ -13,7 +13,7 @@ import { type DeviceHost, whyNeeded } from './host-needs.ts';
 import { realFolder } from './real-folder.ts';
 import { findVirtiofsd } from './shares.ts';
 
-/** Time limit in ms for a look at a folder, whose disk or server may hang. */
+/** Time limit in ms for a poll of a folder, whose disk or server may hang. */
 const FOLDER_MS = 5_000;
 
 function refuse(message: string): never {
@@ -73,7 +73,7 @@ export class Inventory {
   async #folder(path: string): Promise<string> {
     const { name, shareRoots } = this.#host;
     const resolve = (one: string) => realFolder(one, shareRoots);
-    const look = async (): Promise<string> => {
+    const inspect = async (): Promise<string> => {
       const real = await resolve(path);
       if (real === undefined) refuse(`${name} has no folder ${path}: create it, or mount its disk`);
       const what = real === path ? path : `${path} leads to ${real}, which`;
@@ -85,7 +85,7 @@ export class Inventory {
         `${what} is outside the folders that ${name} shares (${shareRoots.join(', ') || 'none'}): add it to shares.roots in the configuration of ${name}`,
       );
     };
-    return await withDeadline(look(), FOLDER_MS, `a look at the folder ${path} of ${name}`, () => undefined);
+    return await withDeadline(inspect(), FOLDER_MS, `a look at the folder ${path} of ${name}`, () => undefined);
   }
 
   /** The guest can read its ROM, so no other file of the host may pass for one. */

@@ -19,12 +19,12 @@ t.test('looks at dead folders take few threads, and leave the other folders of a
     }
     return await realpath(path);
   });
-  const look = (path: string) => realFolder(join(top, path), [root]);
-  const looks = Array.from({ length: 20 }, (_, at) => [look('srv/dead'), look(`${at}/dead`)]).flat();
-  t.equal(await look('srv/sound'), join(root, 'sound'));
+  const inspect = (path: string) => realFolder(join(top, path), [root]);
+  const looks = Array.from({ length: 20 }, (_, at) => [inspect('srv/dead'), inspect(`${at}/dead`)]).flat();
+  t.equal(await inspect('srv/sound'), join(root, 'sound'));
   t.equal(hanging, 3);
   server.resolve();
   await Promise.all(looks);
   await fs.mkdir(join(root, 'dead'));
-  t.equal(await look('srv/dead'), join(root, 'dead'), 'no result is kept');
+  t.equal(await inspect('srv/dead'), join(root, 'dead'), 'no result is kept');
 });

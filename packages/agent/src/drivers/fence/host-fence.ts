@@ -29,7 +29,7 @@ export class HostFence implements FencePort {
   #waiting = 0;
   #last: Promise<void> = Promise.resolve();
   #closed = false;
-  #look: NodeJS.Timeout | undefined;
+  #inspect: NodeJS.Timeout | undefined;
 
   constructor(options: HostFenceOptions) {
     this.#options = options;
@@ -53,7 +53,7 @@ export class HostFence implements FencePort {
    */
   async close(fencedRun: boolean): Promise<void> {
     this.#closed = true;
-    clearTimeout(this.#look);
+    clearTimeout(this.#inspect);
     await this.#last;
     if (fencedRun) return;
     await this.#options.mechanism.disarm();
@@ -74,16 +74,16 @@ export class HostFence implements FencePort {
   }
 
   #lookAfter(deadlineMs: number): void {
-    clearTimeout(this.#look);
+    clearTimeout(this.#inspect);
     if (this.#closed) return;
-    this.#look = setTimeout(
+    this.#inspect = setTimeout(
       () => {
         // In turn with the orders. If this read fails, the next one catches up.
         this.#last = this.#last.then(() => this.#tellFired()).catch((error) => this.#options.onTrouble(error));
       },
       Math.max(0, deadlineMs - bootMs()) + LOOK_AFTER_MS,
     );
-    this.#look.unref();
+    this.#inspect.unref();
   }
 
   async #arm(deadlineMs: number): Promise<FenceOutcome> {

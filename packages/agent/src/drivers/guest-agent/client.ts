@@ -98,8 +98,8 @@ export class GuestAgent {
 
   /** Waits for a script as long as the connection lasts. Returns its exit code, if it has one, and its last error. */
   async ended(pid: number): Promise<{ code: number | undefined; said: string }> {
-    for (let looks = 1; ; looks += 1) {
-      await sleep(backoffDelay(looks, [20, 500]));
+    for (let polls = 1; ; polls += 1) {
+      await sleep(backoffDelay(polls, [20, 500]));
       const { exited, exitcode, 'err-data': errors = '' } = await this.execute('guest-exec-status', { pid });
       if (exited) return { code: exitcode, said: guestText(errors.slice(errors.trimEnd().lastIndexOf('\n') + 1)) };
     }

@@ -1,4 +1,4 @@
-/** The work of a host with the agents of its guests. It runs in the background, so no action and no look waits for a guest. */
+/** The work of a host with the agents of its guests. It runs in the background, so no action and no poll waits for a guest. */
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
@@ -17,8 +17,8 @@ import { askGuest } from './report.ts';
 const CLOCK_MS = 15_000;
 /** Attempts before a warning. Together they outlast the longest freeze of file systems. */
 const CLOCK_ATTEMPTS = 8;
-/** Time in ms between two looks for an agent, while keys wait for one. */
-const PORT_LOOK_MS = 15_000;
+/** Time in ms between two polls for an agent, while keys wait for one. */
+const PORT_POLL_MS = 15_000;
 
 /** What is known about one process. Times are from `performance.now()`. */
 interface Guest extends GuestProcess {
@@ -58,13 +58,13 @@ export class GuestAgents {
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #onChange: () => void;
 
-  /** `onChange` asks for a new look at the host. */
+  /** `onChange` asks for a new poll of the host. */
   constructor(journal: Pick<JournalPort, 'log'>, onChange: () => void) {
     this.#journal = journal;
     this.#onChange = onChange;
   }
 
-  /** Takes each look at the host, begins the work that is due, and adds what is known about keys and clocks. */
+  /** Takes each poll of the host, begins the work that is due, and adds what is known about keys and clocks. */
   tend(vms: readonly ObservedVm[]): ObservedVm[] {
     const running = new Set(vms.map(({ process }) => process?.pid));
     for (const guest of this.#guests.values()) if (!running.has(guest.pid)) this.#forget(guest);
@@ -147,7 +147,7 @@ export class GuestAgents {
 
   async #lookForAgent(guest: Guest): Promise<void> {
     if (performance.now() < (guest.portLookMs ?? 0)) return;
-    guest.portLookMs = performance.now() + PORT_LOOK_MS;
+    guest.portLookMs = performance.now() + PORT_POLL_MS;
     const port = await findOpenPort(guest.pid).catch(() => undefined);
     if (port === undefined || guest.keys?.state !== 'noAgent') return;
     guest.keys = { ...guest.keys, state: 'failed' };

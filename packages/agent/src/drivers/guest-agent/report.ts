@@ -3,13 +3,13 @@ import { isIP } from 'node:net';
 import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
 import { type Keyed, wantedKeys } from '@n3x/core/model/guest-keys';
 import { bootOf } from '@n3x/core/model/vm';
+import { z } from 'zod';
+import { controlSocket } from '../qmp/process-arguments.ts';
+import { Qmp } from '../qmp/qmp.ts';
 import { AgentFailure, type GuestAgent, unlessRefused } from './client.ts';
 import { readClock } from './clock.ts';
 import { judgeLogin, type KeysResult, readRootKeys, shownKeys } from './keys.ts';
 import { type GuestProcess, withAgent } from './port.ts';
-import { z } from 'zod';
-import { controlSocket } from '../qmp/process-arguments.ts';
-import { Qmp } from '../qmp/qmp.ts';
 
 const QEMU_MS = 500;
 /** Older figures of the balloon are from the guest's boot, or from before it hung. */
@@ -40,7 +40,6 @@ async function memoryByAgent(agent: GuestAgent): Promise<GuestReport['memory']> 
   const free = /^MemAvailable: +(\d{1,12}) kB$/m.exec(text)?.[1];
   return total && free ? { totalBytes: Number(total) * 1024, freeBytes: Number(free) * 1024 } : undefined;
 }
-
 
 /** Time in ms that a guest has for all answers. */
 export const REPORT_MS = 4000;

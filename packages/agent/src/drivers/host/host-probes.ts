@@ -73,7 +73,7 @@ export class HostProbes {
   #askProcessor = untilAnswered<Probed['processor']>();
   #tested: KvmResult | undefined;
   #found: Probed = { features: [] };
-  #looks = 0;
+  #polls = 0;
   /** Looks in a row that have left a doubt. */
   #failures = 0;
 
@@ -84,7 +84,7 @@ export class HostProbes {
   /** Resolves after the first try of each probe. */
   static async create(options: ProbeOptions): Promise<HostProbes> {
     const probes = new HostProbes(options);
-    await probes.#look();
+    await probes.#inspect();
     return probes;
   }
 
@@ -96,10 +96,10 @@ export class HostProbes {
   /** Repeats the open probes until `signal` ends that. */
   watch(signal: AbortSignal, onChange: () => void): void {
     const watcher = new Watcher({
-      look: () => this.#look(),
+      inspect: () => this.#inspect(),
       report: onChange,
       onError: (error) => this.#options.journal.log('warn', 'daemon.probeFailed', { message: describeError(error) }),
-      pollMs: () => (this.#failures > 0 ? backoffDelay(this.#failures, DOUBT_BACKOFF) : backoffDelay(this.#looks)),
+      pollMs: () => (this.#failures > 0 ? backoffDelay(this.#failures, DOUBT_BACKOFF) : backoffDelay(this.#polls)),
     });
     signal.addEventListener('abort', () => {
       void watcher.stop();
@@ -124,7 +124,7 @@ export class HostProbes {
     return works;
   }
 
-  async #look(): Promise<Probed | undefined> {
+  async #inspect(): Promise<Probed | undefined> {
     const { nix, runnerGid, journal } = this.#options;
     const { signal } = this.#end;
     const run: Exec = (argv, options) => (this.#options.exec ?? exec)(argv, { ...options, signal });
@@ -143,7 +143,7 @@ export class HostProbes {
     const message = `${doubts.join(', and ').slice(0, 230)}; n3xd tries again`;
     if (doubts.length > 0 && message !== this.#found.doubt?.message)
       journal.log('warn', 'daemon.probeFailed', { message });
-    this.#looks += 1;
+    this.#polls += 1;
     this.#failures = doubts.length > 0 ? this.#failures + 1 : 0;
     this.kvm = kvm;
     this.qemu = qemu;

@@ -57,8 +57,8 @@ const cacheSchema = z.object({ bootId: z.string(), works: z.literal(true), reaso
 
 /** Tries KVM, unless the cache has a success of this boot. `N3X_KVM=yes|no` in the environment overrides it. */
 export async function probeKvm(options: KvmProbeOptions = {}): Promise<KvmResult> {
-  const told = process.env['N3X_KVM'];
-  if (told === 'yes' || told === 'no') return { works: told === 'yes', reason: `N3X_KVM=${told}` };
+  const override = process.env['N3X_KVM'];
+  if (override === 'yes' || override === 'no') return { works: override === 'yes', reason: `N3X_KVM=${override}` };
   const bootId = await readBootId();
   const cached = options.cacheFile === undefined ? undefined : await readCache(options.cacheFile, bootId);
   if (cached !== undefined) return cached;

@@ -1,6 +1,9 @@
 /**
  * Gives this host the networks that connect guests between hosts, with the kernel's own links and tables. They stay when
  * n3xd ends. What somebody removes, such as a `nixos-rebuild switch`, comes back.
+ *
+ * `keep` stores the wanted networks. `#sync` changes the host to match them, and reports the result. It starts programs,
+ * so a cheap check runs every second (`#syncIfChanged`) and decides whether a sync is needed.
  */
 
 import { createHash } from 'node:crypto';
@@ -60,9 +63,9 @@ import { keepRoutes } from './routes.ts';
 import { keepShapes } from './shaping.ts';
 import { readSightings } from './sightings.ts';
 
-/** Time in ms between two looks at the names of all links, and at everything. */
-const LOOK_MS = 1_000;
-const LOOK_CLOSELY_MS = 10_000;
+/** Time in ms between two checks of the names of all links, and between two full syncs. */
+const CHECK_MS = 1_000;
+const SYNC_MS = 10_000;
 /** Names of all links. /sys shows the links of the network where it was mounted. */
 const LINKS_FILE = '/proc/self/net/dev';
 const FORWARDING = '/proc/sys/net/ipv4/ip_forward';
@@ -80,8 +83,8 @@ export interface NetworkDriverOptions {
   /** For the files of the name server. Everyone may read it. */
   readonly directory: string;
   readonly exec?: Exec;
-  /** Time in ms between two looks at everything. */
-  readonly lookMs?: number;
+  /** Time in ms between two full syncs. */
+  readonly syncMs?: number;
   readonly guestKinds?: readonly string[];
 }
 
@@ -95,19 +98,19 @@ export class NetworkDriver implements NetworkPort {
   readonly #address: ClusterAddress;
   #wanted: HostNetworks | undefined;
   readonly #watcher = new Watcher({
-    look: () => this.#look(),
+    inspect: () => this.#sync(),
     report: ({ observed, facts }) => this.#report(observed, facts),
     onError: (error) => this.#options.journal.log('error', 'network.lookFailed', { error: describeError(error) }),
   });
   #timer: NodeJS.Timeout | undefined;
   #timerMs = 0;
-  #lookedAtMs = 0;
+  #syncedAtMs = 0;
   #links = '';
   /** The host's own bridges, and the names of the links at the time. */
   #bridges: { readonly links: string; readonly names: string[] } | undefined;
   #sightings: readonly Sighting[] = [];
   #nameProblem = '';
-  /** The problem of all networks in the last look. */
+  /** The problem of all networks in the last sync. */
   #failure = '';
   #observed: readonly ObservedNetwork[] = [];
   #facts: NetworkFacts = {};
@@ -132,7 +135,7 @@ export class NetworkDriver implements NetworkPort {
     void this.#watcher.observe();
   }
 
-  /** Resolves after a look, which connects new taps. */
+  /** Resolves after a sync, which connects new taps. */
   observe(): Promise<void> {
     return this.#watcher.observe();
   }
@@ -147,14 +150,14 @@ export class NetworkDriver implements NetworkPort {
   }
 
   /**
-   * Looks at the host, and says why these networks are not as in `expected`: empty if they are, also if they are rightly
+   * Syncs the host, and says why these networks are not as in `expected`: empty if they are, also if they are rightly
    * gone. Undefined while the driver has other orders for them.
    */
   async outcome(expected: HostNetworks, names: readonly string[]): Promise<string | undefined> {
     const named = (wanted: HostNetworks) => allNetworks(wanted).filter(({ name }) => names.includes(name));
     if (this.#wanted === undefined || !isDeepStrictEqual(named(this.#wanted), named(expected))) return undefined;
     await this.#watcher.observe();
-    if (!Number.isFinite(this.#lookedAtMs)) return undefined;
+    if (!Number.isFinite(this.#syncedAtMs)) return undefined;
     const problems = named(expected).flatMap(({ name, guests }) => [
       this.problemOf(name),
       guests.length > 0 ? this.#facts.shaping : '',
@@ -162,7 +165,7 @@ export class NetworkDriver implements NetworkPort {
     return problems.find(Boolean) ?? this.#failure;
   }
 
-  /** Stops looking. The host keeps its networks. */
+  /** Stops syncing. The host keeps its networks. */
   async close(): Promise<void> {
     this.#wanted = undefined;
     await this.#watcher.observe();
@@ -170,27 +173,27 @@ export class NetworkDriver implements NetworkPort {
     this.#timer = undefined;
   }
 
-  /** Removes all networks from the host, then stops looking. */
+  /** Removes all networks from the host, then stops syncing. */
   async remove(): Promise<void> {
     this.#wanted = NO_NETWORKS;
     await this.#watcher.observe();
     await this.close();
   }
 
-  /** A look also repairs what it finds. */
-  async #look(): Promise<{ observed: readonly ObservedNetwork[]; facts: NetworkFacts } | undefined> {
+  /** Brings the host to the wanted networks, and returns what it then has. */
+  async #sync(): Promise<{ observed: readonly ObservedNetwork[]; facts: NetworkFacts } | undefined> {
     const wanted = this.#wanted;
     if (wanted === undefined) return undefined;
-    // Before anything can fail, so that a failed look is repeated.
-    this.#watchEvery(LOOK_MS);
-    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
-    // Read first, so that a link which comes meanwhile leads to another look.
+    // Before anything can fail, so that a failed sync is repeated.
+    this.#checkEvery(CHECK_MS);
+    this.#syncedAtMs = Number.NEGATIVE_INFINITY;
+    // Read first, so that a link which comes meanwhile leads to another sync.
     this.#links = await linkNames(wanted);
     const bridges = await this.#ownBridges();
-    const observed = await this.#apply(wanted);
+    const observed = await this.#syncAndCollectProblems(wanted);
     this.#observed = observed;
-    this.#lookedAtMs = performance.now();
-    if (this.#isIdle(wanted)) this.#watchEvery(this.#options.lookMs ?? LOOK_CLOSELY_MS);
+    this.#syncedAtMs = performance.now();
+    if (this.#isIdle(wanted)) this.#checkEvery(this.#options.syncMs ?? SYNC_MS);
     return { observed, facts: { ...this.#facts, ...(bridges && { bridges }) } };
   }
 
@@ -198,11 +201,11 @@ export class NetworkDriver implements NetworkPort {
     return needsNothing(wanted) && this.#options.trunk === undefined;
   }
 
-  #watchEvery(ms: number): void {
+  #checkEvery(ms: number): void {
     if (this.#timer !== undefined && this.#timerMs === ms) return;
     clearInterval(this.#timer);
     this.#timerMs = ms;
-    this.#timer = setInterval(() => void this.#watch(), ms).unref();
+    this.#timer = setInterval(() => void this.#syncIfChanged(), ms).unref();
   }
 
   /** Starts a program only when a link has come or gone. */
@@ -210,7 +213,7 @@ export class NetworkDriver implements NetworkPort {
     const links = await otherLinkNames();
     if (this.#bridges?.links === links) return this.#bridges.names;
     const names = await listBridges(this.#exec);
-    // After a failure, the last list stays and the next look tries again.
+    // After a failure, the last list stays and the next sync tries again.
     if (names !== undefined) this.#bridges = { links, names };
     return this.#bridges?.names;
   }
@@ -222,26 +225,26 @@ export class NetworkDriver implements NetworkPort {
     this.#options.onObserved(observed, facts);
   }
 
-  /** Looks at everything when a link has come or gone, when guests have lost their rules, and now and then. */
-  async #watch(): Promise<void> {
+  /** Syncs when a link has come or gone, when guests have lost their rules, and now and then. */
+  async #syncIfChanged(): Promise<void> {
     const wanted = this.#wanted;
-    if (wanted === undefined || this.#watcher.isLooking) return;
-    if (this.#isIdle(wanted) && Number.isFinite(this.#lookedAtMs)) {
+    if (wanted === undefined || this.#watcher.isInspecting) return;
+    if (this.#isIdle(wanted) && Number.isFinite(this.#syncedAtMs)) {
       // An idle host only waits for new bridges.
       if ((await otherLinkNames()) !== this.#bridges?.links) void this.#watcher.observe();
       return;
     }
-    const isDue = performance.now() - this.#lookedAtMs >= (this.#options.lookMs ?? LOOK_CLOSELY_MS);
+    const isDue = performance.now() - this.#syncedAtMs >= (this.#options.syncMs ?? SYNC_MS);
     const hasRules = allNetworks(wanted).some(({ allowed, guests }) => allowed !== undefined && guests.length > 0);
     if (isDue || (await linkNames(wanted)) !== this.#links || (hasRules && (await this.#firewall.isLost())))
       void this.#watcher.observe();
   }
 
-  async #apply(wanted: HostNetworks): Promise<readonly ObservedNetwork[]> {
+  async #syncAndCollectProblems(wanted: HostNetworks): Promise<readonly ObservedNetwork[]> {
     const problems = new Map<string, string>();
     let failure = '';
     try {
-      this.#facts = await this.#converge(wanted, problems);
+      this.#facts = await this.#syncKernel(wanted, problems);
     } catch (error) {
       failure = describeError(error);
     }
@@ -258,7 +261,7 @@ export class NetworkDriver implements NetworkPort {
   }
 
   /** Changes what differs, and notes the problems of single networks. Rejects with a problem of all. */
-  async #converge(all: HostNetworks, problems: Map<string, string>): Promise<NetworkFacts> {
+  async #syncKernel(all: HostNetworks, problems: Map<string, string>): Promise<NetworkFacts> {
     const named = this.#options.trunk;
     // Tables can exist without links. This file tells the next n3xd that they are its own.
     const note = join(this.#options.directory, 'has-tables');
@@ -375,7 +378,7 @@ export class NetworkDriver implements NetworkPort {
     return commands.length > 0;
   }
 
-  /** A tap may be gone by now. The next look repeats what fails. */
+  /** A tap may be gone by now. The next sync repeats what fails. */
   async #changeTaps(commands: readonly string[]): Promise<void> {
     await batch(this.#exec, ['ip', '-force'], commands).catch((error) =>
       this.#options.journal.log('debug', 'network.tapUnchanged', { message: describeError(error) }),

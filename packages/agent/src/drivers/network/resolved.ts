@@ -11,7 +11,7 @@ import { type FoundLinks, namesOf } from './links.ts';
 /** The socket of resolved. */
 const SOCKET = '/run/systemd/resolve/io.systemd.Resolve';
 /** Has a file for each link that resolved was told about, by its number. */
-const TOLD = '/run/systemd/resolve/netif';
+const LINK_FILES = '/run/systemd/resolve/netif';
 const CALL_TIMEOUT_MS = 5_000;
 
 /** Sends questions about guests to the host's own server. One network is enough, since each server knows all names. */
@@ -22,8 +22,8 @@ export async function tellResolved(exec: Exec, { networks }: HostNetworks, found
   const { bridge } = namesOf(network);
   const link = found.links.get(bridge);
   if (link?.ifindex === undefined) return;
-  const told = `${TOLD}/${link.ifindex}`;
-  if ((await exists(told)) && (await readFile(told, 'utf8')).split(/[\s=%]/).includes(server)) return;
+  const linkFile = `${LINK_FILES}/${link.ifindex}`;
+  if ((await exists(linkFile)) && (await readFile(linkFile, 'utf8')).split(/[\s=%]/).includes(server)) return;
   // In this order: a server without a domain would be asked for everything.
   await exec(['resolvectl', 'domain', bridge, `~${NAME_DOMAIN}`], { timeoutMs: CALL_TIMEOUT_MS });
   await exec(['resolvectl', 'dns', bridge, server], { timeoutMs: CALL_TIMEOUT_MS });

@@ -127,7 +127,7 @@ function bridgeTable(wanted: HostNetworks): string[] {
       'from',
       [
         'iifname "n3-up*" goto uplink',
-        // Most packets, and one look tells that they are right. With br_netfilter the host would track them for no purpose.
+        // Most packets, and one lookup tells that they are right. With br_netfilter the host would track them for no purpose.
         'meta pkttype other ether type ip meta l4proto tcp iifname . ether saddr . ip saddr @own4 notrack accept',
         'iifname @taps goto guest',
       ],

@@ -76,7 +76,7 @@ class Standby {
   driver: StandbyDriver | undefined;
   #done: (outcome: DriverOutcome) => void = () => undefined;
 
-  /** Starts a new daemon's driver, and waits for its first look. */
+  /** Starts a new daemon's driver, and waits for its first poll. */
   async start(silenceMs = 60_000): Promise<this> {
     await this.driver?.close();
     const looked = Promise.withResolvers<void>();

@@ -27,8 +27,8 @@ import {
 import type { StandbyBuilds } from '../vm/build/standby-builds.ts';
 import { type DiskSpace, HeldSpace, requireFreeSpace, storeSpace } from './held-space.ts';
 
-/** Time in ms between two looks at the links. Someone may have deleted one. */
-const LOOK_MS = 60_000;
+/** Time in ms between two polls of the links. Someone may have deleted one. */
+const POLL_MS = 60_000;
 /** Most hosts that one attempt asks. */
 const PEERS_MAX = 4;
 /** Free space in bytes that a build must find. A guess for a small NixOS and its store disk. */
@@ -55,19 +55,19 @@ export class StandbyDriver implements StandbyPort {
   readonly #options: StandbyDriverOptions;
   readonly #directory: string;
   readonly #running = new Map<number, { readonly abort: AbortController; readonly ended: Promise<void> }>();
-  /** Runners by the name of their VM. Undefined before the first look. */
+  /** Runners by the name of their VM. Undefined before the first poll. */
   #held: Map<string, string> | undefined;
   /** The same with the runners in the log that they stand for. */
   #claimed = new Map<string, string>();
   #space = this.#newSpace();
-  /** Counts actions, so that a look can tell whether one has come in between. */
+  /** Counts actions, so that a poll can tell whether one has come in between. */
   #actions = 0;
   #isWatching = false;
   readonly #watcher = new Watcher({
-    look: () => this.#look(),
+    inspect: () => this.#inspect(),
     report: (held) => this.#options.onObserved(held),
     onError: (error) => this.#options.journal.log('warn', 'standby.lookFailed', { error: describeError(error) }),
-    pollMs: LOOK_MS,
+    pollMs: POLL_MS,
   });
 
   constructor(options: StandbyDriverOptions) {
@@ -91,7 +91,7 @@ export class StandbyDriver implements StandbyPort {
     void this.#watcher.start();
   }
 
-  async #look(): Promise<HeldRunner[] | undefined> {
+  async #inspect(): Promise<HeldRunner[] | undefined> {
     const actions = this.#actions;
     const found = new Map<string, string>();
     for (const name of (await exists(this.#directory)) ? await readdir(this.#directory) : []) {

@@ -54,7 +54,7 @@ async function hostOf(t: Test, limitMs?: number) {
     });
   for (const volume of [GOOD, BAD]) await store.create(volume);
   await take('s60', BAD);
-  const look = () => driver.observe().then(() => found);
+  const inspect = () => driver.observe().then(() => found);
   /** Everything that walks all pools works for the good one. */
   const goesOn = async (t: Test): Promise<void> => {
     await store.create({ ...GOOD, uid: 'v51-0' });
@@ -65,20 +65,20 @@ async function hostOf(t: Test, limitMs?: number) {
     await snapshots.drop('s61');
     t.same([await store.left(), await snapshots.left()], [[], []]);
     t.same(
-      (await look()).volumes.map(({ uid }) => uid),
+      (await inspect()).volumes.map(({ uid }) => uid),
       [GOOD.uid, 'v51-0'],
     );
   };
-  return { hdd: join(root, 'hdd'), cluster, driver, store, snapshots, take, look, goesOn };
+  return { hdd: join(root, 'hdd'), cluster, driver, store, snapshots, take, inspect, goesOn };
 }
 
 t.test('a pool that gives errors fails alone, and is measured again when it is back', async (t) => {
-  const { hdd, snapshots, take, look, goesOn } = await hostOf(t);
+  const { hdd, snapshots, take, inspect, goesOn } = await hostOf(t);
   await snapshots.list(() => undefined);
   await rename(hdd, `${hdd}.away`);
   // Every call into it fails with ELOOP.
   await symlink(hdd, hdd);
-  t.match((await look()).failed, [{ pool: 'hdd', message: /ELOOP/ }]);
+  t.match((await inspect()).failed, [{ pool: 'hdd', message: /ELOOP/ }]);
   await goesOn(t);
   t.match(await take('s62', BAD), { reason: 'PoolMissing', message: /ELOOP/ });
   const unknown: string[] = [];
@@ -86,41 +86,43 @@ t.test('a pool that gives errors fails alone, and is measured again when it is b
   t.same(unknown, ['s60'], 'its snapshots are not known to be gone');
   await rm(hdd);
   await rename(`${hdd}.away`, hdd);
-  const back = await look();
+  const back = await inspect();
   t.same([back.failed, back.measured?.map(({ name }) => name), back.volumes.length], [undefined, ['hdd'], 3]);
   t.ok(await snapshots.has('s60'));
 });
 
 t.test('a pool that is not mounted does not look empty', async (t) => {
-  const { hdd, look, goesOn } = await hostOf(t);
+  const { hdd, inspect, goesOn } = await hostOf(t);
   await rename(hdd, `${hdd}.away`);
   await mkdir(hdd);
-  t.match((await look()).failed, [{ pool: 'hdd', message: /is not there in .*: mount its disk/ }]);
+  t.match((await inspect()).failed, [{ pool: 'hdd', message: /is not there in .*: mount its disk/ }]);
   await goesOn(t);
 });
 
 t.test('a pool that hangs takes one thread, however often it is asked', async (t) => {
-  const { hdd, store, look, goesOn } = await hostOf(t, 3_000);
+  const { hdd, store, inspect, goesOn } = await hostOf(t, 3_000);
   const mark = join(hdd, MARK_FILE);
   const text = await readFile(mark);
   await rm(mark);
   // A read of a pipe without a writer blocks its thread, like a read of a dead file server.
   await exec(['mkfifo', mark], { timeoutMs: 30_000 });
-  t.match((await look()).failed, [{ pool: 'hdd', message: 'the pool hdd has not answered for 3 s: check its disk' }]);
+  t.match((await inspect()).failed, [
+    { pool: 'hdd', message: 'the pool hdd has not answered for 3 s: check its disk' },
+  ]);
   for (let count = 0; count < 8; count += 1) {
     await t.rejects(store.create({ ...BAD, uid: `v52-${count}` }), {
       reason: 'PoolFailed',
       message: /has not answered/,
     });
-    await look();
+    await inspect();
   }
   await goesOn(t);
   await rename(mark, `${hdd}.pipe`);
   await writeFile(mark, text);
   await writeFile(`${hdd}.pipe`, text);
-  let found = await look();
+  let found = await inspect();
   await until('it is back', () => {
-    void look().then((now) => {
+    void inspect().then((now) => {
       found = now;
     });
     return found.failed === undefined;
@@ -145,9 +147,9 @@ t.test('a snapshot that is a full copy leaves the room that volumes were promise
 });
 
 t.test('a pool that failed only while it was measured is measured again', async (t) => {
-  const { driver, look } = await hostOf(t);
+  const { driver, inspect } = await hostOf(t);
   const [first] = await driver.measure([{ name: 'hdd', path: '/nonexistent' }]);
   t.equal(first?.sizeMib, 0);
-  await eventually(async () => (await look()).measured !== undefined);
-  t.ok((await look()).measured?.some(({ name, sizeMib }) => name === 'hdd' && sizeMib > 0));
+  await eventually(async () => (await inspect()).measured !== undefined);
+  t.ok((await inspect()).measured?.some(({ name, sizeMib }) => name === 'hdd' && sizeMib > 0));
 });

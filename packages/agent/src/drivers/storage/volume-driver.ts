@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { backoffDelay } from '@n3x/core/base/backoff';
-import { volumeProblem } from '@n3x/core/host/volumes/gate';
+import { volumeProblem } from '@n3x/core/host/volumes/start-hold';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -36,7 +36,7 @@ import { copyVolume } from './volumes/volume-copy.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
 
 /** Time in ms between two checks of the pools. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 /** Maximum number of concurrent copies of volumes into one pool, and of snapshots. Others wait. */
 const MAX_COPIES = 2;
 
@@ -74,7 +74,7 @@ export class VolumeDriver implements VolumePort {
   readonly images: ImageStore;
   readonly #options: VolumeDriverOptions;
   readonly #unreadable = new Set<string>();
-  /** Names of the pools that had failed at the last look. */
+  /** Names of the pools that had failed at the last poll. */
   #failed: readonly string[] = [];
   /** The facts of pools that have come back, by name. */
   readonly #measured = new Map<string, PoolFacts>();
@@ -83,10 +83,10 @@ export class VolumeDriver implements VolumePort {
   readonly #full = new FullPools();
   readonly #working = new Set<Promise<void>>();
   readonly #watcher = new Watcher({
-    look: () => this.#look(),
+    inspect: () => this.#inspect(),
     report: (found) => this.#options.onObserved(found),
     onError: (error) => this.#options.journal.log('error', 'volume.lookFailed', { error: String(error) }),
-    pollMs: LOOK_MS,
+    pollMs: POLL_MS,
   });
   readonly #slots = new Map<string, Slots>();
   /** By pool. */
@@ -201,7 +201,7 @@ export class VolumeDriver implements VolumePort {
     return slots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
   }
 
-  /** Measures pools. Where that fails, later looks repeat it, and report the result. */
+  /** Measures pools. Where that fails, later polls repeat it, and report the result. */
   async measure(pools: readonly Pool[]): Promise<PoolFacts[]> {
     const all = await measurePools(pools, this.#options.journal, this.store.reads);
     for (const { name, sizeMib, can } of all) {
@@ -221,7 +221,7 @@ export class VolumeDriver implements VolumePort {
 
   /** Stops reporting and aborts running copies. Resolves once no work is left. */
   async close(): Promise<void> {
-    // A look may hang with its disk.
+    // A poll may hang with its disk.
     void this.#watcher.stop();
     await this.abortCopies();
     await Promise.all(this.#working);
@@ -235,7 +235,7 @@ export class VolumeDriver implements VolumePort {
     return slots;
   }
 
-  async #look(): Promise<FoundVolumes> {
+  async #inspect(): Promise<FoundVolumes> {
     const { pools, journal } = this.#options;
     const found = await this.store.list((uid, error) => this.#isUnreadable(uid, error));
     const before = this.#failed;

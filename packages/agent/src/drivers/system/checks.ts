@@ -34,7 +34,7 @@ export async function checkHost(
   signal: AbortSignal,
 ): Promise<PartOutcome | undefined> {
   let passed = 0;
-  let told = '';
+  let logged = '';
   const { createdIndex } = record.recorded;
   const missing = await missingUnit(host, checks);
   if (missing !== undefined) return { ok: false, message: missing };
@@ -54,8 +54,8 @@ export async function checkHost(
       await record.write('reason', 'the checks passed, but the cluster did not allow the new system in time');
       return { ok: true, message: '' };
     }
-    if (problem !== undefined && problem !== told) {
-      told = problem;
+    if (problem !== undefined && problem !== logged) {
+      logged = problem;
       await tell(host, createdIndex, `not healthy yet: ${problem}`);
       // The guard leaves the reason as it is.
       if ((await record.decision()) === 'open')

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
-import { rolloutWaySchema } from '@n3x/core/model/rollout-host';
+import { rolloutModeSchema } from '@n3x/core/model/rollout-host';
 import type { HookedTurn, ObservedSystem, ObservedTurn, PartOutcome } from '@n3x/core/ports/system';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
@@ -16,7 +16,7 @@ const UNIT = 'n3x-rollout-hook.service';
 /** Time in ms for systemd to stop a hook. */
 const STOP_MS = 60_000;
 
-const turnSchema = z.object({ token: z.int(), createdIndex: z.int(), way: rolloutWaySchema, timeoutSeconds: z.int() });
+const turnSchema = z.object({ token: z.int(), createdIndex: z.int(), way: rolloutModeSchema, timeoutSeconds: z.int() });
 
 type Hook = 'before' | 'after';
 
@@ -32,7 +32,7 @@ export class Hooks {
   }
 
   /** Whether there are hooks, and how far they are. */
-  async look(): Promise<Pick<ObservedSystem, 'hasHooks' | 'turn'>> {
+  async inspect(): Promise<Pick<ObservedSystem, 'hasHooks' | 'turn'>> {
     const hasHooks = (await exists(this.#program('before'))) || (await exists(this.#program('after')));
     const turn = this.#turn ?? (await readJsonFile(this.#note, turnSchema));
     return { ...(hasHooks && { hasHooks }), ...(turn && { turn }) };

@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { rolloutWaySchema } from '@n3x/core/model/rollout-host';
+import { rolloutModeSchema } from '@n3x/core/model/rollout-host';
 import { INTERRUPTIONS, type Interruption, type SystemChange } from '@n3x/core/ports/system';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../base/atomic-file.ts';
@@ -27,7 +27,7 @@ const recordSchema = z.object({
   createdIndex: z.int(),
   from: z.string(),
   to: z.string(),
-  way: rolloutWaySchema,
+  way: rolloutModeSchema,
   /** The system that a boot starts until the change is kept. */
   default: z.string(),
   /** Id of the boot in which the change began. */

@@ -35,8 +35,8 @@ import { runScript } from './script.ts';
 import { SystemBuild } from './system-build.ts';
 import { GUARD_UNIT, Units } from './units.ts';
 
-/** Time in ms between two looks at the host. */
-const LOOK_MS = 5_000;
+/** Time in ms between two polls of the host. */
+const OBSERVE_MS = 5_000;
 const POLL_MS = 250;
 /** Time in ms for the guard to carry out a decision, until the loop hears why it takes longer. */
 const CARRY_OUT_MS = 300_000;
@@ -69,10 +69,10 @@ export class SystemDriver implements SystemPort {
   readonly #end = new AbortController();
   readonly #working = new Set<Promise<void>>();
   readonly #watcher = new Watcher({
-    look: () => this.#look(),
+    inspect: () => this.#inspect(),
     report: (system) => this.#options.onObserved(system),
     onError: (error) => this.#options.journal.log('error', 'system.lookFailed', { error: describeError(error) }),
-    pollMs: LOOK_MS,
+    pollMs: OBSERVE_MS,
   });
   #locked: LockedFlake | undefined;
   #built: BuiltSystem | undefined;
@@ -217,7 +217,7 @@ export class SystemDriver implements SystemPort {
     }
   }
 
-  /** Looks whether the host is still well, and leaves some time before the next look. */
+  /** Looks whether the host is still well, and leaves some time before the next poll. */
   async #watch({ createdIndex, checks }: Extract<SystemAction, { type: 'watch' }>): Promise<void> {
     const { units } = this.#host;
     const { signal } = this.#end;
@@ -225,7 +225,7 @@ export class SystemDriver implements SystemPort {
       this.#watched = { createdIndex, failed: (await units.before()).failed };
     }
     const message = await lookAgain(this.#host, this.#watched.failed, checks, signal);
-    if (message === undefined) await pause(LOOK_MS, signal);
+    if (message === undefined) await pause(OBSERVE_MS, signal);
     else this.#ill = { createdIndex, message: message.slice(0, MESSAGE_LIMIT) };
   }
 
@@ -244,12 +244,12 @@ export class SystemDriver implements SystemPort {
     }
   }
 
-  async #look(): Promise<ObservedSystem | undefined> {
+  async #inspect(): Promise<ObservedSystem | undefined> {
     if (!this.canChange) return undefined;
     const change = await this.#change();
     return {
       ...(await systemsOf(this.#options.places)),
-      ...(await this.#hooks.look()),
+      ...(await this.#hooks.inspect()),
       ...(this.#locked === undefined ? {} : { locked: this.#locked }),
       ...(this.#built === undefined ? {} : { built: this.#built }),
       ...(this.#ill === undefined ? {} : { ill: this.#ill }),

@@ -63,12 +63,12 @@ export class Adoption {
   /** All microVMs of the host. */
   async find(): Promise<FoundVm[]> {
     const found: FoundVm[] = [];
-    for (const name of await this.#context.layout.names()) found.push(await this.look(name));
+    for (const name of await this.#context.layout.names()) found.push(await this.inspect(name));
     return found;
   }
 
   /** One of them. Throws `NotFound` when there is none with that name. */
-  async look(name: string): Promise<FoundVm> {
+  async inspect(name: string): Promise<FoundVm> {
     const { layout, supervisor, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
     if (claim.kind === 'free') {
@@ -93,7 +93,7 @@ export class Adoption {
     const { name } = vm;
     const claim = await layout.claim(name);
     if (claim.kind === 'managed' && claim.marker.uid === vm.uid) return;
-    const found = await this.look(name);
+    const found = await this.inspect(name);
     if (found.kind !== 'foreign') {
       throw new DriverFailure(
         'NotAdoptable',

@@ -123,7 +123,7 @@ export class MicrovmDriver implements DriverPort {
       volumes: options.volumes,
       cluster: () => options.cluster?.(),
       supervisorOf: (marker) => this.#supervisorOf(marker),
-      // A paused guest must not wait for a look at all VMs.
+      // A paused guest must not wait for a poll of all VMs.
       onChange: () => this.#abort.signal.aborted || this.#report(this.#found),
     });
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
@@ -261,7 +261,7 @@ export class MicrovmDriver implements DriverPort {
    * cannot be adopted.
    */
   async adoptable(name: string): Promise<{ flake: string; pid: number | null; vcpu: number; memoryMib: number }> {
-    const found = await this.#adoption().look(name);
+    const found = await this.#adoption().inspect(name);
     if (found.kind !== 'foreign' || found.flake === null) {
       throw new DriverFailure(
         'NotAdoptable',

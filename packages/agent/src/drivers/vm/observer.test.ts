@@ -45,52 +45,52 @@ async function started(t: Test, scripts: Readonly<Record<string, (directory: str
   });
   t.teardown(() => observer.stop());
   await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: false, fenced: false });
-  const look = async (): Promise<ObservedVm | undefined> => {
+  const inspect = async (): Promise<ObservedVm | undefined> => {
     await observer.observe();
     return seen;
   };
-  return { directory, layout, supervisor, observer, look };
+  return { directory, layout, supervisor, observer, inspect };
 }
 
 t.test('a VM counts as running until n3xd has recorded how it ended', async (t) => {
-  const { directory, layout, supervisor, look } = await started(t, {
+  const { directory, layout, supervisor, inspect } = await started(t, {
     'microvm-run': () => 'exec sleep 1000',
     // What undoes the VM's network takes a while, and comes before the record.
     'tap-down': (directory) => `while [ ! -e '${join(directory, 'go')}' ]; do sleep 0.02; done`,
   });
-  const pid = (await look())?.process?.pid ?? 0;
+  const pid = (await inspect())?.process?.pid ?? 0;
   process.kill(pid, 'SIGKILL');
   await eventually(async () => (await supervisor.inspect('vm', await layout.managed('vm', 'u'))) === undefined);
-  t.match(await look(), { process: { pid }, lastExit: undefined });
+  t.match(await inspect(), { process: { pid }, lastExit: undefined });
   await writeFile(join(directory, 'go'), '');
-  await eventually(async () => (await look())?.process === undefined);
-  t.match(await look(), { lastExit: { code: null, signal: 'SIGKILL' } });
+  await eventually(async () => (await inspect())?.process === undefined);
+  t.match(await inspect(), { lastExit: { code: null, signal: 'SIGKILL' } });
 });
 
 t.test('a guest that is paused on a full disk is unhealthy until there is room', async (t) => {
-  const { layout, look } = await started(t, {
+  const { layout, inspect } = await started(t, {
     'microvm-run': () =>
       `exec '${process.execPath}' -e "$(cat <<'END'\n${QEMU_ON_FULL_DISK}\nEND\n)" -- -qmp unix:vm.sock,server`,
   });
-  const { pid } = (await look())?.process ?? { pid: 0 };
+  const { pid } = (await inspect())?.process ?? { pid: 0 };
   t.teardown(() => process.kill(pid, 'SIGKILL'));
-  await eventually(async () => (await look())?.unhealthy === true);
-  t.match(await look(), { said: /^the guest is paused, because the disk with its volumes is full: make room/ });
+  await eventually(async () => (await inspect())?.unhealthy === true);
+  t.match(await inspect(), { said: /^the guest is paused, because the disk with its volumes is full: make room/ });
   await writeFile(layout.path('vm', 'room'), '');
-  await eventually(async () => (await look())?.unhealthy !== true);
-  t.match(await look(), { process: { pid } });
+  await eventually(async () => (await inspect())?.unhealthy !== true);
+  t.match(await inspect(), { process: { pid } });
 });
 
 t.test('a list of VMs that comes during the first look at a process causes another look', async (t) => {
-  const { layout, observer, look } = await started(t, { 'microvm-run': () => 'exec sleep 1000' });
+  const { layout, observer, inspect } = await started(t, { 'microvm-run': () => 'exec sleep 1000' });
   const refreshes = t.capture(observer, 'refresh');
   const names = await layout.names();
   layout.names = async () => {
     observer.watch([{ name: 'vm', uid: 'other' } as never]);
     return names;
   };
-  const pid = (await look())?.process?.pid;
+  const pid = (await inspect())?.process?.pid;
   t.teardown(() => pid !== undefined && process.kill(pid, 'SIGKILL'));
-  await look();
+  await inspect();
   t.equal(refreshes().length, 1);
 });

@@ -5,7 +5,6 @@ import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
-import { exists } from '../../base/files.ts';
 import { readProcess, ticksMs } from '../../base/process-identity.ts';
 import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
@@ -66,7 +65,7 @@ interface Inspection {
 export class Observer {
   readonly #options: ObserverOptions;
   readonly #watcher = new Watcher({
-    look: () => this.#poll(),
+    inspect: () => this.#poll(),
     report: (vms) => this.#options.onObserved(vms),
     onError: (error) => this.#options.onError(error),
     pollMs: FULL_POLL_MS,

@@ -13,6 +13,7 @@ import { scratch } from '../../base/test-scratch.ts';
 import { BuildLog } from '../../nix/build-log.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { withControl } from '../guests/guest-pause.ts';
+import { handOverSockets } from '../microvm/guard-directory.ts';
 import { closeVmFiles, Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
@@ -21,7 +22,6 @@ import { Qmp } from '../qmp/qmp.ts';
 import { VolumeStore } from '../storage/volumes/volume-store.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import { eventually, isAlive } from './test-host.ts';
-import { handOverSockets } from '../microvm/guard-directory.ts';
 
 t.setTimeout(300_000);
 

@@ -103,14 +103,14 @@ export class TestHost {
   /** Waits until a VM is observed in the wanted state, and returns it. */
   until(name: string, wanted: (vm: ObservedVm) => boolean): Promise<ObservedVm> {
     return new Promise((resolve) => {
-      const look = () => {
+      const inspect = () => {
         const vm = this.observed.find((entry) => entry.name === name);
         if (vm === undefined || !wanted(vm)) return;
-        this.#changed.delete(look);
+        this.#changed.delete(inspect);
         resolve(vm);
       };
-      this.#changed.add(look);
-      look();
+      this.#changed.add(inspect);
+      inspect();
     });
   }
 

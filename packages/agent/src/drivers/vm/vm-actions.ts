@@ -16,6 +16,7 @@ import type { VmDevices } from '../devices/vm-devices.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { readBuilt, writeBuilt } from '../microvm/built-file.ts';
+import { handOverSockets } from '../microvm/guard-directory.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
@@ -29,7 +30,6 @@ import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
-import { handOverSockets } from '../microvm/guard-directory.ts';
 
 /** The VM's addresses, in its state directory. For tools that configure a guest that n3x does not configure. */
 export const ADDRESSES = 'addresses.json';

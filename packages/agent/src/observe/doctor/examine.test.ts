@@ -12,10 +12,10 @@ import { answerProbe, PROBE_PROTOCOL } from '../../transport/probe.ts';
 import { loopbackNode, TEST_CLUSTER } from '../../transport/test-loopback.ts';
 import { spaceVerdicts, syncVerdict } from './checks/disks.ts';
 import { CHECKS, examinationOf, type Pending, runChecks } from './examine.ts';
+import { bad, word } from './survey/check-result.ts';
 import type { Peer } from './survey/peers.ts';
 import { marksOf, type Subject } from './survey/subject.ts';
 import { Survey } from './survey/survey.ts';
-import { bad, word } from './survey/verdict.ts';
 
 /** A host of files in a directory, with microvm.nix's units and a running VM `web`. `shown` is the output of `systemctl show`. */
 async function hostOf(t: Test, files: Record<string, string> = {}, shown = ''): Promise<Subject> {
@@ -205,14 +205,17 @@ t.test('a host that does not keep up, or is off, is named with the cause', async
 t.test('a link without a carrier is not taken for a wrong address', async (t) => {
   const local = { ...new TestHost(new TestCluster(), 1).local(), addresses: ['/ip4/192.0.2.7/tcp/7000'] };
   const running = { local, state: undefined, hasQuorum: false, isConnected: () => false, isFrozen: () => false };
-  const look = async (flags: string[], address?: string) => {
+  const inspect = async (flags: string[], address?: string) => {
     const shown = JSON.stringify([{ ifname: 'eth0', flags, addr_info: [{ local: address }] }]);
     return await finding({ ...(await hostOf(t, {}, shown)), running }, 'address');
   };
-  t.match(await look(['NO-CARRIER', 'UP'], '192.0.2.7'), /eth0 has no carrier: check the cable.* \$ ip -brief link$/);
-  t.match(await look([], '192.0.2.7'), /eth0 is down.* \$ ip -brief link$/);
-  t.match(await look(['NO-CARRIER', 'UP']), /lacks that address, and has no carrier on eth0/);
-  t.match(await look(['UP', 'LOWER_UP'], '192.0.2.8'), /no longer has that address: change listen.announce/);
+  t.match(
+    await inspect(['NO-CARRIER', 'UP'], '192.0.2.7'),
+    /eth0 has no carrier: check the cable.* \$ ip -brief link$/,
+  );
+  t.match(await inspect([], '192.0.2.7'), /eth0 is down.* \$ ip -brief link$/);
+  t.match(await inspect(['NO-CARRIER', 'UP']), /lacks that address, and has no carrier on eth0/);
+  t.match(await inspect(['UP', 'LOWER_UP'], '192.0.2.8'), /no longer has that address: change listen.announce/);
 });
 
 t.test('frozen VMs are named', async (t) => {
@@ -233,7 +236,7 @@ t.test('a possible copy whose probe does not finish is not ruled out', async (t)
   await once(mute, 'listening');
   const knownAt = [`/ip4/127.0.0.1/tcp/${(mute.address() as AddressInfo).port}`];
   const answer = async () => ({ nowMs: Date.now(), back: 'open', knownAt }) as const;
-  node.letStrangersIn(true);
+  node.allowNonMembers(true);
   await node.serve(PROBE_PROTOCOL, (...opened) => void answerProbe(...opened, answer).catch(() => undefined), {});
   const peers = [{ id: 2, peerId: node.peerId, addresses: node.addresses() }];
   const cluster = { clusterId: TEST_CLUSTER, hostId: 1, name: 'n1', peers };

@@ -14,9 +14,9 @@ import { KERNEL_CHECKS } from './checks/kernel.ts';
 import { LINK_CHECKS } from './checks/links.ts';
 import { NIX_CHECKS } from './checks/nix.ts';
 import { SERVICE_CHECKS } from './checks/service.ts';
+import { type CheckResult, unknown } from './survey/check-result.ts';
 import type { Subject } from './survey/subject.ts';
 import { type Check, Survey } from './survey/survey.ts';
-import { unknown, type Verdict } from './survey/verdict.ts';
 
 /** All checks. Their ids are part of the interface. */
 export const CHECKS = {
@@ -36,12 +36,12 @@ const LIMIT_MS = 7_000;
 const TEXT_MAX = 1000;
 
 /** The verdicts of each check. */
-export type Verdicts = readonly (readonly [id: string, verdicts: readonly Verdict[]])[];
+export type Verdicts = readonly (readonly [id: string, verdicts: readonly CheckResult[]])[];
 
 /** Checks that still run. A check that hangs on a dead disk must not start again, because each run would take a thread. */
-export type Pending = Map<string, Promise<Verdict[]>>;
+export type Pending = Map<string, Promise<CheckResult[]>>;
 
-async function attempt(check: Check, survey: Survey): Promise<Verdict[]> {
+async function attempt(check: Check, survey: Survey): Promise<CheckResult[]> {
   try {
     return await check(survey);
   } catch (error) {
@@ -59,7 +59,7 @@ export async function runChecks(
   limitMs = LIMIT_MS,
 ): Promise<Verdicts> {
   const survey = new Survey(subject);
-  const late = Promise.withResolvers<Verdict[]>();
+  const late = Promise.withResolvers<CheckResult[]>();
   const timer = setTimeout(() => late.resolve([unknown(`the check did not end within ${limitMs / 1000} s`)]), limitMs);
   const started: Promise<Verdicts[number]>[] = [];
   for (const [id, check] of Object.entries(checks)) {

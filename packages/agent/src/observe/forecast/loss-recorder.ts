@@ -16,9 +16,9 @@ import { inSlices } from './reader.ts';
 const LOSSES_MAX = 8;
 /** A loss that is older than this, in ms, comes from a replay of the log. */
 const FRESH_MS = 60_000;
-/** In ms: the time until the first look, within which a host often returns, and the time between two looks. */
-const FIRST_LOOK_MS = 5_000;
-const LOOK_MS = 1_000;
+/** In ms: the time until the first poll, within which a host often returns, and the time between two polls. */
+const FIRST_POLL_MS = 5_000;
+const POLL_MS = 1_000;
 /** Time in ms after the longest grace period at which the VMs are recorded as they are. */
 const SETTLE_MS = 600_000;
 /** Time limit in ms for the record. */
@@ -68,7 +68,7 @@ export class LossRecorder {
   async #follow(loss: Loss, before: Snapshot): Promise<void> {
     const { shell, hostId } = this.#member;
     const { signal } = this.#end;
-    await sleep(FIRST_LOOK_MS, undefined, { signal });
+    await sleep(FIRST_POLL_MS, undefined, { signal });
     const forecast = await inSlices(forecastHost(before, loss.host, 'dies'), signal);
     const graceSeconds = forecast.vms.reduce(
       (most, { name }) => Math.max(most, shell.state.vm(name)?.spec.hostLossGraceSeconds ?? 0),
@@ -84,7 +84,7 @@ export class LossRecorder {
       if ((isOver || performance.now() >= dueMs) && shell.status.leaderId === hostId) {
         await shell.command(found.note, { requestId, timeoutMs: RECORD_MS, signal });
       }
-      await sleep(LOOK_MS, undefined, { signal });
+      await sleep(POLL_MS, undefined, { signal });
     }
   }
 }

@@ -1,5 +1,8 @@
 /** Collects all metrics of a host when somebody asks. */
+
+import { join } from 'node:path';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { readdir, stat } from '../../base/disk.ts';
 import { exec } from '../../base/exec.ts';
 import type { Pool } from '../../drivers/storage/pools/pool.ts';
 import type { VmSample } from '../../drivers/usage/counters.ts';
@@ -10,9 +13,6 @@ import { Histogram } from './histogram.ts';
 import { Measurement } from './measurement.ts';
 import { PoolMeter } from './pool-meter.ts';
 import type { HostMetrics, Scope } from './scope.ts';
-import { join } from 'node:path';
-import { readdir, stat } from '../../base/disk.ts';
-
 
 /** Answers that come together wake the event loop only once. */
 const STATS_AT_ONCE = 8;
@@ -44,7 +44,6 @@ function processFigures(files: number | undefined): Families {
     ['process_start_time_seconds', Math.round(performance.timeOrigin / 1000)],
   ];
 }
-
 
 /** A forecast costs more than the rest of a scrape, so larger clusters keep it for longer. */
 const FORECAST_MS_PER_VM = 2_000;

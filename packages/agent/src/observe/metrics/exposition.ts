@@ -5,7 +5,7 @@ import { METRICS, type MetricName } from './table.ts';
 
 /** Time in ms after which a scrape gives the event loop back. */
 const SLICE_MS = 0.4;
-/** Characters between two looks at the clock. */
+/** Characters between two polls of the clock. */
 const PIECE_LENGTH = 4096;
 
 /** A value with the values of its labels, in the table's order. Without a value, the series is left out. */

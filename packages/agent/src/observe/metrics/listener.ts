@@ -8,7 +8,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { plainAddress } from '@n3x/serve/plain-address';
 import { readFile } from '../../base/disk.ts';
 import { refuseCrossSite } from '../../http/cross-site.ts';
-import { Strangers } from '../../http/strangers.ts';
+import { UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 
 /** Each connection gets one answer. A new one replaces the oldest, so idle ones cannot lock Prometheus out. */
 const CONNECTION_LIMITS = { connections: 32, timeMs: 30_000 };
@@ -96,7 +96,7 @@ export async function listen(host: ListenerHost, at: { host: string; port: numbe
     );
   });
   server.maxRequestsPerSocket = 1;
-  const connections = new Strangers(CONNECTION_LIMITS);
+  const connections = new UnauthenticatedConnections(CONNECTION_LIMITS);
   server.on('connection', (socket) => {
     const release = connections.add(plainAddress(socket.remoteAddress ?? '') ?? '', () => socket.destroy());
     socket.once('close', release);

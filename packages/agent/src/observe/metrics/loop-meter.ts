@@ -119,7 +119,7 @@ export class LoopMeter {
 
   /** Call it with every input of the loop. */
   input(input: LoopInput, loop: MeteredLoop): void {
-    if (input.type === 'tick') this.#look(loop);
+    if (input.type === 'tick') this.#inspect(loop);
     else if (input.type === 'stored') this.syncs.endThrough(input.token, this.#nowMs());
     else if (input.type === 'driverDone') this.#done(input.token, input.outcome);
     else if (input.type === 'observed') this.#observed(input.vms);
@@ -141,7 +141,7 @@ export class LoopMeter {
     }
   }
 
-  #look({ status, lease }: MeteredLoop): void {
+  #inspect({ status, lease }: MeteredLoop): void {
     // Some entries change no object.
     this.commits.endThrough(status.appliedIndex, this.#nowMs());
     if (status.leaderId !== 0 && status.term !== this.#ledTerm) {

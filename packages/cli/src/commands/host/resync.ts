@@ -11,7 +11,7 @@ async function waitUntilAgreed(context: Context, name: string): Promise<void> {
   await poll(context, {
     deadline,
     pauseMs: 1_000,
-    look: async () => {
+    check: async () => {
       const { divergence, reachable } = await context.call('getHost', { deadline, params: { name } });
       if (divergence === undefined) return true;
       if (!reachable) why = 'it is unreachable';
@@ -19,10 +19,10 @@ async function waitUntilAgreed(context: Context, name: string): Promise<void> {
       else why = 'it has not stored a fresh state yet';
       return undefined;
     },
-    onTrouble: (text) => {
+    onRetry: (text) => {
       why = text;
     },
-    standing: () => ({ what: `host ${name} to agree with the others (${why})`, show: `n3xctl host show ${name}` }),
+    waitStatus: () => ({ what: `host ${name} to agree with the others (${why})`, show: `n3xctl host show ${name}` }),
   });
 }
 

@@ -209,7 +209,7 @@ export async function namingFlags<T>(request: VmCreateRequest, send: () => Promi
   try {
     return await send();
   } catch (error) {
-    // A wrong flag is the first thing to mend, also where no n3xd answers.
+    // A wrong flag is the first thing to fix, also where no n3xd answers.
     const isInvalid = error instanceof N3xError && error.code === ERROR_CODES.invalid;
     if (!isInvalid && !(error instanceof ConnectionError)) throw error;
     const [{ vmCreateRequestSchema }, { describeIssues }] = await Promise.all([

@@ -31,7 +31,7 @@ interface Task {
   last?: BackupAction;
   token: number | undefined;
   bytes: number;
-  toldAtMs: number;
+  reportedAtMs: number;
   hasBooted: boolean;
   waits: { readonly what: string; readonly sinceMs: number } | undefined;
   /** It never changes once it is set. */
@@ -112,7 +112,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
 
   #ask({ name, hostId, starts }: BackupJob, nowMs: number): void {
     const idle = { token: undefined, waits: undefined, end: undefined };
-    const task = { ...idle, startsBefore: starts, results: [], bytes: 0, toldAtMs: nowMs, hasBooted: false };
+    const task = { ...idle, startsBefore: starts, results: [], bytes: 0, reportedAtMs: nowMs, hasBooted: false };
     if (!this.#tasks.has(name)) this.#tasks.set(name, task);
     this.host.offer(`backupStart/${name}`, { type: 'backupStart', hostId, job: name, starts });
   }
@@ -130,8 +130,8 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     task.end ??= this.#work(turn, job, task);
     const { end, bytes } = task;
     if (end === undefined) {
-      if (bytes === job.bytes || turn.nowMs - task.toldAtMs < PROGRESS_MS) return;
-      task.toldAtMs = turn.nowMs;
+      if (bytes === job.bytes || turn.nowMs - task.reportedAtMs < PROGRESS_MS) return;
+      task.reportedAtMs = turn.nowMs;
       this.host.offer(`backupProgress/${name}`, { type: 'backupProgress', hostId, job: name, bytes });
       return;
     }

@@ -10,7 +10,7 @@ import { type Schedule, type Turn, Worker } from '../worker.ts';
 import { imageFor, reconcileImages } from './reconcile.ts';
 
 /** Shortest time in ms between two reports of progress. Each is an entry in the log. */
-const TELL_MS = 2_000;
+const REPORT_MS = 2_000;
 
 /** One action at a time for each image, except for a drop that aborts another one. */
 export class ImageWorker extends Worker<'images', ImageAction> {
@@ -18,7 +18,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
   /** Actions that have just succeeded. If the next look does not show their effect, they must not repeat at once. */
   readonly #successes = new Attempts<object>();
   /** By id: the most bytes of the running action, and the progress that is reported. */
-  readonly #moved = new Map<string, { bytes: number; readonly told: ImageProgress; readonly atMs: number }>();
+  readonly #moved = new Map<string, { bytes: number; readonly reported: ImageProgress; readonly atMs: number }>();
   /** Everything on the disks, whoever left it; null before the first look. */
   #found: readonly ObservedImage[] | null = null;
   protected override readonly schedule: Schedule = {
@@ -39,8 +39,8 @@ export class ImageWorker extends Worker<'images', ImageAction> {
     if (id === undefined) return;
     const before = this.#moved.get(id);
     const bytes = Math.max(before?.bytes ?? 0, progress.bytes);
-    if (before?.told.step === progress.step && nowMs - before.atMs < TELL_MS) before.bytes = bytes;
-    else this.#moved.set(id, { bytes, told: progress, atMs: nowMs });
+    if (before?.reported.step === progress.step && nowMs - before.atMs < REPORT_MS) before.bytes = bytes;
+    else this.#moved.set(id, { bytes, reported: progress, atMs: nowMs });
   }
 
   #done(token: number, outcome: DriverOutcome, nowMs: number): void {
@@ -82,7 +82,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
       hostId,
       observed,
       running: this.lanes(({ id }) => id),
-      progress: new Map([...this.#moved].map(([id, { told }]) => [id, told])),
+      progress: new Map([...this.#moved].map(([id, { reported }]) => [id, reported])),
       trouble: (id, action) => {
         const trouble = this.#attempts.of(id, action);
         return trouble && { ...trouble, isDue: nowMs >= trouble.notBeforeMs };

@@ -11,7 +11,7 @@ import { type Mirror, mirrorName, poolEngine } from '../../model/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { MirrorAction, ObservedMirror } from '../../ports/mirrors.ts';
-import { volumeImageOn } from '../images/gate.ts';
+import { volumeImageOn } from '../images/start-hold.ts';
 import { isLostOrUnapplied } from '../lost-future.ts';
 import { answerStep, drbdStep } from './drbd-step.ts';
 import { rbdStep } from './rbd-step.ts';

@@ -40,7 +40,7 @@ export function orderFor(state: ClusterState, hostId: number, peerId: string): I
   return { name, createdIndex, layout, wipe, step, built };
 }
 
-/** The command for a report; undefined if it has no news. A stranger never causes one. */
+/** The command for a report; undefined if it has no news. A non-member never causes one. */
 export function commandForInstaller(
   state: ClusterState,
   peerId: string,

@@ -15,7 +15,7 @@ import {
   type ObservedNetwork,
   type PublishedPort,
 } from '../../ports/networks.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
 import { addressOf, connected, leaseOf, publishedAddress, shapeField } from './connected.ts';
 import { lansOf } from './lans.ts';

@@ -21,8 +21,8 @@ export class NetworkWorker extends Worker<'networks'> {
   readonly #reports = new AddressReports();
   #facts: NetworkFacts | undefined;
   /** What the port was told last, as text. */
-  #told: string | undefined;
-  #toldIndex = 0;
+  #lastSent: string | undefined;
+  #sentIndex = 0;
   /** Whether the host was told to have any network. */
   #hasNetworks = false;
   protected override readonly schedule = {
@@ -39,8 +39,8 @@ export class NetworkWorker extends Worker<'networks'> {
   }
 
   /** Index of the last entry whose networks the port has. */
-  get toldIndex(): number {
-    return this.#toldIndex;
+  get sentIndex(): number {
+    return this.#sentIndex;
   }
 
   /** What the host has found out about itself. Undefined before its first look. */
@@ -62,7 +62,7 @@ export class NetworkWorker extends Worker<'networks'> {
   /** Call this when a VM may have started: its taps are new. */
   guestsChanged(): void {
     if (!this.#hasNetworks) return;
-    this.#told = undefined;
+    this.#lastSent = undefined;
     this.schedule.restTicks = REST.ticksMin;
     this.wake();
   }
@@ -73,9 +73,9 @@ export class NetworkWorker extends Worker<'networks'> {
     this.schedule.restTicks = restTicks(state, this.host.id);
     const networks = hostNetworks(state, this.host.id);
     const text = networks === NO_NETWORKS ? '' : JSON.stringify(networks);
-    this.#toldIndex = state.index;
-    if (text === this.#told) return;
-    this.#told = text;
+    this.#sentIndex = state.index;
+    if (text === this.#lastSent) return;
+    this.#lastSent = text;
     this.#hasNetworks = allNetworks(networks).length > 0;
     this.host.ports.networks.keep(networks);
   }

@@ -18,7 +18,7 @@ import { DISK_FULL, type ObservedSnapshot, type SnapshotAction } from '../../por
 import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { hostVolume } from '../volumes/copies.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
 
 /** Attempts without progress after which a target reports its problem. */
 const QUIET_ATTEMPTS = 3;

@@ -3,7 +3,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { CDROM_FAILED, CDROMS, CHANGING_CDROM } from '../../model/boot-limits.ts';
 import { bootOf, type Vm } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
-import { cdromsOn, imageHold } from '../images/gate.ts';
+import { cdromsOn, imageHold } from '../images/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import type { Step } from './want.ts';
 

@@ -5,7 +5,7 @@ import type { FormerClaim } from '../../model/device.ts';
 import { claimedDevices, DEVICE_MISSING, mappingOn, usedDevices } from '../../model/device-uses.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
 import type { BackoffView } from './backoff.ts';
 import type { Step } from './want.ts';
 

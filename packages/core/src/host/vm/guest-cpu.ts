@@ -11,7 +11,7 @@ import type { HostFacts } from '../../model/host.ts';
 import { type BootState, EMULATED, type Processor } from '../../model/live.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { DriverAction } from '../../ports/driver.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
 
 /** The host that starts a guest. */
 export interface CpuHost {

@@ -4,8 +4,8 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { ADDING_VOLUME, lateVolumes, plugProblem, RESTART_NEEDED, VOLUME_FAILED } from '../../model/hot-plug.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
-import { imageHold } from '../images/gate.ts';
-import { type VolumeView, volumeHold } from '../volumes/gate.ts';
+import { imageHold } from '../images/start-hold.ts';
+import { type VolumeView, volumeHold } from '../volumes/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { driverVm, type Step } from './want.ts';
 

@@ -36,8 +36,8 @@ export function unleased(
     };
   }
   // The cluster still has the pid of the ended process. It gets the reason before a new process starts.
-  const isUntold = status.pid !== undefined;
-  if (leaseLost === true && (waits || isUntold)) return LOST;
+  const isUnreported = status.pid !== undefined;
+  if (leaseLost === true && (waits || isUnreported)) return LOST;
   if (!waits) return undefined;
   return { phase: 'starting', reason: 'WaitsForLease', message: 'its host asks the leader for a lease' };
 }

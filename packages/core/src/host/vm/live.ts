@@ -15,12 +15,12 @@ import { lineOf } from '../../model/volume.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { isUnderWay } from '../../ports/live.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
-import { imageHold } from '../images/gate.ts';
+import { imageHold } from '../images/start-hold.ts';
 import { networkHold } from '../networks/host-networks.ts';
-import type { VolumeHold, VolumeView } from '../volumes/gate.ts';
+import type { VolumeHold, VolumeView } from '../volumes/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { withCdroms } from './cdroms.ts';
-import { secretHold } from './secret-gate.ts';
+import { secretHold } from './secret-hold.ts';
 import type { Seen } from './seen.ts';
 import { type Clocks, driverVm } from './want.ts';
 

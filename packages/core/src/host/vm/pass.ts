@@ -9,18 +9,18 @@ import type { Vm } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
-import { imageHold } from '../images/gate.ts';
-import { mirrorHold } from '../mirrors/gate.ts';
+import { imageHold } from '../images/start-hold.ts';
+import { mirrorHold } from '../mirrors/start-hold.ts';
 import { networkHold } from '../networks/host-networks.ts';
 import { snapshotHold } from '../snapshots/reconcile.ts';
-import { type VolumeHold, type VolumeView, volumeHold } from '../volumes/gate.ts';
+import { type VolumeHold, type VolumeView, volumeHold } from '../volumes/start-hold.ts';
+import type { TrialResult } from './build-trial.ts';
 import { deviceHold, withDevices } from './devices.ts';
-import type { Gate } from './gate.ts';
 import { type CpuHost, cpuHold, withCpu } from './guest-cpu.ts';
 import type { LiveReport, LiveStep } from './live.ts';
 import type { VmPortsInUse } from './ports-in-use.ts';
 import type { VmMoveBuilt } from './prepare.ts';
-import { secretHold } from './secret-gate.ts';
+import { secretHold } from './secret-hold.ts';
 import type { Seen } from './seen.ts';
 import { type Builder, type SourcesCommand, withSources } from './sources.ts';
 import { statusIn, statusOf } from './status.ts';
@@ -125,7 +125,7 @@ export function addAction({ input, result }: Pass, vm: Vm, action: DriverAction)
 }
 
 /** Reports the status of an assigned VM if it differs from the state, or if `gate` has the outcome of a new build. */
-export function reportStatus({ input, observed, result }: Pass, vm: Vm, seen: Seen, gate?: Gate): void {
+export function reportStatus({ input, observed, result }: Pass, vm: Vm, seen: Seen, gate?: TrialResult): void {
   const { state, hostId } = input;
   // The state keeps the reason of a leaving VM. A report of another reason would have no effect and be repeated forever.
   const reported =

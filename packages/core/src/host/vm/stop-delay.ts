@@ -17,7 +17,7 @@ interface Moment {
   readonly observed: readonly ObservedVm[];
   readonly nowMs: number;
   /** Index of the last entry that the host's networks follow. */
-  readonly toldIndex: number;
+  readonly sentIndex: number;
 }
 
 interface Waiting {
@@ -45,14 +45,14 @@ export class StopDelay {
   /** The actions of a reconciliation that may begin now. Call it for each one. */
   due(actions: readonly DriverAction[], moment: Moment): readonly DriverAction[] {
     if (actions.length + this.#waiting.size === 0) return actions;
-    const { state, nowMs, toldIndex } = moment;
+    const { state, nowMs, sentIndex } = moment;
     const before = this.#waiting;
     this.#waiting = new Map();
     return actions.filter((action) => {
       if (action.type !== 'stop' || action.timeoutSeconds === 0 || !hasClients(moment, action.name)) return true;
       const known = before.get(action.uid);
       const index = known?.index ?? state.index;
-      const sinceMs = known?.sinceMs ?? (toldIndex >= index ? nowMs : undefined);
+      const sinceMs = known?.sinceMs ?? (sentIndex >= index ? nowMs : undefined);
       this.#waiting.set(action.uid, { index, sinceMs });
       return sinceMs !== undefined && nowMs - sinceMs >= STOP_DELAY_MS;
     });

@@ -11,10 +11,10 @@ import { awaitsLookup, ownPins } from '../../model/vm-pins.ts';
 import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
 import { isUnderWay } from '../../ports/live.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
+import { judgeBuild, judgeGuest, judgeStart, runsBuild, seenUpdating, type TrialResult } from './build-trial.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
-import { type Gate, gateOfBuild, gateOfGuest, gateOfStart, runsBuild, seenUpdating } from './gate.ts';
 import { SEEN_FROZEN, unleased } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
 import { isForced, stopLimitOf, stopSecondsOf } from './stop-limit.ts';
@@ -24,7 +24,7 @@ export interface Step {
   readonly action?: DriverAction;
   readonly seen: Seen;
   /** The verdict on a new build. */
-  readonly gate?: Gate;
+  readonly gate?: TrialResult;
 }
 
 /**
@@ -264,8 +264,8 @@ function stepWhileRunning(vm: Vm, observed: ObservedVm, from: StepContext): Step
 /** Ends the process of a guest that QEMU has stopped in the state `crashed`. Its restart policy decides what follows. */
 function stepAfterCrash({ name, uid, status }: Vm, { process }: ObservedVm, crashed: string, from: StepContext): Step {
   // The restart may be over before the next report, so the cluster must know the reason first.
-  const isTold = status.pid === process?.pid && (status.reason === CRASHED || status.phase === 'stopping');
-  if (!isTold && from.isAlone !== true) return { seen: { phase: 'unhealthy', ...standstillOf(crashed) } };
+  const isReported = status.pid === process?.pid && (status.reason === CRASHED || status.phase === 'stopping');
+  if (!isReported && from.isAlone !== true) return { seen: { phase: 'unhealthy', ...standstillOf(crashed) } };
   return step({ type: 'stop', name, uid, timeoutSeconds: 0, unhealthy: true, crashed }, name, from.backoff, from.nowMs);
 }
 
@@ -294,7 +294,7 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     const next = waits
       ? { ...usual, seen: seen('building', 'WaitsForSources', 'waits until its sources are looked up') }
       : usual;
-    const gate = gateOfBuild(vm, backoff.attempt(vm.name, 'build', purposeOf(build)));
+    const gate = judgeBuild(vm, backoff.attempt(vm.name, 'build', purposeOf(build)));
     if (observed?.process === undefined) return { ...next, ...gate };
     // Meanwhile the previous build keeps running.
     return { ...next, seen: seenUpdating(seenRunning(vm, observed, from.bootMs), next.seen), ...gate };
@@ -313,14 +313,14 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     if (waits !== undefined) return { seen: waits };
     const start: StartAction = { type: 'start', vm: driverVm(vm, epoch), restarts: vm.restarts };
     const attempt = backoff.attempt(vm.name, 'start', purposeOf(start));
-    return { ...stepToStarted(vm, epoch, observed, from), ...gateOfStart(vm, endOf(vm, observed), attempt) };
+    return { ...stepToStarted(vm, epoch, observed, from), ...judgeStart(vm, endOf(vm, observed), attempt) };
   }
   if (managed.restarts !== vm.restarts) return stepToStopped(vm, observed, backoff, nowMs);
   // A start may have followed a forced stop before this host saw that.
   if (isForced(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
   if (!runsBuild(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
   const next = stepWhileRunning(vm, observed, from);
-  return { ...next, ...gateOfGuest(vm, observed, next.seen) };
+  return { ...next, ...judgeGuest(vm, observed, next.seen) };
 }
 
 /** Why a VM cannot use its name on this host: a microVM that n3x does not manage has it. */

@@ -172,7 +172,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const found = this.#observed;
     this.#backoff.keep({ has: (name) => state.vm(name) !== undefined || found.some((vm) => vm.name === name) });
     for (const name of unwanted) this.#cancel((action) => actionName(action) === name && !isLookup(action));
-    const moment = { state, observed: this.#observed, nowMs, toldIndex: this.#networks.toldIndex };
+    const moment = { state, observed: this.#observed, nowMs, sentIndex: this.#networks.sentIndex };
     for (const action of this.#stops.due(actions, moment)) this.#perform(action);
     this.#releaseDevices(state, this.#observed);
     for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {

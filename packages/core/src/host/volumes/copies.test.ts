@@ -6,9 +6,9 @@ import { moveOf } from '../../model/move.ts';
 import type { Vm, VmSpecInput } from '../../model/vm.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { COPY_ATTEMPTS, type CopyTrouble } from './copies.ts';
-import { volumeHold } from './gate.ts';
 import { reconcileVolumes } from './reconcile.ts';
 import { servedVolume, type VolumeRequest } from './serving.ts';
+import { volumeHold } from './start-hold.ts';
 
 const FAILURE = { ok: false, reason: 'SourceUnreachable', message: 'n1 cannot be reached', retriable: true } as const;
 

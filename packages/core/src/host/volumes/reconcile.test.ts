@@ -3,8 +3,8 @@ import { SampleCluster } from '../../machine/sample.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import type { VmSpecInput } from '../../model/vm.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
-import { volumeHold } from './gate.ts';
 import { reconcileVolumes } from './reconcile.ts';
+import { volumeHold } from './start-hold.ts';
 
 const DATA: Partial<VmSpecInput> = { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] } };
 

@@ -18,7 +18,7 @@ import { isLeaving, streamOf } from '../../model/move.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { type HostVolume, madeAt } from '../../model/volume.ts';
 import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
-import { volumeImageOn } from '../images/gate.ts';
+import { volumeImageOn } from '../images/start-hold.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
 import {

@@ -3,7 +3,7 @@ import t from 'tap';
 import type { Command } from '../../machine/command.ts';
 import { DataCluster, XFS } from '../../machine/snapshot/test-cluster.ts';
 import type { FoundVolumes, VolumeAction } from '../../ports/volumes.ts';
-import { volumeHold } from './gate.ts';
+import { volumeHold } from './start-hold.ts';
 import { VolumeWorker } from './worker.ts';
 
 const FAILED = { failed: [{ pool: 'default', message: 'not mounted' }] };

@@ -17,8 +17,8 @@ import { type ActionFailure, Attempts } from '../attempts.ts';
 import { ownVolumes } from '../marks.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
 import type { CopyTrouble } from './copies.ts';
-import type { VolumeView } from './gate.ts';
 import { reconcileVolumes } from './reconcile.ts';
+import type { VolumeView } from './start-hold.ts';
 
 /**
  * Shortest time in ms between two reports of a volume's disk usage, and the smallest change as a fraction of its size.

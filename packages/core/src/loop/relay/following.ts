@@ -56,7 +56,7 @@ export class Following {
   #reviewMs: number | undefined;
   #spareMs = 0;
   /** The relay that has got the last heartbeat, and the last index that it was told. */
-  #told = { relay: NONE, applied: 0 };
+  #reported = { relay: NONE, applied: 0 };
 
   /** `connected` is live. `leader` is the host that this one has followed so far. */
   constructor(parts: RelayParts, connected: ReadonlySet<NodeId>, leader: NodeId, nowMs: number) {
@@ -119,11 +119,11 @@ export class Following {
   /** Sends a heartbeat if it is due, or else acknowledges what was applied. */
   run(): void {
     const { relay } = this.choice;
-    if (relay !== this.#told.relay) {
+    if (relay !== this.#reported.relay) {
       const name = this.#parts.state().host(relay)?.name;
       this.#parts.journal.log(this.#failures > 1 ? 'debug' : 'info', 'relay.following', { name, relay });
-      if (this.#told.relay !== NONE) this.#follow(this.#told.relay, { wants: 'nothing' });
-      this.#told.relay = relay;
+      if (this.#reported.relay !== NONE) this.#follow(this.#reported.relay, { wants: 'nothing' });
+      this.#reported.relay = relay;
       this.#beginAgain();
     }
     const pauseMs = this.#waitingSinceMs === null ? this.#everyMs : Math.min(this.#everyMs, this.#patienceMs / 2);
@@ -134,7 +134,7 @@ export class Following {
       // A host that gives itself leases must find a leader before that one gives its VMs away.
       for (const id of this.#parts.runsAlone() ? this.choice.linked : [relay]) this.#follow(id, { beat: this.#beat });
       this.#parts.renewLease();
-    } else if (this.#parts.consensus.applied.index !== this.#told.applied) this.#follow(relay, {});
+    } else if (this.#parts.consensus.applied.index !== this.#reported.applied) this.#follow(relay, {});
   }
 
   /** Like `Consensus.propose`. */
@@ -241,7 +241,7 @@ export class Following {
 
   #follow(to: NodeId, { wants = 'next', beat = 0, read = '' }: Partial<FollowMessage>): void {
     const applied = this.#parts.consensus.applied.index;
-    if (wants !== 'nothing') this.#told.applied = applied;
+    if (wants !== 'nothing') this.#reported.applied = applied;
     this.#parts.transport.send(to, { type: 'follow', applied, wants, beat, read });
   }
 

@@ -2,7 +2,7 @@ import t from 'tap';
 import { contentNeeds, specNeeds } from '../../access/needs.ts';
 import { assert } from '../../base/assert.ts';
 import { ImageControl } from '../../control/images.ts';
-import { cdromsOn, imageHold, volumeImageOn } from '../../host/images/gate.ts';
+import { cdromsOn, imageHold, volumeImageOn } from '../../host/images/start-hold.ts';
 import { imageSourceSchema } from '../../model/image.ts';
 import { approvedSchema } from '../../model/project.ts';
 import { type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';

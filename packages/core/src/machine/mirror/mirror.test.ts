@@ -1,7 +1,7 @@
 /** The rules of mirrors that the simulation does not reach: pairing, removed hosts, room, and refusals. */
 import fc from 'fast-check';
 import t from 'tap';
-import { mirrorHold } from '../../host/mirrors/gate.ts';
+import { mirrorHold } from '../../host/mirrors/start-hold.ts';
 import type { CommandResult } from '../command-result.ts';
 import { firstDifference } from '../invariants.ts';
 import { ClusterState } from '../state/state.ts';

@@ -1,6 +1,6 @@
 /**
  * The log as the boot loader of netboot hosts. A new system is sent at most once, and becomes the default only when its
- * host has kept it. So a panic, a power cut or a stranger's request all lead back to the previous system.
+ * host has kept it. So a panic, a power cut or a non-member's request all lead back to the previous system.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';

@@ -126,8 +126,8 @@ export function applyVmUnplaceable(tx: Transaction, command: PlacementCommand<'v
   if (vm.status.phase === 'pending' && vm.status.reason === reason && vm.status.message === message) {
     return unchanged();
   }
-  const told = decision(tx, { maker: 'scheduler', weighing }, { message });
-  tx.putVmStatus({ ...vm, decision: told }, { ...vm.status, phase: 'pending', reason, message });
+  const recorded = decision(tx, { maker: 'scheduler', weighing }, { message });
+  tx.putVmStatus({ ...vm, decision: recorded }, { ...vm.status, phase: 'pending', reason, message });
   tx.event(aboutVm(vm.name), reason, message, 'warning');
   return done();
 }

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { flakeRefSchema, labelsSchema, nameSchema } from '../../model/names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../../model/rollout.ts';
-import { rolloutWaySchema, systemPathSchema } from '../../model/rollout-host.ts';
+import { rolloutModeSchema, systemPathSchema } from '../../model/rollout-host.ts';
 import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
@@ -22,7 +22,7 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
     type: z.literal('built'),
     from: systemPathSchema,
     to: systemPathSchema,
-    way: rolloutWaySchema,
+    way: rolloutModeSchema,
     changes: z.string().max(2048),
     unchanged: z.boolean(),
   }),

@@ -72,9 +72,9 @@ export function missingReaders(state: ClusterState, secret: Readable, uses: Secr
 /** The secret with these wraps in the place of their readers' earlier ones. */
 export function addWraps(secret: Secret, added: readonly Wrap[]): Secret {
   const wraps = [...new Map([...secret.wraps, ...added].map((wrap) => [wrap.hostId, wrap])).values()];
-  const told = new Set([...secret.toldHostIds, ...added.map(({ hostId }) => hostId)]);
-  told.delete(RECOVERY);
-  return { ...secret, wraps, toldHostIds: [...told] };
+  const informed = new Set([...secret.toldHostIds, ...added.map(({ hostId }) => hostId)]);
+  informed.delete(RECOVERY);
+  return { ...secret, wraps, toldHostIds: [...informed] };
 }
 
 /** The secret with the offered wraps that are missing, and without unneeded ones. A locked secret keeps all its wraps. */

@@ -2,7 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import * as fc from 'fast-check';
 import t from 'tap';
 import { assert } from '../../base/assert.ts';
-import { secretHold } from '../../host/vm/secret-gate.ts';
+import { secretHold } from '../../host/vm/secret-hold.ts';
 import { applyConfState } from '../apply.ts';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';

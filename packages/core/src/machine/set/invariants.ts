@@ -62,7 +62,7 @@ export function checkSetStep(state: ClusterState, vm: Vm, changes: readonly Obje
   const { memberOf } = vm;
   const set = memberOf === undefined ? undefined : state.table('vmset').get(memberOf.set);
   if (memberOf === undefined || set === undefined) return;
-  const told = (...reasons: readonly string[]): boolean =>
+  const hasEvent = (...reasons: readonly string[]): boolean =>
     changes.some(
       ({ object }) =>
         object?.kind === 'event' &&
@@ -70,10 +70,10 @@ export function checkSetStep(state: ClusterState, vm: Vm, changes: readonly Obje
         object.about.name === vm.name &&
         reasons.includes(object.reason),
     );
-  if (set.power === 'stopped' && vm.power === 'running' && told('Created')) {
+  if (set.power === 'stopped' && vm.power === 'running' && hasEvent('Created')) {
     found.push(`${vm.name} was created running, but the set ${set.name} is stopped`);
   }
-  if (!isDownForSet(vm) || !told('UpdateRequested', 'RestartBySet')) return;
+  if (!isDownForSet(vm) || !hasEvent('UpdateRequested', 'RestartBySet')) return;
   let down = 0;
   for (const other of state.vms()) {
     const mine = other.memberOf?.uid === set.uid && other.memberOf.ordinal < set.replicas;

@@ -2,7 +2,7 @@
 import t from 'tap';
 import { planPlacement } from '../../control/placement.ts';
 import { REPLICA_HOST_GRACE_MS } from '../../control/replica-hosts.ts';
-import { volumeHold } from '../../host/volumes/gate.ts';
+import { volumeHold } from '../../host/volumes/start-hold.ts';
 import { schedule } from '../../scheduler/schedule.ts';
 import { newestReplica } from './replicas.ts';
 import { DataCluster, said } from './test-cluster.ts';

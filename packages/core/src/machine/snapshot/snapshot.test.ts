@@ -2,7 +2,7 @@
 import t from 'tap';
 import { reconcileSnapshots, snapshotHold } from '../../host/snapshots/reconcile.ts';
 import { reconcileChanges } from '../../host/volumes/changes.ts';
-import { volumeHold } from '../../host/volumes/gate.ts';
+import { volumeHold } from '../../host/volumes/start-hold.ts';
 import { moveSnapshotStep } from './before-move.ts';
 import { snapshotProblem } from './request.ts';
 import { DataCluster, said } from './test-cluster.ts';

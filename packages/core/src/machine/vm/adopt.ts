@@ -39,8 +39,8 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
   const message = `was on ${host.name} before; its host takes it over`;
   for (const volume of draft.taken) tx.delete(volume);
   const settled = settleVolumes(tx, draft.vm, host);
-  const told = decision(tx, { maker: 'adoption' }, { hostId });
-  const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: told };
+  const recorded = decision(tx, { maker: 'adoption' }, { hostId });
+  const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: recorded };
   const phase = command.power === 'running' ? 'starting' : 'stopped';
   tx.put({ ...vm, status: { ...vm.status, phase, reason: 'Adopted', message } });
   tx.event({ kind: 'vm', name }, 'Adopted', `adopted on ${host.name}, ${command.power}`);

@@ -21,7 +21,7 @@ import type { VmCommand, VmReport } from './commands.ts';
 import { withoutFormerGrace } from './grace.ts';
 import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
 import { hasOwnWords } from './own-words.ts';
-import { applyGate } from './update.ts';
+import { applyTrialResult } from './update.ts';
 import { deleteVm, removeVm } from './vm.ts';
 import { asRecorded, withoutUsedLookup } from './vouching.ts';
 
@@ -67,7 +67,7 @@ function phaseEvent(tx: Transaction, vm: Vm): void {
  * its update.
  */
 function judgeBuild(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['gate']>): boolean {
-  const outcome = applyGate(tx, vm, gate);
+  const outcome = applyTrialResult(tx, vm, gate);
   if (outcome === undefined) return false;
   if (outcome !== 'ready') memberFailed(tx, vm, gate.message);
   return true;

@@ -230,10 +230,14 @@ export function applyVmRollback(tx: Transaction, command: VmCommand<'vmRollback'
 }
 
 /** How a new build turned out. `back`: the VM returned to an earlier one. */
-export type GateOutcome = 'ready' | 'back' | 'failed';
+export type TrialOutcome = 'ready' | 'back' | 'failed';
 
 /** Applies a host's verdict on a new build; undefined when it is no longer relevant. */
-export function applyGate(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['gate']>): GateOutcome | undefined {
+export function applyTrialResult(
+  tx: Transaction,
+  vm: Vm,
+  gate: NonNullable<VmReport['gate']>,
+): TrialOutcome | undefined {
   const { revision } = vm;
   if (revision === undefined || revision.generation !== gate.generation || revision.state === 'ready') return undefined;
   if (gate.outcome === 'ready') {
@@ -269,7 +273,7 @@ function mustKeep(state: ClusterState, { memberOf, status }: Vm, back: PastRevis
 }
 
 /** Handles a failed build: returns to the last build that was ready, if there is one and it still fits. */
-function giveUp(tx: Transaction, vm: Vm, why: string): GateOutcome {
+function giveUp(tx: Transaction, vm: Vm, why: string): TrialOutcome {
   const { revision } = vm;
   if (revision === undefined) return 'failed';
   // If a restored build fails too, there is nothing better to return to.

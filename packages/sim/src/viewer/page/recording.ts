@@ -49,7 +49,7 @@ export const FATES = ['delivered', 'lost', 'shed', 'doubled', 'underway'] as con
 export const OUTCOMES = ['done', 'refused', 'unknown', 'none', 'open'] as const;
 
 /** The violated rule and its story. */
-export interface Verdict {
+export interface RunOutcome {
   readonly rule: string;
   readonly message: string;
   readonly atUs: number;
@@ -77,7 +77,7 @@ export interface Recording {
   readonly sliceUs: number;
   /** Number of messages in the run, and in the table. */
   readonly messages: { readonly all: number; readonly kept: number };
-  readonly verdict?: Verdict;
+  readonly verdict?: RunOutcome;
 }
 
 /** A run with its tables. */

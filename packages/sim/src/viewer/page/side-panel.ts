@@ -1,7 +1,7 @@
 /** The side panel: legend, violation, visible events as text, and facts about the run. */
 import { type EventLine, eventsBetween } from './events-in-view.ts';
 import { KINDS, type Palette } from './palette.ts';
-import { OUTCOMES, ROLES, type Verdict } from './recording.ts';
+import { OUTCOMES, ROLES, type RunOutcome } from './recording.ts';
 import type { RunModel } from './run-model.ts';
 import { countText, lengthText, timeText } from './texts.ts';
 import type { Viewport } from './viewport.ts';
@@ -46,7 +46,7 @@ export function showFacts({ recording }: RunModel): void {
   if (verdict !== undefined) showStory(verdict);
 }
 
-function showStory({ rule, message, happenedUs, sections }: Verdict): void {
+function showStory({ rule, message, happenedUs, sections }: RunOutcome): void {
   byId('story-section').hidden = false;
   byId('story').replaceChildren(
     element('p', `${rule} at ${timeText(happenedUs)}`, 'rule'),

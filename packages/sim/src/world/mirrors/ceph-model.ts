@@ -31,7 +31,7 @@ export class CephModel implements EngineModel {
     return client !== undefined && !this.#shutOut.has(client) && this.#around.reaches(hostId);
   }
 
-  look(hostId: number): ObservedMirror[] {
+  inspect(hostId: number): ObservedMirror[] {
     return this.#mappings
       .filter((one) => one.hostId === hostId)
       .map(({ name, epoch, isFormatted, client }) => ({

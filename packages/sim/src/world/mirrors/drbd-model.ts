@@ -85,7 +85,7 @@ export class DrbdModel implements EngineModel {
     return isWhole ? 'equal' : 'blank';
   }
 
-  look(hostId: number): ObservedMirror[] {
+  inspect(hostId: number): ObservedMirror[] {
     return this.#images
       .filter((image) => image.hostId === hostId)
       .map((image) => {

@@ -14,7 +14,7 @@ export interface Surroundings {
 
 /** A model of an engine on all hosts. */
 export interface EngineModel {
-  look(hostId: number): ObservedMirror[];
+  inspect(hostId: number): ObservedMirror[];
   /** `waits`: the action has not ended, and must be called again. */
   act(hostId: number, action: MirrorAction): 'done' | 'failed' | 'waits';
   /** A write reaches the device. `stored`: it is on a disk, but its guest hears nothing. */

@@ -46,9 +46,9 @@ function comparison(past: readonly VmBrief[], present: readonly VmBrief[]): View
     empty: h('p', null, 'Every VM had the same state and the same host as now.'),
     columns: [
       { head: 'VM', cell: (name) => (now.has(name) ? objectLink('vm', name) : name) },
-      { head: 'Then', look: 'named', cell: (name) => state(before.get(name)) ?? dim('did not exist') },
-      { head: 'Now', look: 'named', cell: (name) => state(now.get(name)) ?? dim('deleted') },
-      { head: 'Reason then', look: 'prose', cell: (name) => before.get(name)?.message },
+      { head: 'Then', classes: 'named', cell: (name) => state(before.get(name)) ?? dim('did not exist') },
+      { head: 'Now', classes: 'named', cell: (name) => state(now.get(name)) ?? dim('deleted') },
+      { head: 'Reason then', classes: 'prose', cell: (name) => before.get(name)?.message },
     ],
   });
 }

@@ -18,7 +18,7 @@ export function eventTable(
 ): View {
   const object: Column<ClusterEvent> = {
     head: 'Object',
-    look: 'plain',
+    classes: 'plain',
     cell: ({ about }) => [dim(`${about.kind} `), objectLink(about.kind, about.name)],
   };
   return table({
@@ -32,12 +32,12 @@ export function eventTable(
       ...(withObject ? [object] : []),
       {
         head: 'Event',
-        look: 'plain',
+        classes: 'plain',
         cell: ({ severity, reason }) => (severity === 'info' ? reason : badge(SEVERITIES[severity], reason)),
       },
       {
         head: 'Message',
-        look: 'prose',
+        classes: 'prose',
         cell: ({ message, by }) => box('message', message, by && dim(` · by ${by.principal} on ${by.host}`)),
       },
     ],

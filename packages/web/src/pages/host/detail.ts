@@ -73,7 +73,7 @@ function Drain({ name }: { name: string }): View {
             { head: 'VM', cell: (one) => objectLink('vm', one.name) },
             { head: 'State', cell: (one) => badge(MOVES[one.state], one.state) },
             { head: 'To', cell: (one) => objectLink('host', one.to) },
-            { head: 'Why', look: 'prose', cell: (one) => one.text },
+            { head: 'Why', classes: 'prose', cell: (one) => one.text },
           ],
         }),
         volumes.length > 0 && box('remark', `The drain leaves ${count(volumes.length, 'volume')} without a VM here.`),

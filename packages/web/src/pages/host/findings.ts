@@ -21,8 +21,8 @@ function Findings({ name }: { name: string }): View {
       rows: Object.keys(STATUSES).flatMap((status) => findings.filter((one) => one.status === status)),
       columns: [
         { head: 'Result', cell: (one) => badge(STATUSES[one.status], one.status) },
-        { head: 'Check', look: 'plain', cell: (one) => code(one.id) },
-        { head: 'Finding', look: 'prose', cell: (one) => [box('', one.message), one.remedy && command(one.remedy)] },
+        { head: 'Check', classes: 'plain', cell: (one) => code(one.id) },
+        { head: 'Finding', classes: 'prose', cell: (one) => [box('', one.message), one.remedy && command(one.remedy)] },
       ],
     }),
     box(
@@ -73,7 +73,7 @@ export function Leftovers({ name }: { name: string }): View {
           columns: [
             { head: 'Name', cell: (one) => one.name },
             { head: 'State', cell: (one) => (one.pid === null ? badge('quiet', 'stopped') : badge('good', 'running')) },
-            { head: 'Origin', look: 'prose', cell: (one) => one.reason || one.leftBy || code(one.flake) },
+            { head: 'Origin', classes: 'prose', cell: (one) => one.reason || one.leftBy || code(one.flake) },
             { head: 'Action', cell: (one) => one.adoptable && adopt(one.name) },
           ],
         }),
@@ -97,7 +97,7 @@ export function Leftovers({ name }: { name: string }): View {
           empty: empty('None', 'Deleted microVMs have left nothing behind.'),
           columns: [
             { head: 'Kind', cell: (one) => one.kind },
-            { head: 'What', look: 'prose', cell: (one) => [code(one.what), box('dim', one.why)] },
+            { head: 'What', classes: 'prose', cell: (one) => [code(one.what), box('dim', one.why)] },
           ],
         }),
         items.length > 0 && box('remark', command(ctl('host orphans delete', name))),

@@ -28,7 +28,7 @@ export function HostsPage(): View {
         columns: [
           { head: 'Name', cell: (host) => objectLink('host', host.name), sort: (host) => host.name },
           { head: 'State', cell: (host) => badge(...hostState(host)), sort: (host) => hostState(host)[1] },
-          { head: 'Raft', look: 'plain', cell: (host) => (host.leader ? 'leader' : host.membership) },
+          { head: 'Raft', classes: 'plain', cell: (host) => (host.leader ? 'leader' : host.membership) },
           { head: 'Zone', cell: zoneOf, sort: zoneOf },
           { head: 'VMs', cell: (host) => host.vms, sort: (host) => host.vms },
           {
@@ -41,10 +41,10 @@ export function HostsPage(): View {
             cell: ({ used, capacity }) => meter(used.memoryMib, capacity.memoryMib, roughSizeMib),
             sort: (host) => host.used.memoryMib,
           },
-          { head: 'n3xd', look: 'minor', cell: (host) => host.facts?.n3xVersion },
+          { head: 'n3xd', classes: 'minor', cell: (host) => host.facts?.n3xVersion },
           {
             head: 'Forecast',
-            look: 'plain',
+            classes: 'plain',
             cell: (host) => host.reachable && link(`/whatif?host=${host.name}`, 'What if it died?'),
           },
         ],

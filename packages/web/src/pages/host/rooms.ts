@@ -21,9 +21,9 @@ function room({ name, capacity, used }: HostView, vms: readonly VmBrief[]): View
     const share = mib / Math.max(1, capacity.memoryMib, used.memoryMib);
     const text = single ? key : `${group.length} ${phase}`;
     const title = `${text}${single ? `, ${phase}` : ''}, ${roughSizeMib(mib)}`;
-    const look = { key, title, 'aria-label': title, class: PHASES[phase], style: { width: `${100 * share}%` } };
+    const attributes = { key, title, 'aria-label': title, class: PHASES[phase], style: { width: `${100 * share}%` } };
     const href = single ? `/vms/${key}` : `/vms?q=host=${name}&state=${phase}`;
-    return share < LABEL_SHARE ? h('span', { ...look, role: 'img' }) : h('a', { ...look, href }, text);
+    return share < LABEL_SHARE ? h('span', { ...attributes, role: 'img' }) : h('a', { ...attributes, href }, text);
   });
   return box('room', blocks);
 }
@@ -38,14 +38,14 @@ export function rooms(hosts: readonly HostView[], vms: readonly VmBrief[]): View
     columns: [
       { head: 'Host', cell: (host) => objectLink('host', host.name) },
       { head: 'State', cell: (host) => badge(...hostState(host)) },
-      { head: 'VMs by memory', look: 'prose', cell: (host) => room(host, byHost.get(host.name) ?? []) },
-      { head: 'VMs', look: 'number', cell: (host) => figure(host.vms) },
+      { head: 'VMs by memory', classes: 'prose', cell: (host) => room(host, byHost.get(host.name) ?? []) },
+      { head: 'VMs', classes: 'number', cell: (host) => figure(host.vms) },
       {
         head: 'Memory',
-        look: 'number',
+        classes: 'number',
         cell: ({ used, capacity }) => [roughSizeMib(used.memoryMib), dim(` of ${roughSizeMib(capacity.memoryMib)}`)],
       },
-      { head: 'vCPU', look: 'number', cell: ({ used, capacity }) => [used.vcpu, dim(` of ${capacity.vcpu}`)] },
+      { head: 'vCPU', classes: 'number', cell: ({ used, capacity }) => [used.vcpu, dim(` of ${capacity.vcpu}`)] },
     ],
   });
 }

@@ -81,14 +81,14 @@ export function AuditPage(): View {
         { head: 'When', cell: (one) => age(Date.parse(one.time) || 0, ' ago') },
         {
           head: 'Outcome',
-          look: 'word',
+          classes: 'word',
           cell: ({ outcome }) => badge(outcome === 'refused' ? 'bad' : 'quiet', outcome),
         },
         { head: 'Who', cell: (one) => one.principal },
         { head: 'Action', cell: (one) => one.action ?? (one.type === 'change' && one.command) },
         { head: 'Object', cell: (one) => one.object },
-        { head: 'Host', look: 'minor', cell: (one) => one.host },
-        { head: 'Details', look: 'prose', cell: (one) => [one.code, one.ip].filter(Boolean).join(', ') },
+        { head: 'Host', classes: 'minor', cell: (one) => one.host },
+        { head: 'Details', classes: 'prose', cell: (one) => [one.code, one.ip].filter(Boolean).join(', ') },
       ],
     }),
   );

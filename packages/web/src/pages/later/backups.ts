@@ -65,8 +65,8 @@ function Stored({ vm, version }: { vm: string | undefined; version: string }): V
         { head: 'Size', cell: (one) => roughSizeMib(one.sizeMib) },
         { head: 'Target', cell: (one) => one.target },
         { head: 'Schedule', cell: (one) => one.schedule },
-        { head: 'Cluster', look: 'minor', cell: (one) => one.cluster },
-        { head: 'Id', look: 'minor', cell: (one) => code(one.id.slice(0, 8)) },
+        { head: 'Cluster', classes: 'minor', cell: (one) => one.cluster },
+        { head: 'Id', classes: 'minor', cell: (one) => code(one.id.slice(0, 8)) },
         actionColumn(backupActions),
       ],
     }),
@@ -91,7 +91,7 @@ function jobsCard(jobs: readonly JobView[]): View {
             cell: ({ state }) => badge(state === 'done' ? 'good' : state === 'failed' ? 'bad' : 'busy', state),
           },
           { head: 'Began', cell: (one) => age(one.createdAtMs, ' ago') },
-          { head: 'Result', look: 'prose', cell: (one) => one.message ?? progressText(one) },
+          { head: 'Result', classes: 'prose', cell: (one) => one.message ?? progressText(one) },
           actionColumn<JobView>(
             ({ name, endedAtMs }) =>
               endedAtMs === undefined &&
@@ -130,7 +130,7 @@ function Schedules({ vm, targets }: { vm: string | undefined; targets: readonly 
           { head: 'Next', cell: (one) => `in ${formatSpan(one.nextAtMs - Date.now())}` },
           { head: 'Keep', cell: ({ settings }) => keepText(settings.keep) },
           { head: 'Target', cell: ({ settings }) => settings.target },
-          { head: 'VMs', look: 'prose named', cell: (one) => some(one.vms) || 'none' },
+          { head: 'VMs', classes: 'prose named', cell: (one) => some(one.vms) || 'none' },
           actionColumn<ScheduleView>(({ name }) =>
             action({
               label: 'Delete',
@@ -161,7 +161,7 @@ function targetsCard(rows: readonly TargetView[]): View {
       id: (one) => one.name,
       columns: [
         { head: 'Name', cell: (one) => one.name },
-        { head: 'Repository', look: 'prose', cell: (one) => code(one.settings?.repository) ?? dim('hidden') },
+        { head: 'Repository', classes: 'prose', cell: (one) => code(one.settings?.repository) ?? dim('hidden') },
         actionColumn<TargetView>(({ name }) =>
           action({
             label: 'Delete',

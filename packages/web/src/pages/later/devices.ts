@@ -49,7 +49,7 @@ function Hardware({ hosts }: { hosts: readonly string[] }): View {
             { head: 'Address', cell: (one) => [`${one.type.toUpperCase()} `, code(one.address)] },
             { head: 'Id', cell: (one) => code(one.id) },
             { head: 'Device', cell: (one) => one.device },
-            { head: 'Description', look: 'prose', cell: (one) => [one.description, box('dim', one.refusal)] },
+            { head: 'Description', classes: 'prose', cell: (one) => [one.description, box('dim', one.refusal)] },
             actionColumn<HardwareView>((one) => (one.device ?? one.refusal) === null && add('Add', one)),
           ],
         }),
@@ -88,7 +88,7 @@ export function DevicesPage(): View {
         },
         {
           head: 'Hosts',
-          look: 'prose',
+          classes: 'prose',
           cell: ({ mappings }) => mappings.map((one) => box('', `${one.host}: ${mappingText(one)}`)),
         },
         actionColumn(deletion),

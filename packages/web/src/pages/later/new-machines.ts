@@ -26,10 +26,10 @@ export function NewMachines(): View {
           head: 'Hardware',
           cell: ({ machine }) => machine && `${machine.cpu || machine.model}, ${roughSizeMib(machine.memoryMib)}`,
         },
-        { head: 'Disks', look: 'prose', cell: ({ machine }) => machine && disksText(machine) },
+        { head: 'Disks', classes: 'prose', cell: ({ machine }) => machine && disksText(machine) },
         {
           head: 'State',
-          look: 'prose',
+          classes: 'prose',
           cell: ({ install }) => (install ? `${install.name}: ${installText(install)}` : 'not accepted'),
         },
         actionColumn<NewMachine>(

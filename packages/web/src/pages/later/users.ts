@@ -61,7 +61,7 @@ function Keys(): View {
         { head: 'User', cell: (one) => one.user },
         { head: 'Expires', cell: (one) => one.state === 'valid' && `in ${formatSpan(one.expiresAtMs - Date.now())}` },
         { head: 'Used', cell: ({ usedAtMs }) => (usedAtMs ? formatTime(usedAtMs).slice(0, 10) : 'never') },
-        { head: 'Role', look: 'prose', cell: ({ grant }) => grant && roles([grant]) },
+        { head: 'Role', classes: 'prose', cell: ({ grant }) => grant && roles([grant]) },
         actionColumn<KeyView>(({ id }) =>
           action({
             label: 'Revoke',
@@ -100,7 +100,7 @@ export function UsersPage(): View {
       columns: [
         { head: 'Name', cell: (one) => one.name, sort: (one) => one.name },
         { head: 'State', cell: (one) => (one.disabled ? badge('quiet', 'disabled') : badge('good', 'enabled')) },
-        { head: 'Roles', look: 'prose', cell: (one) => roles(one.grants) || dim('no role') },
+        { head: 'Roles', classes: 'prose', cell: (one) => roles(one.grants) || dim('no role') },
         actionColumn(userActions),
       ],
     }),

@@ -51,7 +51,7 @@ export function Builds({ vm: { name, project } }: { vm: VmView }): View {
           { head: 'Generation', cell: (one) => [one.generation, one.current && dim(' current')] },
           { head: 'Outcome', cell: (one) => badge(OUTCOMES[one.outcome], one.outcome) },
           { head: 'Age', cell: (one) => age(one.atMs) },
-          { head: 'Changes', look: 'prose', cell: (one) => changes(one, items[items.indexOf(one) - 1]) },
+          { head: 'Changes', classes: 'prose', cell: (one) => changes(one, items[items.indexOf(one) - 1]) },
           { head: 'Action', cell: (one) => !one.current && one.outcome === 'ready' && rollBack(one.generation) },
         ],
       }),

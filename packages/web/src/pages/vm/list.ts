@@ -20,15 +20,19 @@ import { vmActions } from './actions.ts';
 /** The columns of every table of VMs. */
 export const VM_COLUMNS: readonly Column<VmBrief>[] = [
   { head: 'Name', cell: (vm) => objectLink('vm', vm.name), sort: (vm) => vm.name },
-  { head: 'State', look: 'word', cell: vmBadge, sort: (vm) => vm.phase },
-  { head: 'Host', look: 'host', cell: (vm) => objectLink('host', vm.hostName), sort: (vm) => vm.hostName ?? '' },
-  { head: 'vCPU', look: 'number minor', cell: (vm) => vm.vcpu, sort: (vm) => vm.vcpu },
-  { head: 'Memory', look: 'number minor', cell: (vm) => roughSizeMib(vm.memoryMib), sort: (vm) => vm.memoryMib },
-  { head: 'Since', look: 'number minor', cell: (vm) => age(vm.sinceMs), sort: (vm) => -vm.sinceMs },
-  { head: 'Why', look: 'prose', cell: (vm) => (vm.movingTo ? `moves to ${vm.movingTo}` : vm.message) },
+  { head: 'State', classes: 'word', cell: vmBadge, sort: (vm) => vm.phase },
+  { head: 'Host', classes: 'host', cell: (vm) => objectLink('host', vm.hostName), sort: (vm) => vm.hostName ?? '' },
+  { head: 'vCPU', classes: 'number minor', cell: (vm) => vm.vcpu, sort: (vm) => vm.vcpu },
+  { head: 'Memory', classes: 'number minor', cell: (vm) => roughSizeMib(vm.memoryMib), sort: (vm) => vm.memoryMib },
+  { head: 'Since', classes: 'number minor', cell: (vm) => age(vm.sinceMs), sort: (vm) => -vm.sinceMs },
+  { head: 'Why', classes: 'prose', cell: (vm) => (vm.movingTo ? `moves to ${vm.movingTo}` : vm.message) },
 ];
 
-const ADDRESSES: Column<VmBrief> = { head: 'Addresses', look: 'address minor', cell: (vm) => vm.addresses?.join(', ') };
+const ADDRESSES: Column<VmBrief> = {
+  head: 'Addresses',
+  classes: 'address minor',
+  cell: (vm) => vm.addresses?.join(', '),
+};
 
 /** The button that creates a VM. */
 export const createButton = (): View =>
@@ -76,7 +80,7 @@ function Browser({ all }: { all: readonly VmBrief[] }): View {
   };
   const whole = selected.length === rows.length;
   const check: Column<VmBrief> = {
-    look: 'check',
+    classes: 'check',
     head: h('input', {
       type: 'checkbox',
       'aria-label': 'Select all',

@@ -16,7 +16,7 @@ import type { Pool } from '../pools/pool.ts';
 import type { ImageStore } from './image-store.ts';
 
 /** In ms: the time between two checks of the pools, between two reports of progress, and for actions when n3xd ends. */
-const LOOK_MS = 10_000;
+const POLL_MS = 10_000;
 const PROGRESS_MS = 500;
 const CLOSE_MS = 2_000;
 
@@ -41,13 +41,13 @@ export class ImageDriver implements ImagePort {
   readonly #slots = { download: new Slots(4), upload: new Slots(4), fetch: new Slots(2) };
   readonly #running = new Set<{ readonly id: string; readonly abort: AbortController }>();
   readonly #watcher = new Watcher({
-    look: async () => {
+    inspect: async () => {
       this.uploads.sweep();
       return (await this.#options.store.list()).map(({ directory: _d, driver: _r, isOwn: _o, ...found }) => found);
     },
     report: (images) => this.#options.deliver({ type: 'imagesObserved', images }),
     onError: (error) => this.#options.journal.log('error', 'image.lookFailed', { error: String(error) }),
-    pollMs: LOOK_MS,
+    pollMs: POLL_MS,
   });
 
   constructor(options: ImageDriverOptions) {
@@ -74,10 +74,10 @@ export class ImageDriver implements ImagePort {
       this.#running.delete(running);
       // An abort or a missing program says nothing about the source, so another attempt or host may succeed.
       const isOfHost = !outcome.ok && (running.abort.signal.aborted || outcome.reason === 'Unsupported');
-      const told = isOfHost ? { ...outcome, retriable: true } : outcome;
+      const reported = isOfHost ? { ...outcome, retriable: true } : outcome;
       // Report the results first, so that whoever learns of the completion finds current facts.
       await this.#watcher.observe();
-      if (!this.#watcher.isStopped) this.#options.deliver({ type: 'imageDone', token, outcome: told });
+      if (!this.#watcher.isStopped) this.#options.deliver({ type: 'imageDone', token, outcome: reported });
     });
   }
 

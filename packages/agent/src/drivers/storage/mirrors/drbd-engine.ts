@@ -67,7 +67,7 @@ export class DrbdEngine implements Engine {
     this.#options = options;
   }
 
-  async look(): Promise<FoundMirror[]> {
+  async inspect(): Promise<FoundMirror[]> {
     const names = await mirrorsIn(this.#options.path);
     const statuses = names.length === 0 ? new Map<string, DrbdStatus>() : await this.#statuses();
     const found: FoundMirror[] = [];

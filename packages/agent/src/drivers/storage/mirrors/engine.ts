@@ -14,7 +14,7 @@ export type FoundMirror = Omit<ObservedMirror, 'pool'> & { readonly device?: str
 /** Keeps the mirrors of one pool. */
 export interface Engine {
   /** Reads the state of all its mirrors from the kernel and the disk. */
-  look(): Promise<FoundMirror[]>;
+  inspect(): Promise<FoundMirror[]>;
   /** Rejects with a `DriverFailure`. Actions for another engine do nothing. */
   act(action: Exclude<MirrorAction, { type: 'format' }>): Promise<void>;
 }

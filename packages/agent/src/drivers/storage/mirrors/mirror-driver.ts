@@ -14,9 +14,9 @@ import { DrbdEngine } from './drbd-engine.ts';
 import { type Engine, stampMirror, tool } from './engine.ts';
 import { RbdEngine } from './rbd-engine.ts';
 
-/** Time in ms between two looks, and its limit. A guest whose mirror has lost its peer waits for the next one. */
-const LOOK_MS = 1_000;
-const LOOK_MAX_MS = 10_000;
+/** Time in ms between two polls, and its limit. A guest whose mirror has lost its peer waits for the next one. */
+const POLL_MS = 1_000;
+const POLL_MAX_MS = 10_000;
 
 /** Options of the driver. */
 export interface MirrorDriverOptions {
@@ -42,11 +42,11 @@ export class MirrorDriver implements MirrorPort {
   readonly #lastSeen = new Map<string, readonly ObservedMirror[]>();
   readonly #failing = new Set<string>();
   readonly #watcher = new Watcher({
-    look: () => this.#look(),
+    inspect: () => this.#inspect(),
     report: (found) => this.#options.onObserved(found),
     onError: (error) => this.#options.journal.log('error', 'mirror.lookFailed', { error: String(error) }),
-    // On a host where a look takes long, looks leave time for the rest.
-    pollMs: (tookMs) => Math.min(Math.max(LOOK_MS, 2 * tookMs), LOOK_MAX_MS),
+    // On a host where a poll takes long, polls leave time for the rest.
+    pollMs: (tookMs) => Math.min(Math.max(POLL_MS, 2 * tookMs), POLL_MAX_MS),
   });
 
   constructor(options: MirrorDriverOptions) {
@@ -79,7 +79,7 @@ export class MirrorDriver implements MirrorPort {
 
   /** The device for a VM that is about to start. Rejects with `VolumeMissing` unless the mirror is open for `epoch`. */
   async device(pool: string, name: string, epoch: number): Promise<string> {
-    const found = (await this.#pools.get(pool)?.engine.look())?.find((one) => one.name === name);
+    const found = (await this.#pools.get(pool)?.engine.inspect())?.find((one) => one.name === name);
     if (found?.device === undefined || found.epoch !== epoch) {
       throw new DriverFailure('VolumeMissing', `the mirror ${name} is not open for epoch ${epoch} on this host`, true);
     }
@@ -105,7 +105,7 @@ export class MirrorDriver implements MirrorPort {
       throw new DriverFailure('PoolMissing', `the configuration of this host has no ${type} pool ${poolName}`, true);
     }
     if (action.type !== 'format') return await pool.engine.act(action);
-    const found = (await pool.engine.look()).find((one) => one.name === name);
+    const found = (await pool.engine.inspect()).find((one) => one.name === name);
     if (found?.isFormatted === true) return;
     if (found?.device === undefined) throw new DriverFailure('VolumeMissing', `the mirror ${name} is not open`, true);
     await makeFileSystem(this.#options.exec, found.device, action.fsType, action.label);
@@ -113,13 +113,13 @@ export class MirrorDriver implements MirrorPort {
     await stampMirror(join(pool.path, name), { isFormatted: true });
   }
 
-  async #look(): Promise<FoundMirrors> {
+  async #inspect(): Promise<FoundMirrors> {
     const mirrors: ObservedMirror[] = [];
     for (const [pool, { engine }] of this.#pools) {
       try {
         this.#lastSeen.set(
           pool,
-          (await engine.look()).map(({ device: _, ...found }) => ({ ...found, pool })),
+          (await engine.inspect()).map(({ device: _, ...found }) => ({ ...found, pool })),
         );
         this.#failing.delete(pool);
       } catch (error) {

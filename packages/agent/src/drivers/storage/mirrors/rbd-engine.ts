@@ -58,7 +58,7 @@ export class RbdEngine implements Engine {
     this.#options = options;
   }
 
-  async look(): Promise<FoundMirror[]> {
+  async inspect(): Promise<FoundMirror[]> {
     const mapped = await this.#mapped();
     const found: FoundMirror[] = [];
     for (const name of await mirrorsIn(this.#options.path)) {

@@ -8,7 +8,7 @@ import { hasCode } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { withDeadline } from '../../../base/waiting.ts';
 
-/** Time in ms after which a pool counts as hanging. A busy disk answers a look at one directory much sooner. */
+/** Time in ms after which a pool counts as hanging. A busy disk answers a poll of one directory much sooner. */
 const ANSWER_MS = 20_000;
 
 /** The short reads of a host's pools. */

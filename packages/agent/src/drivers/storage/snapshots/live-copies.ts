@@ -13,8 +13,8 @@ import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { FoundVolume } from '../volumes/volume-store.ts';
 import { CopyTarget } from './copy-target.ts';
 
-/** Time in ms between two looks at the jobs, at first and at most. */
-const LOOK_MS = { first: 20, longest: 1_000 };
+/** Time in ms between two polls of the jobs, at first and at most. */
+const POLL_MS = { first: 20, longest: 1_000 };
 const COPY_LIMIT_MS = 24 * 3_600_000;
 /** A pause waits for the host's cache. So that is written out first, until a round takes less than `quickMs`. */
 const SYNC = { rounds: 8, quickMs: 20 };
@@ -114,9 +114,9 @@ export class LiveCopies {
     await removeMirrors(guest);
     await startMirrors(guest, targets);
     const deadline = performance.now() + COPY_LIMIT_MS;
-    for (let ms = LOOK_MS.first; !(await mirrorsAreReady(guest, targets.length)); ms *= 2) {
+    for (let ms = POLL_MS.first; !(await mirrorsAreReady(guest, targets.length)); ms *= 2) {
       if (performance.now() > deadline) throw new Error('that took more than a day');
-      await pause(Math.min(ms, LOOK_MS.longest), signal);
+      await pause(Math.min(ms, POLL_MS.longest), signal);
       await check();
     }
     for (let round = 0, tookMs = SYNC.quickMs; round < SYNC.rounds && tookMs >= SYNC.quickMs; round += 1) {

@@ -61,8 +61,8 @@ async function hostOf(t: Test, reserveMib = 0) {
       else volumes.perform(waiting.size - 1, action);
     });
   for (const volume of [ONE, TWO]) await volumes.store.create(volume);
-  const look = async () => driver.observe().then(() => seen.snapshots);
-  return { path: (path: string) => join(root, path), act, seen, look, store: volumes.snapshots, volumes };
+  const inspect = async () => driver.observe().then(() => seen.snapshots);
+  return { path: (path: string) => join(root, path), act, seen, inspect, store: volumes.snapshots, volumes };
 }
 
 t.test('a snapshot is taken once, outlives its volume, and is restored', async (t) => {
@@ -104,39 +104,39 @@ t.test('a refusal leaves nothing', async (t) => {
 });
 
 t.test('a snapshot in two pools is whole in both or not at all', async (t) => {
-  const { path, act, look, store } = await hostOf(t);
+  const { path, act, inspect, store } = await hostOf(t);
   await act(TAKE);
   await rename(path('fast'), path('unmounted'));
-  t.match(await look(), [{ isWhole: false }]);
+  t.match(await inspect(), [{ isWhole: false }]);
   t.match(await act(TAKE), { reason: 'PoolMissing' });
   await rename(path('unmounted'), path('fast'));
-  t.match(await look(), [{ isWhole: true }], 'nothing was deleted while a disk was away');
+  t.match(await inspect(), [{ isWhole: true }], 'nothing was deleted while a disk was away');
   for (const pool of ['default', 'fast']) {
     const directory = path(`${pool}/snapshots/s9`);
     const record = await readRecord(directory);
     if (record !== undefined) await writeRecord(directory, { ...record, state: 'partial' });
-    t.match(await look(), [{ isWhole: false }], `after a crash before the record in ${pool}`);
+    t.match(await inspect(), [{ isWhole: false }], `after a crash before the record in ${pool}`);
     t.equal(await store.part({ snapshot: 's9', uid: ONE.uid }), undefined);
     await act(TAKE);
-    t.match(await look(), [{ isWhole: true }]);
+    t.match(await inspect(), [{ isWhole: true }]);
   }
   await rm(path('fast/snapshots/s9/v5-1/volume.img'));
-  t.match(await look(), [{ isWhole: false }], 'without an image');
+  t.match(await inspect(), [{ isWhole: false }], 'without an image');
 });
 
 t.test('a fetch keeps its progress, finishes after a crash, and ends with a drop', async (t) => {
-  const { path, act, look, store } = await hostOf(t);
+  const { path, act, inspect, store } = await hostOf(t);
   const images = (await store.receive('s9', [ONE, TWO])) ?? [];
   for (const { driver, directory } of images) await driver.create(directory, MIB);
   await store.progress('s9', 500);
   t.same(await store.receive('s9', [ONE, TWO]), images);
-  t.match(await look(), [{ isWhole: false, copiedBytes: 500 }]);
+  t.match(await inspect(), [{ isWhole: false, copiedBytes: 500 }]);
   await store.finish('s9');
   const record = await readRecord(path('fast/snapshots/s9'));
   if (record !== undefined) await writeRecord(path('fast/snapshots/s9'), { ...record, state: 'received' });
-  t.match(await look(), [{ isWhole: false }]);
+  t.match(await inspect(), [{ isWhole: false }]);
   t.equal(await store.receive('s9', [ONE, TWO]), undefined);
-  t.match(await look(), [{ isWhole: true, moment: undefined }]);
+  t.match(await inspect(), [{ isWhole: true, moment: undefined }]);
   const fetched = act({ type: 'fetch', id: 's10', volumes: [ONE], sourceId: 2 });
   t.same(await act({ type: 'drop', id: 's10' }), { ok: true });
   t.match(await fetched, { ok: false });
@@ -144,16 +144,16 @@ t.test('a fetch keeps its progress, finishes after a crash, and ends with a drop
 });
 
 t.test('what another cluster left is shown, and deleted only by its name', async (t) => {
-  const { path, act, look, store } = await hostOf(t);
+  const { path, act, inspect, store } = await hostOf(t);
   const take = { ...TAKE, volumes: [ONE] };
   await act(take);
   const mark = { cluster: 'b'.repeat(32), host: 'n1' };
   await writeMark(path('default/snapshots/s9'), mark);
   t.equal(await store.part({ snapshot: 's9', uid: ONE.uid }), undefined);
   await act(take);
-  t.match(await look(), [{ mark }, { id: 's9', isWhole: true }]);
+  t.match(await inspect(), [{ mark }, { id: 's9', isWhole: true }]);
   await act({ type: 'drop', id: 's9' });
   t.match(await store.left(), [{ what: 'default/snapshots/s9', name: 'one', mark }]);
   await store.erase('default', path('default/snapshots/s9'));
-  t.same(await look(), []);
+  t.same(await inspect(), []);
 });

@@ -14,7 +14,7 @@ import { LiveCopies } from './live-copies.ts';
 import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 
 /** Time in ms between two checks of the pools. */
-const LOOK_MS = 10_000;
+const POLL_MS = 10_000;
 /** Time in ms that actions get when n3xd ends. */
 const CLOSE_MS = 2_000;
 
@@ -41,10 +41,10 @@ export class SnapshotDriver implements SnapshotPort {
   /** Why the last drop of a snapshot has failed, by id. */
   readonly #undropped = new Map<string, string>();
   readonly #watcher = new Watcher({
-    look: () => this.#options.snapshots.list((id, error) => this.#isUnreadable(id, error)),
+    inspect: () => this.#options.snapshots.list((id, error) => this.#isUnreadable(id, error)),
     report: (found) => this.#options.onObserved(found),
     onError: (error) => this.#options.journal.log('error', 'snapshot.lookFailed', { error: String(error) }),
-    pollMs: LOOK_MS,
+    pollMs: POLL_MS,
   });
 
   constructor(options: SnapshotDriverOptions) {

@@ -37,7 +37,6 @@ async function checkCopyRoom(store: VolumeStore, pool: string, bytes: number): P
   throw new DriverFailure('DiskFull', message, true);
 }
 
-
 /** A guest that waits longer than this many ms gets a note. */
 const NOTED_MS = 2_000;
 /** Longest estimate in ms with which a guest is paused. The rest of the limit is for errors of the estimate. */

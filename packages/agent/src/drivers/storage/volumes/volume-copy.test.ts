@@ -137,15 +137,15 @@ t.test('the source says why it gives nothing, or nothing more', async (t) => {
   await putVolume(copying.source, CHUNKS);
   copying.mayServe = (readerId, { uid, move }) => ({ ok: false, message: `no ${uid} for ${readerId} and ${move}` });
   await refused(/^host n1 refuses to send volume v5-0: no v5-0 for 2 and 40$/);
-  let looks = 0;
+  let polls = 0;
   copying.mayServe = () => {
-    looks += 1;
-    return looks < 10 ? { ok: true, volume: VOLUME } : { ok: false, message: 'the move was given up' };
+    polls += 1;
+    return polls < 10 ? { ok: true, volume: VOLUME } : { ok: false, message: 'the move was given up' };
   };
   await refused(/^host n1 refuses to send volume v5-0: the move was given up$/);
   t.match(await copies(copying), [{ isWhole: false }]);
   t.ok(((await copies(copying))[0]?.copiedBytes ?? 0) > 0, 'what has come stays');
-  // At the last look of all it is stamped, because its VM was started there.
+  // At the last poll of all it is stamped, because its VM was started there.
   copying.mayServe = () => ({ ok: true, volume: VOLUME });
   const { source } = copying;
   let finds = 0;
@@ -165,7 +165,7 @@ t.test('who is no member may not open a stream', async (t) => {
   const stranger = await loopbackNode();
   t.teardown(() => stopAll(stranger));
   const { node } = copying.far;
-  node.letStrangersIn(true);
+  node.allowNonMembers(true);
   const signal = AbortSignal.timeout(60_000);
   const connection = await stranger.node.connect(node.peerId, node.addresses(), signal);
   const stream = await connection.newStream([VOLUME_PROTOCOL], { signal });

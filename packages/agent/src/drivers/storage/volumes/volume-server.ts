@@ -138,27 +138,27 @@ export class VolumeServer {
   async #byRanges(channel: CopyChannel, readerId: NodeId, { image, base, key }: Opening): Promise<void> {
     let sending: Sending;
     if ('snapshot' in image || 'imageId' in image) {
-      const look = () =>
+      const authorize = () =>
         'imageId' in image ? this.#allowedImage(readerId, image.imageId) : this.#allowedPart(readerId, image);
-      sending = this.#sending(channel, await look(), look);
+      sending = this.#sending(channel, await authorize(), authorize);
     } else {
       const found = await this.#allowed(readerId, image);
       const { name, sizeMib, fsType, epoch } = found.stamp;
       // A VM that starts here meanwhile may write between two reads. Then the sent data is inconsistent.
-      const look = () => this.#allowed(readerId, image, epoch);
-      sending = { ...this.#sending(channel, found, look), stamp: { name, sizeMib, fsType, epoch } };
+      const authorize = () => this.#allowed(readerId, image, epoch);
+      sending = { ...this.#sending(channel, found, authorize), stamp: { name, sizeMib, fsType, epoch } };
     }
     await sendRanges(sending, Buffer.from(key, 'hex'), base && (await this.#options.snapshots.part(base)));
   }
 
-  /** `look` rejects when the reader may not go on. */
-  #sending(channel: CopyChannel, image: PooledImage, look: () => Promise<unknown>): Sending {
+  /** `authorize` rejects when the reader may not go on. */
+  #sending(channel: CopyChannel, image: PooledImage, authorize: () => Promise<unknown>): Sending {
     const { pace, allowedMs = ALLOWED_MS } = this.#options;
-    let lookedAt = performance.now();
+    let authorizedAt = performance.now();
     const check = async (isLast: boolean): Promise<void> => {
-      if (!isLast && performance.now() - lookedAt < allowedMs) return;
-      await look();
-      lookedAt = performance.now();
+      if (!isLast && performance.now() - authorizedAt < allowedMs) return;
+      await authorize();
+      authorizedAt = performance.now();
     };
     return { channel, image, pace, check };
   }

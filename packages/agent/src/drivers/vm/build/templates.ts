@@ -21,7 +21,7 @@ const ASKED = 2;
 const SEARCHED = 5000;
 
 /** A template, or the reason why the modules allow none. */
-export type Verdict = Template | string;
+export type TemplateOrReason = Template | string;
 
 /** What finding templates needs. */
 export interface TemplatesContext {
@@ -45,7 +45,7 @@ export function templateKey({ files }: WrittenFlake, salt: string): string {
 /** The templates of one host. */
 export class Templates {
   readonly #context: TemplatesContext;
-  readonly #known = new Map<string, Verdict>();
+  readonly #known = new Map<string, TemplateOrReason>();
   /** VMs that want the same template take turns, so only the first one builds or copies it. */
   readonly #turns = new Map<string, { readonly slots: Slots; users: number }>();
 
@@ -54,12 +54,12 @@ export class Templates {
   }
 
   /** The template, if this host or another one has it. */
-  find(key: string, signal: AbortSignal): Promise<Verdict | undefined> {
+  find(key: string, signal: AbortSignal): Promise<TemplateOrReason | undefined> {
     return this.#inTurn(key, () => this.#find(key, signal), signal);
   }
 
   /** The template. If no host has it, `build` must return the store path of its flake's output. */
-  provide(key: string, build: () => Promise<string>, signal: AbortSignal): Promise<Verdict> {
+  provide(key: string, build: () => Promise<string>, signal: AbortSignal): Promise<TemplateOrReason> {
     const work = async () => (await this.#find(key, signal)) ?? this.#remember(key, await readTemplate(await build()));
     return this.#inTurn(key, work, signal);
   }
@@ -69,7 +69,7 @@ export class Templates {
     for (const [key, known] of this.#known) if (known === template) this.#known.delete(key);
   }
 
-  async #find(key: string, signal: AbortSignal): Promise<Verdict | undefined> {
+  async #find(key: string, signal: AbortSignal): Promise<TemplateOrReason | undefined> {
     const known = this.#known.get(key);
     if (typeof known === 'string' || (known !== undefined && (await exists(known.path)))) return known;
     const made: { name: string; runner: string }[] = [];
@@ -87,7 +87,7 @@ export class Templates {
     return undefined;
   }
 
-  #remember(key: string, verdict: Verdict): Verdict {
+  #remember(key: string, verdict: TemplateOrReason): TemplateOrReason {
     if (this.#known.size >= REMEMBERED) this.#known.clear();
     this.#known.set(key, verdict);
     return verdict;
@@ -107,7 +107,7 @@ export class Templates {
 }
 
 /** Reads the output of a template's flake. */
-export async function readTemplate(path: string): Promise<Verdict> {
+export async function readTemplate(path: string): Promise<TemplateOrReason> {
   if ((await stat(path)).isFile()) return await readFile(path, 'utf8');
   const notes = await readNotes(path);
   if (notes === undefined) return 'a module replaces the runner';

@@ -18,7 +18,7 @@ import { PATIENCE_MS, type Peer } from './peer.ts';
 import type { Drive } from './qemu.ts';
 import { MIB, type Sending } from './sending.ts';
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** The disks count as in step with this many bytes left. The guest's pause includes them. */
 const BACKLOG_BYTES = 8 * MIB;
 /** Time in ms without a new low of the backlog: until the guest's writes must wait for the target, and until the move fails. */
@@ -85,7 +85,7 @@ export class DiskSender {
 
   /** Call this now and then during the copy of the memory. Rejects if a job has failed. */
   async keepUp(): Promise<void> {
-    if ((await this.#look()).leftBytes > 4 * BACKLOG_BYTES) await this.#brake();
+    if ((await this.#inspect()).leftBytes > 4 * BACKLOG_BYTES) await this.#brake();
   }
 
   /** Sends the rest of a paused guest. */
@@ -94,7 +94,7 @@ export class DiskSender {
   }
 
   #rest(): Promise<void> {
-    return pause(LOOK_MS, this.#sending.session.signal);
+    return pause(POLL_MS, this.#sending.session.signal);
   }
 
   async #mirror({ id, device, bytes }: Disk, sync: 'none' | 'full'): Promise<void> {
@@ -129,7 +129,7 @@ export class DiskSender {
     await channel.close();
   }
 
-  async #look(): Promise<{ isReady: boolean; doneBytes: number; leftBytes: number }> {
+  async #inspect(): Promise<{ isReady: boolean; doneBytes: number; leftBytes: number }> {
     const { to } = this.#sending.order;
     const isReady = await areReady(this.#qemu, this.#disks.length).catch((cause: unknown) => {
       throw new Error(isFull(cause) ? `the pool of ${to} is full` : `the copy of its disks to ${to} broke off`, {
@@ -146,7 +146,7 @@ export class DiskSender {
     let best = { doneBytes: 0, leftBytes: wholeBytes, atMs: performance.now() };
     for (;;) {
       await this.#rest();
-      const { isReady, doneBytes, leftBytes } = await this.#look();
+      const { isReady, doneBytes, leftBytes } = await this.#inspect();
       if (isReady && leftBytes <= BACKLOG_BYTES) return;
       this.#sending.tell('disks', doneBytes, doneBytes + leftBytes);
       // A job learns its size only after its start, so all of the first round counts as progress.

@@ -16,8 +16,8 @@ import type { Guest, Session } from './session.ts';
 const ANSWER_MS = 30_000;
 /** Time in ms for a runner to become QEMU. */
 const START_MS = 120_000;
-/** Time in ms between two looks at a migration, unless QEMU has an event. */
-const LOOK_MS = 50;
+/** Time in ms between two polls of a migration, unless QEMU has an event. */
+const POLL_MS = 50;
 
 /** The state of a migration. */
 export type Migration = Result<'query-migrate'>;
@@ -49,7 +49,7 @@ export async function openMoveSocket({ pid }: Guest, session?: Session): Promise
     AbortSignal.timeout(session ? START_MS : ANSWER_MS),
     ...(session ? [session.signal] : []),
   ]);
-  for (; !signal.aborted; await pause(LOOK_MS, signal)) {
+  for (; !signal.aborted; await pause(POLL_MS, signal)) {
     const lines = await LineSocket.open(socketOf(pid, MOVE_SOCKET)).catch(() => undefined);
     if (lines !== undefined) {
       session?.own(() => lines.close());
@@ -72,7 +72,7 @@ export async function enableCapabilities(qemu: Qmp, ...names: readonly string[])
 export async function followMigration(
   qemu: Qmp,
   isThere: (migration: Migration) => boolean | Promise<boolean>,
-  pauseMs = LOOK_MS,
+  pauseMs = POLL_MS,
 ): Promise<Migration> {
   for (;;) {
     const migration = await qemu.execute('query-migrate');

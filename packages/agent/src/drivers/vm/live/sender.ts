@@ -62,14 +62,14 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
   await qemu.execute('migrate', { uri });
   let sentBytes = 0;
   let sentAtMs = performance.now();
-  let lookedAtMs = 0;
+  let polledAtMs = 0;
   await followMigration(qemu, async (migration) => {
     if (reaches('pre-switchover')(migration)) return true;
     await refuseStandstill(qemu, 'io-error', 'finish-migrate');
     const nowMs = performance.now();
     if (nowMs - sentAtMs > STUCK_MS) throw new Error(`${sending.order.to} takes no more memory`);
-    if (migration.ram === undefined || nowMs - lookedAtMs < 500) return false;
-    lookedAtMs = nowMs;
+    if (migration.ram === undefined || nowMs - polledAtMs < 500) return false;
+    polledAtMs = nowMs;
     const { total, remaining, transferred } = migration.ram;
     if (transferred > sentBytes) {
       sentBytes = transferred;

@@ -16,7 +16,7 @@ import type { Guest, Session } from './session.ts';
 /** Bytes in a MiB. */
 export const MIB = 1_048_576;
 /** Shortest time in ms between two reports of progress. Each is an entry in the log. */
-const TELL_MS = 2_000;
+const REPORT_MS = 2_000;
 
 /** The order to send a guest. */
 export interface SendOrder {
@@ -40,7 +40,7 @@ export class Sending {
   readonly session: Session;
   readonly #links: ReadonlyMap<string, PromiseWithResolvers<Duplex>>;
   readonly #taken = new Set<string>();
-  #toldMs = 0;
+  #reportedMs = 0;
 
   constructor(order: SendOrder, session: Session) {
     this.order = order;
@@ -95,8 +95,8 @@ export class Sending {
 
   /** Reports progress, now and then. */
   tell(part: LiveProgress['part'], doneBytes: number, totalBytes: number): void {
-    if (part === this.session.transfer.progress?.part && performance.now() - this.#toldMs < TELL_MS) return;
-    this.#toldMs = performance.now();
+    if (part === this.session.transfer.progress?.part && performance.now() - this.#reportedMs < REPORT_MS) return;
+    this.#reportedMs = performance.now();
     const doneMib = Math.max(0, Math.floor(doneBytes / MIB));
     const totalMib = Math.floor(totalBytes / MIB);
     this.session.tell({ progress: { part, doneMib, totalMib } });

@@ -212,10 +212,10 @@ t.test('without a login, the agent makes a whole system ready after half of its 
   /** Whether the loop is ready before its second look at the console. */
   const getsReady = async (spec: typeof whole, ageMs: number): Promise<boolean> => {
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
-    let looks = 0;
+    let polls = 0;
     const unused = () => Promise.reject(new Error('not asked'));
     const consoleText = async () => {
-      if (++looks === 2) resolve(false);
+      if (++polls === 2) resolve(false);
       return '';
     };
     const loop = new ProbeLoop({

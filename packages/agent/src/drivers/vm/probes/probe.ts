@@ -176,15 +176,15 @@ function staysOpen(
       socket.destroy();
       resolve(why);
     };
-    const look = async (): Promise<void> => {
+    const inspect = async (): Promise<void> => {
       if (!isForwarded || (await context.accepted(port, socket.localPort ?? 0))) end(undefined);
       else if (performance.now() >= deadline) end(tooLong(timeoutMs));
-      else if (!socket.destroyed) timer = setTimeout(look, STAY_OPEN_MS);
+      else if (!socket.destroyed) timer = setTimeout(inspect, STAY_OPEN_MS);
     };
     let timer = setTimeout(() => end(tooLong(timeoutMs)), timeoutMs);
     socket.once('connect', () => {
       clearTimeout(timer);
-      timer = setTimeout(look, STAY_OPEN_MS);
+      timer = setTimeout(inspect, STAY_OPEN_MS);
     });
     socket.once('data', () => end(undefined));
     socket.once('error', (error: NodeJS.ErrnoException) => end(error.code ?? error.message));

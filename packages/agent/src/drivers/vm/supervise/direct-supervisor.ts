@@ -184,8 +184,8 @@ export class DirectSupervisor implements Supervisor {
     if (run === null || this.#starting.has(name)) return undefined;
     const found = await this.#identify(name, run);
     // If this daemon started the process, its exit event is on its way and says more.
-    const told = this.#children.has(run.id);
-    if (found === undefined && !told) {
+    const isOwnChild = this.#children.has(run.id);
+    if (found === undefined && !isOwnChild) {
       // It ended while nobody watched. A VM that a power loss of the host ended did not end on its own.
       const isLost = run.bootId !== (await readBootId());
       await this.#settle(name, run.id, isLost ? undefined : { code: null, signal: null });

@@ -9,10 +9,10 @@ import type { Host } from '@n3x/core/model/host';
 import { TROUBLE_TEXT } from '@n3x/core/model/host-trouble-text';
 import { DAY_MS } from '@n3x/core/model/user';
 import { readCoverage } from '../../forecast/reader.ts';
+import { bad, ok, some, unknown, warn } from '../survey/check-result.ts';
 import { lastBackupAtMs } from '../survey/last-backup.ts';
 import type { Running } from '../survey/subject.ts';
 import type { Check, Survey } from '../survey/survey.ts';
-import { bad, ok, some, unknown, warn } from '../survey/verdict.ts';
 
 const BACKUP_DAYS = 7;
 const ADD_HOST = 'n3xctl token create';

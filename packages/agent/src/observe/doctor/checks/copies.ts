@@ -5,8 +5,8 @@ import { copiesOf } from '@n3x/core/machine/warning/copies';
 import { channelProblem, targetWarnings } from '@n3x/core/machine/warning/warnings';
 import type { CopyKind } from '@n3x/core/model/copies';
 import { whyCannotSend } from '../../../drivers/notify/readiness.ts';
+import { ok, warn } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
-import { ok, warn } from '../survey/verdict.ts';
 
 function copies(kind: CopyKind): Check {
   return ({ subject: { running } }) => {

@@ -1,7 +1,7 @@
 /** Checks the devices and folders that are mapped on a host. */
 import { deviceHostOf } from '../../../drivers/devices/vm-devices.ts';
+import { bad, ok } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
-import { bad, ok } from '../survey/verdict.ts';
 
 const devices: Check = async ({ subject: { running, config, root, exec } }) => {
   const state = running?.state;

@@ -8,8 +8,8 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, hasCode } from '../../../base/files.ts';
 import { run } from '../../../drivers/network/programs.ts';
 import { poolDriver } from '../../../drivers/storage/volumes/pool-types.ts';
+import { bad, type CheckResult, ok, warn, word } from '../survey/check-result.ts';
 import type { Check, Survey } from '../survey/survey.ts';
-import { bad, ok, type Verdict, warn, word } from '../survey/verdict.ts';
 
 const MIB = 1_048_576;
 const GIB = 1024 * MIB;
@@ -29,7 +29,7 @@ async function nearest(path: string): Promise<string> {
 }
 
 /** Judges the times of synced writes against the shortest election timeout, all in ms. */
-export function syncVerdict(times: readonly number[], electionMs: number): Verdict {
+export function syncVerdict(times: readonly number[], electionMs: number): CheckResult {
   const sorted = times.toSorted((a, b) => a - b);
   const at = (share: number) => sorted[Math.ceil(sorted.length * share) - 1] ?? 0;
   const text = `${times.length} synced writes took ${at(0.5).toFixed(1)} ms at the median and ${at(0.99).toFixed(1)} ms at p99`;
@@ -67,7 +67,7 @@ const diskSync: Check = async ({ subject: { config, exec } }) => {
 };
 
 /** Judges free bytes. A large disk is not short of space at a small share. */
-function roomVerdicts(what: string, free: number, size: number, remedy: string): Verdict[] {
+function roomVerdicts(what: string, free: number, size: number, remedy: string): CheckResult[] {
   if (free >= Math.max(64 * MIB, Math.min(size / 10, 5 * GIB))) return [];
   return [(free < 64 * MIB ? bad : warn)(`${what} has only ${sizeText(free)} of ${sizeText(size)} free`, remedy)];
 }
@@ -83,7 +83,7 @@ const STORAGE_COMMANDS: ReadonlyMap<string | undefined, string> = new Map([
 export function spaceVerdicts(
   path: string,
   disk: Pick<StatsFs, 'bavail' | 'blocks' | 'bsize' | 'files' | 'ffree'>,
-): Verdict[] {
+): CheckResult[] {
   const free = disk.bavail * disk.bsize;
   const size = disk.blocks * disk.bsize;
   const remedy = (option: string) =>
@@ -112,11 +112,11 @@ const poolsWork: Check = (survey) =>
 
 const diskSpace: Check = async (survey) => {
   const { config, root, exec } = survey.subject;
-  // A look at a pool that has failed may hang.
+  // A poll of a pool that has failed may hang.
   const failed = reportedPools(survey).flatMap(({ name, failure }) => (failure === undefined ? [] : [name]));
   const pools = (config.settings.pools ?? []).flatMap(({ name, path }) => (failed.includes(name) ? [] : [path]));
   const free = new Map<number | string, number>();
-  const found: Verdict[] = [];
+  const found: CheckResult[] = [];
   for (const path of [config.dataDir, join(root, 'nix/store'), config.microvm.stateDir, ...pools]) {
     try {
       const place = await nearest(path);

@@ -3,8 +3,8 @@ import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { needsNothing } from '@n3x/core/ports/networks';
 import { hindrance } from '../../../drivers/network/other-firewalls.ts';
 import { run } from '../../../drivers/network/programs.ts';
+import { bad, ok, unknown, warn, word } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
-import { bad, ok, unknown, warn, word } from '../survey/verdict.ts';
 
 /** The chains that drop by default at a hook, in the output of `nft list ruleset`. */
 function dropping(ruleset: string, hook: string): { place: string; rules: string }[] {

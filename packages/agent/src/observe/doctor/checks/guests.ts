@@ -7,8 +7,8 @@ import { realpath } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../../base/process-identity.ts';
 import { readSockets } from '../../../drivers/microvm/virtiofs.ts';
+import { bad, ok, some, warn, word } from '../survey/check-result.ts';
 import type { Check, Survey } from '../survey/survey.ts';
-import { bad, ok, some, warn, word } from '../survey/verdict.ts';
 
 /** What a runner declares, the script that provides it, and the unit of the host module that calls the script. */
 const HELPERS = [

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { hasKvm } from '@n3x/core/model/host';
 import { access, constants, readdir, stat } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
+import { bad, type CheckResult, ok, warn } from '../survey/check-result.ts';
 import { groupName, groupsOf } from '../survey/groups.ts';
 import { textOf } from '../survey/subject.ts';
 import type { Check, Guest, Survey } from '../survey/survey.ts';
-import { bad, ok, type Verdict, warn } from '../survey/verdict.ts';
 
 /** Share of a limit from which a check warns. */
 const NEARLY = 0.8;
@@ -93,7 +93,7 @@ const memoryCgroup: Check = async (survey) => {
   return [warn(message, 'nixos-rebuild boot')];
 };
 
-function nearLimit(what: string, used: number, limit: number, remedy: string): Verdict[] {
+function nearLimit(what: string, used: number, limit: number, remedy: string): CheckResult[] {
   return used >= limit * NEARLY
     ? [(used >= limit * 0.98 ? bad : warn)(`${what} ${used} of ${limit} files open`, remedy)]
     : [];

@@ -5,10 +5,10 @@ import { run } from '../../../drivers/network/programs.ts';
 import { isNowhere } from '../../../transport/announce.ts';
 import { machineNetwork } from '../../../transport/machine-network.ts';
 import { endpointOf } from '../../../transport/probe.ts';
+import { bad, type CheckResult, ok, some, unknown, warn, word } from '../survey/check-result.ts';
 import { ownAddresses, type Peer } from '../survey/peers.ts';
 import { marksOf } from '../survey/subject.ts';
 import type { Check, Survey } from '../survey/survey.ts';
-import { bad, ok, some, unknown, type Verdict, warn, word } from '../survey/verdict.ts';
 import { firewall } from './firewall.ts';
 
 /** Differences between clocks in ms. Leases do not depend on them, but the expiry of tokens and keys does. */
@@ -20,7 +20,10 @@ function names(peers: readonly Peer[]): string {
 }
 
 /** Judges the hosts that have answered. */
-async function compared(survey: Survey, judge: (peers: Peer[]) => Promise<Verdict[]> | Verdict[]): Promise<Verdict[]> {
+async function compared(
+  survey: Survey,
+  judge: (peers: Peer[]) => Promise<CheckResult[]> | CheckResult[],
+): Promise<CheckResult[]> {
   const { peers, isMember } = await survey.peers();
   const answered = peers.filter((one) => (one.isCutShort ? one.aheadMs : one.passesLarge) !== undefined);
   if (answered.length > 0) return await judge(answered);
@@ -37,7 +40,7 @@ async function compared(survey: Survey, judge: (peers: Peer[]) => Promise<Verdic
 }
 
 /** Names the hosts whose probe ran out of time before this result. */
-function tooSlow(peers: readonly Peer[], result: 'hello' | 'back' | 'passesLarge'): Verdict[] {
+function tooSlow(peers: readonly Peer[], result: 'hello' | 'back' | 'passesLarge'): CheckResult[] {
   const slow = peers.filter((one) => one.isCutShort && one[result] === undefined);
   return slow.length === 0 ? [] : [unknown(`the link to ${names(slow)} is too slow for this check`)];
 }

@@ -7,9 +7,9 @@ import { access, constants } from '../../../base/disk.ts';
 import { toolEnvironment } from '../../../base/exec.ts';
 import { exists, isMissing } from '../../../base/files.ts';
 import { repositoryOf } from '../../../nix/git-owner.ts';
+import { bad, type CheckResult, ok, some, warn, word } from '../survey/check-result.ts';
 import { groupsOf } from '../survey/groups.ts';
 import type { Check, Survey } from '../survey/survey.ts';
-import { bad, ok, some, type Verdict, warn, word } from '../survey/verdict.ts';
 
 /** The exit code of getent for an unknown name. */
 const NOT_FOUND = 2;
@@ -22,7 +22,7 @@ async function buildsAsRoot({ subject: { config, root } }: Survey, store = 'auto
   return await access(join(root, 'nix/var/nix'), constants.W_OK).then(() => true, isMissing);
 }
 
-async function buildUsersFault(survey: Survey): Promise<Verdict | undefined> {
+async function buildUsersFault(survey: Survey): Promise<CheckResult | undefined> {
   const settings = await survey.nixSettings();
   const group = settings.get('build-users-group') ?? '';
   if (group === '' || settings.get('auto-allocate-uids') === 'true' || settings.get('max-jobs') === '0')

@@ -9,15 +9,15 @@ import { stat } from '../../../base/disk.ts';
 import { errorCode, isDenied } from '../../../base/files.ts';
 import { checkConfig } from '../../../config/load.ts';
 import { issuedCredentials } from '../../../http/credentials.ts';
+import { bad, type CheckResult, ok, warn, word } from '../survey/check-result.ts';
 import { groupName, groupsOf } from '../survey/groups.ts';
 import type { Check } from '../survey/survey.ts';
-import { bad, ok, type Verdict, warn, word } from '../survey/verdict.ts';
 
 /** A unit is in a loop after this many restarts, until it has run for a minute. */
 const RESTARTS = 3;
 const SETTLED_SECONDS = 60;
 
-async function forbidden(root: string, path: string): Promise<Verdict> {
+async function forbidden(root: string, path: string): Promise<CheckResult> {
   const { username } = userInfo();
   const { gid = 0, mode = 0 } = (await stat(path).catch(() => undefined)) ?? {};
   if (gid === 0 || (mode & 0o020) === 0) return bad(`user ${username} may not open ${path}`, 'sudo n3xctl doctor');

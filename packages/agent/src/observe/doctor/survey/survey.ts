@@ -12,12 +12,12 @@ import { run } from '../../../drivers/network/programs.ts';
 import { resolveSupervisor } from '../../../drivers/vm/supervise/supervisor-choice.ts';
 import { callNix } from '../../../nix/nix-calls.ts';
 import { findNixUser } from '../../../nix/nix-user.ts';
+import { type CheckResult, word } from './check-result.ts';
 import { type Peers, probePeers } from './peers.ts';
 import type { Subject } from './subject.ts';
-import { type Verdict, word } from './verdict.ts';
 
 /** A check. It returns no verdict if it does not apply, and rejects if it cannot run. */
-export type Check = (survey: Survey) => Promise<Verdict[]> | Verdict[];
+export type Check = (survey: Survey) => Promise<CheckResult[]> | CheckResult[];
 
 /** A built microVM in the state directory, managed by n3x or not. */
 export interface Guest extends RunnerFacts {

@@ -19,7 +19,7 @@ const KEPT_FREE = 0.05;
 const SIZES_MS = 5_000;
 /** How long udev may take to make the link of a device, and how often n3xd looks, in ms. */
 const APPEAR_MS = 120_000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 /** A pool whose images are block devices. */
 export class DevicePool implements PoolDriver {
@@ -226,7 +226,7 @@ export class DevicePool implements PoolDriver {
       if (performance.now() > until) {
         throw new DriverFailure('HostError', `${this.#store.path(name)} does not appear: check that udev runs`, true);
       }
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     await this.#link(directory, name);
   }

@@ -7,12 +7,12 @@ import type { Attempt } from './backoff.ts';
 import { exitText } from './ended.ts';
 import type { Seen } from './seen.ts';
 
-/** The verdict in a report. */
-export type Gate = NonNullable<VmReport['gate']>;
+/** Whether a new build has proven itself. The stored format calls this field of a report `gate`. */
+export type TrialResult = NonNullable<VmReport['gate']>;
 
 /** Part of a step. Empty while there is no verdict. */
 interface Judged {
-  readonly gate?: Gate;
+  readonly gate?: TrialResult;
 }
 
 /** Consecutive failed starts after which a build is given up. */
@@ -24,7 +24,7 @@ function isOpen(vm: Vm): boolean {
   return vm.revision !== undefined && vm.revision.state !== 'ready';
 }
 
-function judged(vm: Vm, outcome: Gate['outcome'], message: string): Judged {
+function judged(vm: Vm, outcome: TrialResult['outcome'], message: string): Judged {
   // After a failure, the only possible news is that the build works after all.
   if (!isOpen(vm) || (outcome === 'failed' && vm.revision?.state !== 'pending')) return NOTHING;
   return { gate: { generation: vm.revision?.generation ?? 1, outcome, message: message.slice(0, 1024) } };
@@ -38,14 +38,14 @@ export function runsBuild(vm: Vm, { managed, bootedRunner, currentRunner }: Obse
 }
 
 /** Gives up a build that cannot succeed. If a retry may succeed, the previous build keeps running meanwhile. */
-export function gateOfBuild(vm: Vm, attempt: Attempt | undefined): Judged {
+export function judgeBuild(vm: Vm, attempt: Attempt | undefined): Judged {
   const failure = attempt?.failure;
   if (failure === undefined || failure.retriable) return NOTHING;
   return judged(vm, 'failed', `${failure.reason}: ${failure.message}`);
 }
 
 /** Gives up a build whose process does not start, or exits before its guest was ready. */
-export function gateOfStart(vm: Vm, exit: LastExit | undefined, attempt: Attempt | undefined): Judged {
+export function judgeStart(vm: Vm, exit: LastExit | undefined, attempt: Attempt | undefined): Judged {
   if (exit !== undefined) return judged(vm, 'failed', `its process ${exitText(exit)} before the guest was ready`);
   const failure = attempt?.failure;
   if (failure === undefined || (failure.retriable && (attempt?.attempts ?? 0) < STARTS_MAX)) return NOTHING;
@@ -53,7 +53,7 @@ export function gateOfStart(vm: Vm, exit: LastExit | undefined, attempt: Attempt
 }
 
 /** A guest that gets ready proves its build. If it is not ready in time, the build has failed. */
-export function gateOfGuest(vm: Vm, observed: ObservedVm, { reason, message }: Seen): Judged {
+export function judgeGuest(vm: Vm, observed: ObservedVm, { reason, message }: Seen): Judged {
   if (observed.ready) return judged(vm, 'ready', '');
   return reason === 'NotReadyInTime' ? judged(vm, 'failed', message) : NOTHING;
 }

@@ -41,12 +41,12 @@ const forwardedSchema = z.strictObject({
 const CALLER = Symbol('caller');
 type Entered = IncomingMessage & { [CALLER]?: Caller };
 
-/** The caller of a request; undefined if the gate has not let it in. */
+/** The caller of a request; undefined if it is not authenticated. */
 export function knownCaller(request: Entered): Caller | undefined {
   return request[CALLER];
 }
 
-/** The caller of a request that the gate has let in. */
+/** The caller of an authenticated request. */
 export function callerOf(request: IncomingMessage): Caller {
   const caller = knownCaller(request);
   assert(caller !== undefined, 'the request has passed the gate');
@@ -62,8 +62,8 @@ function overloaded(what: string, retryAfterSeconds: number): N3xError {
   return new N3xError('N3X_OVERLOADED', `${what}: try again in ${retryAfterSeconds} s`, { details });
 }
 
-/** The gate of one host. */
-export class Gate {
+/** Checks the key of each request to this host, and limits the rate of requests per key. */
+export class Authenticator {
   readonly #host: AccessHost;
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #policies = new Policies();
@@ -132,8 +132,8 @@ export class Gate {
     if (isConfined(state, hostId)) throw this.#keptOut(state.host(hostId)?.name, hostId, route);
     const named = request.headers[CALLER_HEADER];
     if (named === undefined) return { via: 'socket', identity: 'socket', isForwarded: true };
-    const told = forwardedSchema.parse(JSON.parse(String(named)));
-    return { ...told, isForwarded: true, isCurrent: await this.#catchUp(request) };
+    const original = forwardedSchema.parse(JSON.parse(String(named)));
+    return { ...original, isForwarded: true, isCurrent: await this.#catchUp(request) };
   }
 
   /** The answer to a host that is not trusted. No request of such a host reaches a handler. */

@@ -9,7 +9,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import type { Vm } from '../../model/vm.ts';
 import { bootOf } from '../../model/vm-source.ts';
 import { DEFAULT_POOL } from '../../model/volume.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
 
 function idOn(image: Image | undefined, use: ImageUse, hostId: number): string | undefined {
   return image && copyOn(image, hostId)?.isWhole && mismatchOf(image, use) === undefined ? image.id : undefined;

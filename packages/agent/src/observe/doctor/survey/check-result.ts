@@ -4,13 +4,13 @@ import type { Finding } from '@n3x/core/api/doctor-routes';
 import { firstFew } from '@n3x/core/base/first-few';
 
 /** One result of a check. The worst one becomes its finding. */
-export interface Verdict extends Omit<Finding, 'id'> {
+export interface CheckResult extends Omit<Finding, 'id'> {
   /** The VMs that its texts name. */
   readonly vms: readonly string[];
 }
 
-function having(status: Verdict['status']) {
-  return (message: string, remedy = '', ...vms: string[]): Verdict => ({ status, message, remedy, vms });
+function having(status: CheckResult['status']) {
+  return (message: string, remedy = '', ...vms: string[]): CheckResult => ({ status, message, remedy, vms });
 }
 
 /** Nothing is wrong. */

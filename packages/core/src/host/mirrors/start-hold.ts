@@ -7,7 +7,7 @@ import { poolEngine } from '../../model/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
 import { assignedEpoch, isRecorded } from './step.ts';
 
 type Observed = ReadonlyMap<string, ObservedMirror> | undefined;
