@@ -74,10 +74,11 @@ export default {
     ),
     layer('api', ['base', 'model'], 'The API describes objects to clients.'),
     layer('access', ['api', 'base', 'model', 'machine'], 'access imports only api, base, model and machine'),
+    layer('notes', ['base', 'model', 'machine', 'guest'], 'Notes describe a change, and decide nothing.'),
     layer(
       'collection',
-      ['api', 'base', 'model', 'machine', 'scheduler'],
-      'collection imports only api, base, model, machine and scheduler',
+      ['api', 'base', 'model', 'machine', 'notes', 'scheduler'],
+      'collection imports only api, base, model, machine, notes and scheduler',
     ),
     layer('wire', ['base', 'model', 'raft'], 'wire carries messages between hosts.'),
     layer('join', ['base', 'model', 'wire'], 'join is what a host needs before it is a member.'),

@@ -40,9 +40,14 @@ function escaped(code: string): string {
   return code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-for (const { folder, program, options } of [
-  { folder: 'agent', program: 'n3xd', options: DAEMON },
-  { folder: 'cli', program: 'n3xctl', options: CLIENT },
+for (const { folder, program, threads, options } of [
+  {
+    folder: 'agent',
+    program: 'n3xd',
+    threads: { 'user-data-thread': 'api/user-data/user-data-thread.ts' },
+    options: DAEMON,
+  },
+  { folder: 'cli', program: 'n3xctl', threads: {}, options: CLIENT },
 ]) {
   const source = fileURLToPath(new URL(`packages/${folder}/src`, ROOT));
   const outdir = fileURLToPath(new URL(`packages/${folder}/dist`, ROOT));
@@ -50,7 +55,10 @@ for (const { folder, program, options } of [
   // The manual is built only when it has changed.
   for (const name of await readdir(outdir)) if (name !== 'manual') await rm(join(outdir, name), { recursive: true });
   await build({
-    entryPoints: { [program]: join(source, 'main.ts') },
+    entryPoints: Object.entries({ [program]: 'main.ts', ...threads }).map(([out, path]) => ({
+      out,
+      in: join(source, path),
+    })),
     outdir,
     bundle: true,
     platform: 'node',

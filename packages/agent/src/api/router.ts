@@ -15,6 +15,7 @@ import { Call, type JsonHandler, type StreamHandler } from './calls/call.ts';
 import { splitDryRun } from './calls/dry-run.ts';
 import { type ApiRequest, JSON_TYPE, type Reply } from './calls/exchange.ts';
 import { isLargeList, listText } from './calls/large-list.ts';
+import { normalizedBody } from './calls/normalized-body.ts';
 import { readInput } from './calls/problems.ts';
 import { ADOPTION_HANDLERS } from './handlers/adoption.ts';
 import { ANNOTATION_HANDLERS } from './handlers/annotations.ts';
@@ -238,10 +239,11 @@ function readCall<Id extends OperationId>(
   const params = route.params === undefined ? undefined : readInput(route.params, request.params);
   const [dryRun, asked] = splitDryRun(route, request.query);
   const query = route.query === undefined ? noQuery(asked) : readInput(route.query, asked);
-  if (route.privateBody !== undefined && route.body?.safeParse(request.body).success !== true) {
+  const written = normalizedBody(backend, id, request.body, params?.['name']);
+  if (route.privateBody !== undefined && route.body?.safeParse(written).success !== true) {
     throw new N3xError('N3X_INVALID', route.privateBody);
   }
-  const body = route.body === undefined ? noBody(request) : readInput(route.body, request.body ?? {});
+  const body = route.body === undefined ? noBody(request) : readInput(route.body, written ?? {});
   const caller = callerOf(request.raw);
   const access = id === 'putVm' ? accessOfPut(backend, caller, String(params?.['name'])) : route.access;
   caller.admit(access, { params, query, body }, route.path);

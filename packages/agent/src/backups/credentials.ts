@@ -2,8 +2,9 @@
 
 import { N3xError } from '@n3x/core/base/errors';
 import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup-target';
-import { readFile, stat } from '../base/disk.ts';
+import { stat } from '../base/disk.ts';
 import { childEnvironment } from '../base/exec.ts';
+import { readSmallText } from '../base/small-file.ts';
 
 /** Variables that a credentials file may set, and whether their values are secret. */
 const VARIABLES: Readonly<Record<string, boolean>> = {
@@ -34,7 +35,7 @@ async function checkFile(what: string, path: string, host: string): Promise<void
 
 async function readVariables(path: string, host: string): Promise<Record<string, string>> {
   const variables: Record<string, string> = {};
-  for (const [at, line] of (await readFile(path, 'utf8')).split('\n').entries()) {
+  for (const [at, line] of (await readSmallText(path)).split('\n').entries()) {
     if (/^\s*(?:#|$)/.test(line)) continue;
     const [, name = '', , value = ''] = /^(?:export )?(\w+)=(["']?)(\P{Cc}*)\2$/u.exec(line.trim()) ?? [];
     if (!Object.hasOwn(VARIABLES, name)) {

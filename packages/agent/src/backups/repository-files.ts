@@ -3,6 +3,7 @@
  * touch directories, so that a dead mount blocks no thread of n3xd.
  */
 import { join } from 'node:path';
+import querystring from 'node:querystring';
 import { Readable } from 'node:stream';
 import { sftpLogin } from '@n3x/core/model/backup-target';
 import { exec, type RunResult, toolEnvironment } from '../base/exec.ts';
@@ -68,7 +69,7 @@ function directoryFiles(reach: Reach, root: string): RepositoryFiles {
 /** The path in an SFTP repository, as restic reads it. In a URL, only a second slash makes it absolute. */
 export function sftpRoot(repository: string): string {
   const inUrl = /^sftp:\/\/[^/]+\/([^?#]*)/.exec(repository)?.[1];
-  const path = inUrl === undefined ? repository.replace(/^sftp:[^:]+:/, '') : decodeURIComponent(inUrl);
+  const path = inUrl === undefined ? repository.replace(/^sftp:[^:]+:/, '') : querystring.unescape(inUrl);
   return path.startsWith('/') ? path : `./${path}`;
 }
 

@@ -6,7 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { decodeText, pasteHint } from '@n3x/core/base/text-file';
 import { describeIssues, type Issue } from '@n3x/core/model/issues';
 import { parse, TomlError } from 'smol-toml';
-import { open } from '../base/disk.ts';
+import { readSmallFile } from '../base/small-file.ts';
 import { type AgentConfig, nameFromHostname, toAgentConfig } from './config.ts';
 import { locateKey } from './locate.ts';
 import { type ConfigFile, configKeys, fileSchema, SOCKET_PATH_BYTES_MAX } from './schema.ts';
@@ -192,12 +192,5 @@ function keyProblem({ path, message, unknownField, mistyped }: Issue): string {
 }
 
 async function readText(path: string): Promise<string> {
-  const file = await open(path, 'r');
-  try {
-    const { size } = await file.stat();
-    if (size > FILE_BYTES_MAX) throw new Error(`it has ${size} bytes, more than ${FILE_BYTES_MAX}`);
-    return decodeText(await file.readFile(), parse);
-  } finally {
-    await file.close();
-  }
+  return decodeText(await readSmallFile(path, FILE_BYTES_MAX), parse);
 }

@@ -1,5 +1,6 @@
 /** The values of the keys in `[api]` that concern the remote API. */
 import { isIP } from 'node:net';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { z } from 'zod';
 
 const DNS_NAME =
@@ -22,7 +23,7 @@ function converted<T>(read: (text: string) => T | null, expected: string) {
     if (value !== null) return value;
     context.issues.push({
       code: 'custom',
-      message: `${JSON.stringify(text.slice(0, 100))} is not ${expected}`,
+      message: `${JSON.stringify(withoutSecrets(text).slice(0, 100))} is not ${expected}`,
       input: text,
     });
     return z.NEVER;

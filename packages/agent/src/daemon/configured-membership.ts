@@ -5,11 +5,11 @@
 
 import { join } from 'node:path';
 import { describeError, ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import { decodeLoosely } from '@n3x/core/base/text-file';
 import { parseToken } from '@n3x/core/join/token';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { readdir, readFile } from '../base/disk.ts';
+import { readdir } from '../base/disk.ts';
 import { exists } from '../base/files.ts';
+import { readSmallText } from '../base/small-file.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { MARKER_FILE } from '../drivers/microvm/marker.ts';
 import { readDeparture } from '../store/departure.ts';
@@ -98,7 +98,7 @@ function joiner(applicant: Applicant, source: string): () => Promise<Hindrance |
   return async () => {
     let token: string;
     try {
-      token = decodeLoosely(await readFile(source)).trim();
+      token = (await readSmallText(source)).trim();
     } catch (error) {
       return { event, isFinal: false, isLocal: true, message: `waiting for a join token: ${describeError(error)}` };
     }

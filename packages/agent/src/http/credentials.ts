@@ -4,7 +4,8 @@ import { createSecureContext } from 'node:tls';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Endpoint } from '@n3x/core/model/endpoint';
 import { pinOf, serverCertificate } from '@n3x/serve/certificate';
-import { readFile, stat } from '../base/disk.ts';
+import { stat } from '../base/disk.ts';
+import { readSmallText } from '../base/small-file.ts';
 import type { RemoteConfig } from '../config/config.ts';
 import { keyText, type TlsKeys } from './tls-keys.ts';
 
@@ -41,7 +42,7 @@ function readPem(setting: string, path: string): Promise<string> {
   return configured(`${setting}: cannot read ${path}`, async () => {
     const found = await stat(path);
     if (!found.isFile() || found.size > FILE_BYTES_MAX) throw new Error('it must be a file of at most 64 KiB');
-    return await readFile(path, 'utf8');
+    return await readSmallText(path);
   });
 }
 

@@ -2,6 +2,7 @@
 
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
+import querystring from 'node:querystring';
 import { stat } from '../base/disk.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { isMissing } from '../base/files.ts';
@@ -10,7 +11,7 @@ import type { NixUser } from './nix-user.ts';
 /** The local repository in a reference. */
 export function repositoryOf(ref: string): string | undefined {
   const path = /^git\+file:(?:\/\/)?(\/[^?#]*)/.exec(ref)?.[1];
-  return path === undefined ? undefined : decodeURIComponent(path);
+  return path === undefined ? undefined : querystring.unescape(path);
 }
 
 /**

@@ -4,7 +4,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { REPORT_FORMAT, type RecoveryReport, recoveryReportSchema } from '@n3x/core/recovery/report';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
-import { open } from '../base/disk.ts';
+import { readSmallText } from '../base/small-file.ts';
 
 /** Largest report file in bytes. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;
@@ -42,10 +42,7 @@ export async function readReport(path: string): Promise<RecoveryReport> {
 
 async function readText(path: string): Promise<string> {
   try {
-    await using file = await open(path, 'r');
-    const { size } = await file.stat();
-    if (size > FILE_BYTES_MAX) throw new Error(`it has ${size} bytes`);
-    return await file.readFile('utf8');
+    return await readSmallText(path, FILE_BYTES_MAX);
   } catch (cause) {
     throw new N3xError(ERROR_CODES.invalid, `cannot read ${path}`, { details: { path }, cause });
   }

@@ -6,7 +6,7 @@ import { canOpen } from '@n3x/core/machine/secret/readers';
 import type { Rescued } from '@n3x/core/machine/secret/wraps';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { RECOVERY, type Secret } from '@n3x/core/model/secret';
-import { readFile } from '../base/disk.ts';
+import { readSmallText } from '../base/small-file.ts';
 import { type AgeKey, newKey, parseKeys, unwrap, wrap } from '../secrets/cipher.ts';
 import { readSealKeys, writeSealKeys } from '../secrets/seal-keys.ts';
 
@@ -27,7 +27,7 @@ export function lostSecretsText(state: ClusterState, hostId: number): string {
 async function readRecoveryKeys(file: string, secrets: readonly Secret[]): Promise<AgeKey[]> {
   if (file.startsWith('AGE-SECRET-KEY'))
     throw new N3xError('N3X_INVALID', '--recovery-key takes a file, not the key itself');
-  const text = await readFile(file, 'utf8').catch((cause: unknown) => {
+  const text = await readSmallText(file).catch((cause: unknown) => {
     throw new N3xError('N3X_INVALID', `cannot read ${file}`, { cause });
   });
   const keys = await parseKeys(text);

@@ -1,5 +1,3 @@
-/** Finds and reads `contexts.json`. Writers replace the file in one step, so readers need no lock. */
-import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
@@ -8,6 +6,7 @@ import { decodeText } from '@n3x/core/base/text-file';
 import { isRecord } from '../sdk/client/answers.ts';
 import { codeOf } from '../sdk/client/dialer.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
+import { readSmallFile } from '../sdk/requests/small-file.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { type ContextFile, checkFile, type SavedContext } from './schema.ts';
 
@@ -25,7 +24,7 @@ export function readContexts(env: Terminal['env']): ContextFile {
   if (path === undefined) return EMPTY;
   let content: unknown;
   try {
-    content = parseJson(decodeText(readFileSync(path)));
+    content = parseJson(decodeText(readSmallFile(path)));
   } catch (error) {
     if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return EMPTY;
     throw new UsageError(`cannot read ${path}: ${describeError(error)}`);

@@ -1,5 +1,6 @@
 /** What every command works with: the client, the deadlines, the output. */
 import type { RouteResult } from '@n3x/core/api/routes';
+import { messagesOf, type WithNotes } from '@n3x/core/model/note';
 import { dialerOf } from '../contexts/addresses.ts';
 import type { Remote, SavedContext } from '../contexts/schema.ts';
 import { chooseTarget, type Target } from '../contexts/target.ts';
@@ -12,6 +13,7 @@ import { parseDuration } from '../sdk/requests/duration.ts';
 import type { PathBase } from '../sdk/requests/flake-reference.ts';
 import { DEFAULT_PROJECT, readProject } from '../sdk/requests/project-name.ts';
 import { formatSpan } from '../sdk/texts/age.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { showCallProgress } from '../terminal/call-progress.ts';
 import { type Paint, painter, type Terminal } from '../terminal/terminal.ts';
 
@@ -234,6 +236,11 @@ export class Context {
   /** Writes a note for people. Programs and `--quiet` do not get it. */
   tell(text: string): void {
     if (!this.quiet) this.warn([text]);
+  }
+
+  /** Writes the notes of an answer. `--quiet` leaves only the warnings. */
+  showNotes(answer: WithNotes): void {
+    this.warn((this.quiet ? messagesOf(answer, 'warning') : (answer.notes ?? [])).map(printable));
   }
 
   /** Writes notes that matter even with `--quiet`. Programs find them in the document. */

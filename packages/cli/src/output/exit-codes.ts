@@ -74,10 +74,14 @@ export class ExitWith extends Error {
   }
 }
 
+/** A plan has a refused object. The error has the code of that refusal, but the exit code is the same for all plans. */
+export class RefusedPlan extends N3xError {}
+
 /** The exit code for an error that ended a command. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof UsageError) return EXIT_CODES.usage;
   if (error instanceof ConnectionError) return EXIT_CODES.unreachable;
+  if (error instanceof RefusedPlan) return EXIT_CODES.refused;
   if (error instanceof N3xError) return BY_ERROR_CODE[error.code] ?? EXIT_CODES.failed;
   return EXIT_CODES.failed;
 }

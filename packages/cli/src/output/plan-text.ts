@@ -30,7 +30,8 @@ function changedLines(old: string, next: string): string[] {
   return [...before.slice(first).map((line) => `  - ${line}`), ...after.slice(first).map((line) => `  + ${line}`)];
 }
 
-function fieldLines({ path, old, new: next }: Planned['fields'][number]): string[] {
+/** The old and the new value of a field. */
+export function fieldLines({ path, old, new: next }: Planned['fields'][number]): string[] {
   if (typeof old === 'string' && typeof next === 'string' && `${old}${next}`.includes('\n')) {
     return [`${path}:`, ...changedLines(old, next)];
   }

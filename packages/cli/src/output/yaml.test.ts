@@ -1,5 +1,6 @@
 import t from 'tap';
-import { parse, stringify } from './yaml.ts';
+import { readYamlValue as parse } from '../sdk/requests/yaml-input.ts';
+import { stringify } from './yaml.ts';
 
 t.test('text stays text for every parser of YAML', async (t) => {
   const labels = { env: 'no', since: '2026-12-24', size: '1_000', time: '12:30:45', zone: 'a' };

@@ -1,6 +1,7 @@
 /** Text from a file or from standard input. */
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { reasonOf } from '../sdk/errors/file-error.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
 import { textOf } from '../sdk/requests/small-file.ts';
@@ -21,7 +22,7 @@ export async function readInput(terminal: Terminal, file: string, prompt?: strin
 
 /** The name of a file in messages. */
 export function inputName(file: string): string {
-  return file === '-' ? 'standard input' : file;
+  return file === '-' ? 'standard input' : withoutSecrets(file);
 }
 
 /** Like {@link readInput}, but the text may be empty. */

@@ -4,7 +4,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { checkNeeds } from './needs.ts';
 import { hasNamesake } from './read.ts';
 import { type ResourceType, settingsIn, stateKey } from './resource-types.ts';
-import { fullName, type Named, type Task } from './resources/resource.ts';
+import { fullName, type Named, showNotes, type Task } from './resources/resource.ts';
 import { checked } from './values/check.ts';
 import { toTofu } from './values/convert.ts';
 import { alike } from './values/drift.ts';
@@ -40,13 +40,14 @@ async function replacingOf(type: ResourceType, task: Task, config: Values): Prom
   const paths = await changedFixed(type, task, config, likely);
   if (likely === undefined || !paths.every((path) => isKnown(valueAt(config, path)))) return paths;
   if (paths.length > 0 && fullName(likely) !== task.id) return paths;
-  const { isRefused, notes } = (await type.preview?.(task, likely)) ?? { isRefused: false, notes: [] };
+  const preview = (await type.preview?.(task, likely)) ?? { isRefused: false, notes: [] };
+  const { isRefused, notes } = preview;
   if (isRefused && paths.length > 0) {
     task.warn(`${type.kind} ${task.id} is replaced, because an update would be refused: ${notes[0]}`);
     return paths;
   }
   // A refusal is no error yet, because other resources of this run may remove its cause.
-  for (const note of notes) task.warn(`${type.kind} ${task.id}${isRefused ? ' would be refused now' : ''}: ${note}`);
+  showNotes(task, `${type.kind} ${task.id}${isRefused ? ' would be refused now' : ''}`, preview);
   return [];
 }
 

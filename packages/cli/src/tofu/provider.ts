@@ -175,7 +175,12 @@ export class Provider {
         task: (state = {}) => {
           const cluster = this.#cluster;
           assert(cluster !== undefined, 'tofu has configured the provider');
-          return { cluster, id: String(state['id'] ?? ''), state, warn: (text) => said.push(warningMessage(text)) };
+          return {
+            cluster,
+            id: String(state['id'] ?? ''),
+            state,
+            warn: (text, code) => said.push(warningMessage(text, code)),
+          };
         },
       }).catch((error): undefined => {
         said.push(errorMessage(error, error instanceof WrongAttribute ? pathMessage(shape, error.path) : undefined));

@@ -1,7 +1,8 @@
 /** The types of resources. */
+
+import { normalized } from '@n3x/core/api/normalize';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
 import { z } from 'zod';
-import { declaredWithTimeouts } from '../sdk/requests/system-timeouts.ts';
 import { IMAGE } from './resources/image.ts';
 import { NETWORK } from './resources/network.ts';
 import { PROJECT } from './resources/project.ts';
@@ -45,5 +46,5 @@ export function stateKey({ kind }: Pick<ResourceType, 'kind'>, { project = DEFAU
 
 /** The settings in a state or a configuration, with their defaults; undefined if the schema refuses them. */
 export function settingsIn({ schema, shape }: ResourceType, values: unknown): Named | undefined {
-  return schema.safeParse(declaredWithTimeouts(toInput(shape, values))).data;
+  return schema.safeParse(normalized(toInput(shape, values))).data;
 }

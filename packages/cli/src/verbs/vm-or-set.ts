@@ -3,6 +3,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { KEYS_PENDING } from '@n3x/core/model/guest-keys';
+import type { WithNotes } from '@n3x/core/model/note';
 import type { Context } from '../invocation/context.ts';
 import { setLine } from '../output/set-text.ts';
 import { vmLine } from '../output/vm-text.ts';
@@ -65,10 +66,9 @@ function doneText(change: keyof typeof DONE, { changed }: Answer, waited: boolea
   return changed ? DONE[change][waited ? 1 : 0] : 'unchanged';
 }
 
-interface Answer {
+interface Answer extends WithNotes {
   readonly changed: boolean;
   readonly index: number;
-  readonly notes?: readonly string[] | undefined;
 }
 
 /** Shows the result of a change of a VM. With `until` it waits for that first. */
@@ -78,14 +78,14 @@ export async function showVm(
   until: Deadline | undefined,
   change: keyof typeof DONE,
 ): Promise<void> {
-  const { changed, index, notes } = answer;
+  const { changed, index, notes, noteCodes } = answer;
   const waits = until !== undefined && answer.vm.power === 'running';
   const vm = waits ? await waitForVm(context, { goal: 'updated', vm: answer.vm, deadline: until }) : answer.vm;
   const lacksKeys = waits && vm.status.reason === KEYS_PENDING;
   if (lacksKeys) context.warn([vm.status.message]);
   const text = () =>
     vmLine(vm, `${doneText(change, answer, waits)}${lacksKeys ? ', but its ssh keys are pending' : ''}`);
-  await context.show({ vm, changed, index, ...(notes && { notes }) }, { names: [vm.name], text });
+  await context.show({ vm, changed, index, ...(notes && { notes, noteCodes }) }, { names: [vm.name], text });
 }
 
 /** Shows the result of a change of a set. With `until` it waits for that first. */
@@ -95,8 +95,8 @@ export async function showSet(
   until: Deadline | undefined,
   change: keyof typeof DONE,
 ): Promise<void> {
-  const { changed, index, notes } = answer;
+  const { changed, index, notes, noteCodes } = answer;
   const set = until === undefined ? answer.set : await waitForSet(context, answer.set, until);
   const text = () => setLine(set, doneText(change, answer, until !== undefined));
-  await context.show({ set, changed, index, ...(notes && { notes }) }, { names: [set.name], text });
+  await context.show({ set, changed, index, ...(notes && { notes, noteCodes }) }, { names: [set.name], text });
 }

@@ -20,6 +20,7 @@ import type { ImageSource } from '../model/image.ts';
 import { shownUrl, withoutLogin } from '../model/image-names.ts';
 import { OBJECT_KINDS, type SubjectKind } from '../model/object-kinds.ts';
 import { PRIVILEGED, USER_NETWORKING } from '../model/role.ts';
+import { plainUrl } from '../model/spellings.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { localName, projectOf } from '../model/vm-name.ts';
 import { memberName } from '../model/vm-set.ts';
@@ -127,6 +128,8 @@ function downloadNeeds(state: ClusterState, name: string, source: ImageSource): 
   if (source.type !== 'url') return [];
   const { images = [], sources = [] } = state.table('project').get(project)?.approved ?? {};
   const url = shownUrl(source.url);
+  // `project set --image` approves this spelling, which is also what the host asks for.
+  if (images.includes(shownUrl(plainUrl(source.url)))) return [];
   // A source has more trust, and was the only approval before command format 7.
   if (images.includes(url) || sources.includes(withoutLogin(source.url))) return [];
   const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --image ${pastedWord(url)}\``;

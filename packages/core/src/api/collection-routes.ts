@@ -1,5 +1,6 @@
 /** Routes that keep a cluster in files: plan, apply and export. */
 import { z } from 'zod';
+import { ERROR_CODES } from '../base/errors.ts';
 import { scheduleSettingsSchema } from '../model/backup-schedule.ts';
 import { targetSettingsSchema } from '../model/backup-target.ts';
 import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
@@ -11,6 +12,7 @@ import { protectionSchema } from '../model/protection.ts';
 import { powerSchema } from '../model/vm.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
 import { networkCreateRequestSchema } from './network-schemas.ts';
+import { changedFieldsSchema, noteShape } from './note-schemas.ts';
 import { projectCreateRequestSchema } from './project-routes.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
@@ -88,14 +90,16 @@ const plannedSchema = z.object({
   name: z.string(),
   /** `take` changes only the owner. `keep`: no file names the object, but it stays. `refuse` stops the whole plan. */
   action: z.enum(['create', 'change', 'take', 'delete', 'keep', 'none', 'refuse']),
-  /** Null stands for an absent value. */
-  fields: z.array(z.object({ path: z.string(), old: z.unknown(), new: z.unknown() })),
+  fields: changedFieldsSchema,
   /** Whether something other than an apply has changed its settings. */
   drift: z.boolean(),
   /** Whether a guest restarts. */
   restarts: z.boolean(),
   /** The consequences, or the reason for a refusal. */
   notes: z.array(z.string()),
+  noteCodes: noteShape.noteCodes,
+  /** With `refuse`: the code of the error that a request for this object alone would get. */
+  errorCode: z.enum(ERROR_CODES).optional(),
   /** The likely host of each VM that needs one; null if none fits. The scheduler decides after the apply. */
   placements: z.array(z.object({ name: z.string(), host: z.string().nullable(), summary: z.string() })),
 });

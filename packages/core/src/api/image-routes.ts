@@ -82,7 +82,7 @@ export const IMAGE_ROUTES = routeTable('images', {
     /** `host` and `pool` get the first copy. Default: for an upload the host that is asked, otherwise any. */
     body: imageRequestSchema.extend({ host: nameSchema.optional(), pool: nameSchema.optional() }),
     privateBody:
-      'the body must be JSON like {"source": {"type": "url", "url": "https://HOST/PATH"}}, and the URL has no spaces, \\ or #: GET /openapi.json has all fields',
+      'the body must be JSON like {"source": {"type": "url", "url": "https://HOST/PATH"}}, with %23, %2F and %3F for #, / and ? in a password: GET /openapi.json has all fields',
     answer: { type: 'json', schema: changeResponseSchema.extend({ image: imageViewSchema }) },
     errors: EDIT,
   },

@@ -4,6 +4,7 @@ import { addressSchema } from '../model/ip-schema.ts';
 import { nameSchema } from '../model/names.ts';
 import { networkSchema, networkSpecSchema, releasedAddressSchema } from '../model/network.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { noteShape } from './note-schemas.ts';
 
 const countSchema = z.int().min(0);
 
@@ -44,4 +45,5 @@ export const networkChangeResponseSchema = z.object({
   network: networkViewSchema,
   changed: z.boolean(),
   index: z.int(),
+  ...noteShape,
 });

@@ -4,6 +4,7 @@ import { decisionMakerSchema } from '../model/decision.ts';
 import { nameSchema } from '../model/names.ts';
 import { strategySchema } from '../model/placement.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { noteShape } from './note-schemas.ts';
 import { vmDataFields } from './replica-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
@@ -63,8 +64,7 @@ export const placementViewSchema = z.object({
       others: z.int(),
     })
     .nullable(),
-  /** Limitations of this VM that the user should know, one per line. Absent if it has none. */
-  notes: z.array(z.string()).optional(),
+  ...noteShape,
   ...vmDataFields,
   index: z.int(),
   stale: z.boolean(),

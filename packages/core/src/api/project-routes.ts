@@ -5,6 +5,7 @@ import { strategySchema } from '../model/placement.ts';
 import { approvedSchema, projectSchema, quotaChangesSchema, quotasSchema } from '../model/project.ts';
 import { projectNameSchema } from '../model/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
+import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import { changeQuerySchema, changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
@@ -55,6 +56,7 @@ export const projectChangeResponseSchema = z.object({
   project: projectViewSchema,
   changed: z.boolean(),
   index: z.int(),
+  ...noteShape,
 });
 
 const annotations = annotationRoutes('/v1/projects/:name/annotations', 'projects', 'a project', 'project', nameParams);

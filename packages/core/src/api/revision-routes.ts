@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { vmSpecSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { changedFieldsSchema } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, readQuerySchema, vmChangeResponseSchema } from './schemas.ts';
@@ -62,7 +63,8 @@ export const REVISION_ROUTES = routeTable('vms', {
     params: nameParams,
     query: changeQuerySchema,
     body: vmUpdateRequestSchema,
-    answer: { type: 'json', schema: vmChangeResponseSchema },
+    /** Only a dry run has `fields`. */
+    answer: { type: 'json', schema: vmChangeResponseSchema.extend({ fields: changedFieldsSchema.optional() }) },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   rollbackVm: {

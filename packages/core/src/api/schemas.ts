@@ -14,6 +14,7 @@ import { poolAbilitiesSchema, poolFailureSchema } from '../model/pool.ts';
 import { failoverSchema, powerSchema, vmPhaseSchema, vmSchema, vmSpecSchema } from '../model/vm.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
 import { warningSchema } from '../model/warning.ts';
+import { noteShape } from './note-schemas.ts';
 import { hostDataFields, vmDataFields } from './replica-schemas.ts';
 import { standbyViewSchema } from './standby-view.ts';
 
@@ -168,8 +169,7 @@ export const vmChangeResponseSchema = z.object({
   vm: vmViewSchema,
   changed: z.boolean(),
   index: z.int(),
-  /** Limitations of this VM that the user should know, one per line. Absent if it has none. */
-  notes: z.array(z.string()).optional(),
+  ...noteShape,
 });
 /** Response to a request that changes a VM. */
 export type VmChangeResponse = z.infer<typeof vmChangeResponseSchema>;

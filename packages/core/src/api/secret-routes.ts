@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { followSchema, recipientSchema, secretHostsSchema } from '../model/secret.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
@@ -88,7 +89,10 @@ export const SECRET_ROUTES = routeTable('secrets', {
     body: setRequestSchema,
     privateBody:
       'the body must be JSON like {"value": "TEXT"}, and may have encoding (utf8, base64), follow (restart, none) and rotate (true, false)',
-    answer: { type: 'json', schema: changeResponseSchema.extend({ version: z.int(), restarts: z.int(), notes }) },
+    answer: {
+      type: 'json',
+      schema: changeResponseSchema.extend({ version: z.int(), restarts: z.int(), ...noteShape, notes }),
+    },
     errors: [...EDIT, 'N3X_CORRUPT'],
   },
   deleteSecret: {

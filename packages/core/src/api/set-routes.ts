@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { powerSchema, vmPhaseSchema, vmSpecSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { maxUnavailableSchema, onFailureSchema, replicasSchema, templateSchema, vmSetSchema } from '../model/vm-set.ts';
+import { changedFieldsSchema, noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import { changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
@@ -83,6 +84,7 @@ export const setPlacementSchema = z.object({
       summary: z.string(),
     }),
   ),
+  ...noteShape,
   index: z.int(),
   stale: z.boolean(),
 });
@@ -94,8 +96,7 @@ export const setChangeResponseSchema = z.object({
   set: setViewSchema,
   changed: z.boolean(),
   index: z.int(),
-  /** Limits of a new template. */
-  notes: z.array(z.string()).optional(),
+  ...noteShape,
 });
 
 const setChange = { type: 'json', schema: setChangeResponseSchema } as const;
@@ -214,7 +215,10 @@ export const SET_ROUTES = routeTable('vms', {
       'Updates a few VMs at a time, with at most `maxUnavailable` down for it. A VM that does not get ready returns to its ' +
       'previous build and the update stops. With `rollback`, the VMs that were already updated go back too.',
     ...change,
+    dryRun: true,
     body: setUpdateRequestSchema,
+    /** Only a dry run has `fields`. */
+    answer: { type: 'json', schema: setChangeResponseSchema.extend({ fields: changedFieldsSchema.optional() }) },
   },
   rollbackSet: {
     access: { action: 'write', resource: 'vmset', verb: 'rollback' },

@@ -6,6 +6,7 @@ import { backupTargetSchema, targetSettingsSchema } from '../model/backup-target
 import { nameSchema } from '../model/names.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
 import { warningSchema } from '../model/warning.ts';
+import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
@@ -65,7 +66,7 @@ const placed = {
 const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
 const scheduled = {
   type: 'json',
-  schema: changeResponseSchema.extend({ schedule: scheduleViewSchema, notes: z.array(z.string()) }),
+  schema: changeResponseSchema.extend({ schedule: scheduleViewSchema, ...noteShape, notes: z.array(z.string()) }),
 } as const;
 const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 const REPOSITORY = ['N3X_DRIVER', 'N3X_CORRUPT'] as const;
@@ -90,7 +91,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     dryRun: true,
     params: ofTarget,
     body: targetSettingsSchema,
-    answer: { type: 'json', schema: changeResponseSchema.extend({ isNewRepository: z.boolean() }) },
+    answer: { type: 'json', schema: changeResponseSchema.extend({ isNewRepository: z.boolean(), ...noteShape }) },
     errors: [...EDIT, ...REPOSITORY],
   },
   removeBackupTarget: {

@@ -7,6 +7,7 @@ import { protectionChangesSchema, protectionSchema } from '../model/protection.t
 import { volumeSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { fileSystemSchema, volumeSizeSchema, volumeSourceSchema } from '../model/volume.ts';
+import { noteShape } from './note-schemas.ts';
 import { replacedViewSchema, replicasViewSchema } from './replica-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
@@ -122,8 +123,7 @@ export const volumeChangeResponseSchema = z.object({
   volume: volumeViewSchema.nullable(),
   changed: z.boolean(),
   index: z.int(),
-  /** What a running guest sees of a new volume. */
-  notes: z.array(z.string()).optional(),
+  ...noteShape,
 });
 
 /** The routes by operation id. */

@@ -1,91 +1,51 @@
 /** What the steps of a plan mean for guests and their data. */
 import type { Planned } from '../api/collection-routes.ts';
 import type { Steps } from '../base/steps.ts';
-import { type Declarable, declarationOf, findDeclarable } from '../machine/collection/members.ts';
-import { keepsFewerBackups } from '../machine/deletion/risks.ts';
+import { type Declarable, findDeclarable } from '../machine/collection/members.ts';
 import { setQuotaExcess } from '../machine/project/quota.ts';
-import { same } from '../machine/state/difference.ts';
 import { waitsForHost } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { changeNotes } from '../machine/vm/change-notes.ts';
-import { buildCauses } from '../machine/vm/spec-changes.ts';
 import { draftVm } from '../machine/vm/vm.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { DECLARED_MAX } from '../model/collection.ts';
-import { type Vm, type VmSpec, vmPriority } from '../model/vm.ts';
+import type { Note } from '../model/note.ts';
+import { type Vm, vmPriority } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, type VmSet } from '../model/vm-set.ts';
+import { notesOn } from '../notes/notes.ts';
+import { effectNotes, specOf } from '../notes/vm-change.ts';
 import { placeTogether } from '../scheduler/set-placement.ts';
 
-function specOf(object: Declarable): VmSpec | undefined {
-  const declared = declarationOf(object);
-  if (declared.kind === 'vm') return declared.spec;
-  return declared.kind === 'vmset' ? declared.template : undefined;
-}
-
-function failedBefore(object: Vm | VmSet, spec: VmSpec): string[] {
-  const past = [...(object.revisions ?? [])].findLast((one) => same('spec' in one ? one.spec : one.template, spec));
-  return past?.outcome === 'failed' ? [`this spec has failed before: ${past.message ?? 'it did not get ready'}`] : [];
-}
-
-/** The consequences of a change. */
-export function ofChange(
-  state: ClusterState,
-  before: Declarable,
-  after: Declarable,
-): Pick<Planned, 'restarts' | 'notes'> {
-  if (before.kind === 'network' && after.kind === 'network') {
-    const told = ({ spec }: typeof before) => [spec.dns, spec.ipv4?.gateway, spec.ipv6?.gateway];
-    const notes = same(told(before), told(after))
-      ? []
-      : ['existing VMs keep the gateway and name servers that they were given'];
-    return { restarts: false, notes };
-  }
-  if (before.kind === 'backupschedule' && after.kind === 'backupschedule') {
-    const notes = keepsFewerBackups(before, after.settings) ? ['deletes its existing backups sooner'] : [];
-    return { restarts: false, notes };
-  }
-  const old = specOf(before);
-  const next = specOf(after);
-  if (!('uid' in before && 'uid' in after) || old === undefined || next === undefined || same(old, next)) {
-    return { restarts: false, notes: [] };
-  }
-  const causes = buildCauses(old, next);
-  const inGuest = changeNotes(state, after.kind === 'vm' ? after.name : memberName(after.name, 0), old, next);
-  if (causes.length === 0)
-    return { restarts: false, notes: inGuest.length > 0 ? inGuest : ['takes effect without a restart'] };
-  const hasGuests = before.kind === 'vm' ? before.assignment !== null : before.replicas > 0;
-  const restarts = hasGuests && before.power !== 'stopped' && after.power !== 'stopped';
-  const pace = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
-  const effect = restarts
-    ? `rebuilds and restarts${pace}, because of ${causes.join(' and ')}`
-    : 'takes effect at the next start';
-  return { restarts, notes: [effect, ...inGuest, ...failedBefore(before, next)] };
-}
-
-/** Warns if a new VM gets an empty volume although the data of its predecessor is still there. */
-export function ofCreation(state: ClusterState, object: Declarable): string[] {
-  if (object.kind !== 'vm' || volumeSpecs(object.spec).length === 0) return [];
-  const fresh = volumeSpecs(object.spec).flatMap(({ name, from }) => (from === undefined ? name : []));
-  return [...state.table('volume').all()]
-    .filter(({ formerVm, name, deleting }) => formerVm === object.name && fresh.includes(name) && deleting !== true)
-    .map(
-      ({ name, uid }) => `volume ${name} starts empty: for the data of the former ${object.name}, add "from: ${uid}"`,
-    );
-}
-
 /** The consequences of pruning. */
-export function ofDeletion(object: Declarable): string[] {
-  if (object.kind === 'backuptarget' || object.kind === 'backupschedule') return ['its backups are kept'];
-  if (object.kind === 'project') return ['users and keys lose their roles in it'];
-  const spec = specOf(object);
-  return spec !== undefined && volumeSpecs(spec).length > 0 ? ['its volumes are kept'] : [];
+export function ofDeletion(object: Declarable): Note[] {
+  if (object.kind === 'backuptarget' || object.kind === 'backupschedule')
+    return [{ code: 'DataKept', message: 'its backups are kept' }];
+  if (object.kind === 'project') return [{ code: 'RolesLost', message: 'users and keys lose their roles in it' }];
+  const hasVolumes = 'uid' in object && volumeSpecs(specOf(object)).length > 0;
+  return hasVolumes ? [{ code: 'DataKept', message: 'its volumes are kept' }] : [];
+}
+
+/** Adds notes to an object of a plan. */
+export function addNotes(planned: Planned, notes: readonly Note[]): void {
+  for (const { code, message } of notes) {
+    planned.notes.push(message);
+    planned.noteCodes?.push(code);
+  }
+}
+
+/** Adds the notes of a new or changed object. `state` is the state after the plan, whose objects may need each other. */
+export function addConsequences(state: ClusterState, planned: Planned, before: Declarable | undefined): void {
+  const after = findDeclarable(state, planned);
+  if (after === undefined || !['create', 'change'].includes(planned.action)) return;
+  const effects = before !== undefined && 'uid' in before && 'uid' in after ? effectNotes(before, after) : [];
+  planned.restarts = effects.some(({ code }) => code === 'GuestRestarts');
+  addNotes(planned, [...effects, ...notesOn(state, before, after)]);
 }
 
 /** The members of a set that need a host. Notes why the others cannot be created. */
 function comingMembers(state: ClusterState, set: VmSet, planned: Planned, earlier: number): Vm[] {
   const { cluster } = state;
   const template = specOf(set);
-  if (cluster === undefined || template === undefined || set.power === 'stopped') return [];
+  if (cluster === undefined || set.power === 'stopped') return [];
   const spec = memberSpec(set.name, template);
   const names = Array.from({ length: set.replicas }, (_, ordinal) => memberName(set.name, ordinal));
   const missing = names.filter((name) => !isMember(set, state.vm(name)));

@@ -3,7 +3,7 @@
  * changes and refusals that the real command gets.
  */
 import type { Declaration, Planned, PlanRequest, PlanView } from '../api/collection-routes.ts';
-import { ERROR_CODES } from '../base/errors.ts';
+import { ERROR_CODES, type ErrorBody } from '../base/errors.ts';
 import { mapInSteps, type Steps } from '../base/steps.ts';
 import { applyItem } from '../machine/collection/collection.ts';
 import type { CollectionApply, Item } from '../machine/collection/commands.ts';
@@ -24,7 +24,9 @@ import { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { no, type Verdict } from '../machine/verdict.ts';
 import { DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
-import { addPlacements, ofChange, ofCreation, ofDeletion } from './consequences.ts';
+import { shownSource } from '../model/image.ts';
+import { type Note, type NoteCode, noteLists } from '../model/note.ts';
+import { addConsequences, addPlacements, ofDeletion } from './consequences.ts';
 import { describedWhole, volumeChanges } from './described.ts';
 import { pruneSteps, stepsTowards } from './steps.ts';
 
@@ -34,8 +36,8 @@ export interface PlanContext {
   uid(): string;
   /** The plan leaves out the members that the user cannot see. */
   sees(object: Reference): boolean;
-  /** A further reason to refuse a declaration. */
-  refusal(declared: Declaration): string | undefined;
+  /** A further reason to refuse a declaration. `N3X_INVALID` says that no other object can remove it. */
+  refusal(declared: Declaration): ErrorBody | undefined;
 }
 
 /** The steps that take the state to the objects in a user's files. */
@@ -52,6 +54,8 @@ export interface Plan {
 interface Outcome {
   readonly planned: Planned;
   readonly item: Item;
+  /** Set for an object that changes. */
+  readonly before?: Declarable;
 }
 
 /** What an item does. */
@@ -62,7 +66,7 @@ const NO_WORK: Work = { steps: [] };
 function outcome(
   { kind, name }: Reference,
   action: Planned['action'],
-  facts: Partial<Planned>,
+  { notes = [], ...facts }: Partial<Pick<Planned, 'fields' | 'drift' | 'errorCode'>> & { notes?: Note[] },
   work = NO_WORK,
   owns = false,
 ): Outcome {
@@ -73,11 +77,19 @@ function outcome(
     fields: [],
     drift: false,
     restarts: false,
-    notes: [],
+    ...noteLists(notes),
     placements: [],
     ...facts,
   };
   return { planned, item: { kind, name, ...work, owns } };
+}
+
+function notPruned(object: Reference, message: string): Outcome {
+  return outcome(object, 'keep', { notes: [{ code: 'NotPruned', message }] });
+}
+
+function withoutCredentials(declared: Declaration): Declaration {
+  return declared.kind === 'image' ? { ...declared, source: shownSource(declared.source) } : declared;
 }
 
 function byKindAndName(a: Reference, b: Reference): number {
@@ -114,14 +126,14 @@ class Trial {
   }
 
   /** Applies an item, or returns why not. With `ifChanged`, any change is refused for that reason. */
-  #try({ kind, name }: Reference, work: Work, owns: boolean, ifChanged?: string): string | undefined {
+  #try({ kind, name }: Reference, work: Work, owns: boolean, ifChanged?: string): ErrorBody | undefined {
     const tx = new Transaction(this.state, this.state.index, 0);
     tx.newVolumes = this.#newVolumes;
     const verdict = tx.allOrNothing((): Verdict => {
       const result = guarded(tx, 'user', () => applyItem(tx, this.#collection, { kind, name, ...work, owns }, 0));
       return ifChanged !== undefined && result.ok && result.changed ? no(ERROR_CODES.refused, ifChanged) : result;
     });
-    if (!verdict.ok) return verdict.error.message;
+    if (!verdict.ok) return verdict.error;
     this.#newVolumes = tx.newVolumes;
     this.writes ||= verdict.changed;
     return undefined;
@@ -133,13 +145,22 @@ class Trial {
     // The project `default` exists before anybody has made it.
     const isForeign = before !== undefined && !isMember && before.modifiedIndex > 0;
     const drift = isMember && before.collection?.digest !== settingsDigest(before);
-    const refuse = (why: string, work?: Work): Outcome => {
+    const refuse = (why: ErrorBody | string, work?: Work, code: NoteCode = 'Refused'): Outcome => {
+      const error = typeof why === 'string' ? { code: ERROR_CODES.refused, message: why } : why;
       const old = before && describedWhole(before);
-      const fields = old === undefined ? [] : differences(old, { ...staying(old), ...declared });
-      return outcome(declared, 'refuse', { fields, drift, notes: [why] }, work);
+      const fields = old === undefined ? [] : differences(old, { ...staying(old), ...withoutCredentials(declared) });
+      return outcome(
+        declared,
+        'refuse',
+        { fields, drift, errorCode: error.code, notes: [{ code, message: error.message }] },
+        work,
+      );
     };
     if (before !== undefined && isDeleting(before)) return refuse('it is being deleted: wait until it is gone');
-    const steps = this.#context.refusal(declared) ?? stepsTowards(this.state, declared, this.#context.uid);
+    const early = this.#context.refusal(declared);
+    if (early !== undefined)
+      return refuse(early, NO_WORK, early.code === ERROR_CODES.invalid ? 'InvalidSettings' : 'Refused');
+    const steps = stepsTowards(this.state, declared, this.#context.uid);
     if (typeof steps === 'string') return refuse(steps);
     const work = workOf(this.state, declared, steps);
     const notMine =
@@ -147,21 +168,23 @@ class Trial {
     const refusal = this.#try(declared, work, notMine === undefined, notMine);
     const after = findDeclarable(this.state, declared);
     if (refusal !== undefined || after === undefined) return refuse(refusal ?? 'it cannot be created', work);
-    if (notMine !== undefined) return outcome(declared, 'none', { notes: [notMine] });
-    if (before === undefined) return outcome(declared, 'create', { notes: ofCreation(this.state, after) }, work, true);
-    const taken = isForeign ? [`it ${ownerText(before)}, and is taken over`] : [];
+    if (notMine !== undefined)
+      return outcome(declared, 'none', { notes: [{ code: 'NotInCollection', message: notMine }] });
+    if (before === undefined) return outcome(declared, 'create', {}, work, true);
+    const taken: Note[] = isForeign
+      ? [{ code: 'TakenOver', message: `it ${ownerText(before)}, and is taken over` }]
+      : [];
     const fields = differences(describedWhole(before), describedWhole(after));
     if (fields.length === 0) return outcome(declared, isMember ? 'none' : 'take', { notes: taken }, NO_WORK, true);
-    const { restarts, notes } = ofChange(this.state, before, after);
-    return outcome(declared, 'change', { fields, drift, restarts, notes: [...taken, ...notes] }, work, true);
+    return { ...outcome(declared, 'change', { fields, drift, notes: taken }, work, true), before };
   }
 
   /** An object that cannot go yet does not stop the plan. For example, a network must wait until its VMs are gone. */
   prune(object: Declarable): Outcome {
     const steps = pruneSteps(this.state, object);
-    if (typeof steps === 'string') return outcome(object, 'keep', { notes: [steps] });
+    if (typeof steps === 'string') return notPruned(object, steps);
     const refusal = this.#try(object, { steps }, false);
-    if (refusal !== undefined) return outcome(object, 'keep', { notes: [`it cannot be deleted yet: ${refusal}`] });
+    if (refusal !== undefined) return notPruned(object, `it cannot be deleted yet: ${refusal.message}`);
     return outcome(object, 'delete', { notes: ofDeletion(object) }, { steps });
   }
 }
@@ -227,8 +250,9 @@ function* planOn(
   // Other objects may have made room: a quota can fall only after its VMs have shrunk.
   outcomes.push(...(yield* mapInSteps(later, (one) => trial.declare(one, request.take))));
   const wayOut = request.prune ? 'apply again to delete it' : '--prune deletes it';
-  const kept = left.map((one) => outcome(one, 'keep', { notes: [`no file names it: ${wayOut}`] }));
+  const kept = left.map((one) => notPruned(one, `no file names it: ${wayOut}`));
   const objects = [...outcomes, ...kept].map(({ planned }) => planned).sort(byKindAndName);
+  yield* mapInSteps(outcomes, ({ planned, before }) => addConsequences(trial.state, planned, before));
   yield* addPlacements(trial.state, objects);
   const items = outcomes.map(({ item }) => item);
   const actions = objects.map(({ action, restarts }) => [action, restarts]);

@@ -1,7 +1,6 @@
 import t from 'tap';
-import { sampleFacts } from '../machine/sample.ts';
-import { type Hypervisor, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
-import { findImpossible, hypervisorNotes } from './hypervisor-limits.ts';
+import { type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { findImpossible } from './hypervisor-limits.ts';
 
 type Inline = Extract<VmSpecInput['source'], { kind: 'inline' }>;
 
@@ -40,32 +39,6 @@ t.test('what no host could run', async (t) => {
   const notify = { readiness: { type: 'notify' as const } };
   t.match(findImpossible(spec({}, notify)), [/qemu does not report.*cloud-hypervisor/]);
   t.same(findImpossible(spec({ hypervisor: 'cloud-hypervisor' }, notify)), []);
-});
-
-t.test('what one should know', async (t) => {
-  const x86 = { name: 'n1', facts: sampleFacts({ system: 'x86_64-linux', features: ['microvm'] }) };
-  const arm = { name: 'n2', facts: sampleFacts({ system: 'aarch64-linux', features: [] }) };
-  const notes = (hypervisor: Hypervisor, hosts = [x86, arm]) => hypervisorNotes(spec({ hypervisor }), hosts);
-  for (const one of ['qemu', 'cloud-hypervisor'] as const) t.same(notes(one), [], one);
-  t.match(notes('crosvm'), [/^guests on crosvm need NixOS's scripted initrd/]);
-  for (const one of ['kvmtool', 'stratovirt', 'alioth'] as const) {
-    t.match(notes(one), [/cannot ask a guest to shut down: each stop/], one);
-    t.equal(notes(one, []).length, one === 'stratovirt' ? 1 : 2, 'whatever hosts there are');
-  }
-  t.same(notes('firecracker', [x86]), []);
-  t.match(notes('firecracker'), [/shut down on n2: each stop/]);
-  t.match(notes('firecracker', [arm]), [/shut down: each stop/]);
-  t.same(hypervisorNotes(spec({ hypervisor: 'firecracker' }, { placement: { host: 'n1' } }), [x86, arm]), []);
-  const bridged = spec({ interfaces: [{ type: 'bridge', bridge: 'br0' }] });
-  t.match(hypervisorNotes(bridged, [x86, arm]), [
-    /bridge need a setuid qemu-bridge-helper, which is missing on n1, n2$/,
-  ]);
-  const helped = { name: 'n3', facts: sampleFacts({ features: ['bridge-helper'] }) };
-  t.same(hypervisorNotes(bridged, [helped]), []);
-  const notified = spec({ hypervisor: 'cloud-hypervisor' }, { readiness: { type: 'notify' } });
-  t.match(hypervisorNotes(notified, [x86, helped]), [
-    /notify needs microvm.nix's host module, which is missing on n3$/,
-  ]);
 });
 
 t.test('firecracker takes at most 32 vCPUs', async (t) => {

@@ -19,18 +19,21 @@ export const imageIdSchema = z.string().regex(/^i\d{1,16}-\d{1,6}$/, 'the id of 
 const sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256 has 64 digits from 0-9 and a-f');
 
 /** It is strict, so that every parser finds the same server in it, and the same password. */
-const urlSchema = z
+export const imageUrlSchema = z
   .string()
   .max(4096)
-  .regex(/^[!"$-[\]-~]+$/, 'encode each space, #, backslash and letter outside ASCII, such as %20 for a space')
+  .regex(
+    /^[!"$-[\]-~]+$/,
+    'encode each space, #, backslash and letter outside ASCII, such as %20 for a space and %23 for #',
+  )
   .regex(
     /^https?:\/\/(?:[^/?@]*@)?(?:[\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?\//,
-    'the URL of an image must be like https://HOST/PATH, or begin with http://',
+    'the URL of an image must be like https://HOST/PATH, or begin with http://. In a password, write %2F for / and %3F for ?',
   );
 
 /** Where an image comes from. `sha256` is the expected digest of that file. */
 export const imageSourceSchema = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('url'), url: urlSchema, sha256: sha256Schema.optional() }),
+  z.strictObject({ type: z.literal('url'), url: imageUrlSchema, sha256: sha256Schema.optional() }),
   /** The host that downloads it looks the entry up, so builds with different catalogues have the same state. */
   z.strictObject({ type: z.literal('catalogue'), entry: imageRefSchema.refine(isCatalogueRef) }),
   z.strictObject({ type: z.literal('upload'), sha256: sha256Schema.optional() }),

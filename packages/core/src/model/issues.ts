@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 import { nearest } from '../base/near-miss.ts';
+import { withoutSecrets } from '../base/url-secrets.ts';
 
 /** One problem with an input. */
 export interface Issue {
@@ -50,9 +51,11 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
   const one = (message: string, more: Partial<Issue> = {}): Issue[] => [
     { path: pathText(steps), steps, message, ...more },
   ];
+  // The user may have written the password itself.
+  if (steps.at(-1) === 'passwordHash') return one(issue.message);
   switch (issue.code) {
     case 'unrecognized_keys':
-      return issue.keys.map((key) => {
+      return issue.keys.slice(0, MAX_ISSUES).map((key) => {
         const place = [...steps, key];
         const near = meant(key, fieldsAt(schema, steps, input));
         const hint = near === undefined ? '' : `, did you mean "${near}"?`;
@@ -143,16 +146,6 @@ function kindText(expected: string): string {
   return /^[aeiou]/.test(expected) ? `an ${expected}` : `a ${expected}`;
 }
 
-/** A URL loses its login and its query. It may be malformed, so all before its last `@` counts as a login. */
-function withoutSecrets(text: string): string {
-  const scheme = /^\s*[a-z][a-z0-9+.-]{0,15}:\/\//i.exec(text)?.[0];
-  if (scheme === undefined) return text;
-  const at = text.lastIndexOf('@');
-  if (text.slice(0, at + 1).includes('?')) return `${scheme}...`;
-  const rest = at < 0 ? text : `${scheme}...${text.slice(at)}`;
-  return rest.replace(/\?.*/s, '?...');
-}
-
 /** A value in at most 60 characters. Nested values are only named, since they may be deep. */
 function show(value: unknown): string {
   if (value === undefined) return 'nothing';
@@ -166,7 +159,8 @@ function pathText(steps: readonly (string | number)[]): string {
   let text = '';
   for (const step of steps) {
     if (typeof step === 'number') text += `[${step}]`;
-    else text += `${text === '' ? '' : '.'}${/^[A-Za-z_][\w-]*$/.test(step) ? step : JSON.stringify(step)}`;
+    else
+      text += `${text === '' ? '' : '.'}${/^[A-Za-z_][\w-]*$/.test(step) ? step : JSON.stringify(withoutSecrets(step))}`;
   }
   return text;
 }

@@ -80,7 +80,7 @@ const sourceSchema = z.string().refine((text) => {
 }, 'a source is a flake reference without spaces or quotes, and optionally #ATTRIBUTE');
 
 /** Everybody in a project can read it, so it has no login, and `?...` stands for any query. */
-const imageUrlSchema = z
+export const approvedImageSchema = z
   .string()
   .max(4096)
   .refine(
@@ -94,7 +94,7 @@ export const approvedSchema = z.strictObject({
   sources: z.array(sourceSchema).max(APPROVED_MAX).default([]),
   networks: z.array(nameSchema).max(APPROVED_MAX).default([]),
   /** URLs that hosts may download as images. Unlike a source, that runs nothing on a host. */
-  images: since(7, 'refuse', z.array(imageUrlSchema).max(APPROVED_MAX).optional()),
+  images: since(7, 'refuse', z.array(approvedImageSchema).max(APPROVED_MAX).optional()),
 });
 /** What a project approves. */
 export type Approved = z.infer<typeof approvedSchema>;

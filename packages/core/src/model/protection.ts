@@ -38,9 +38,6 @@ export const replicationSchema = z.strictObject({
     .optional(),
 });
 
-/** What users are told when they give a VM a limit for lost data. */
-export const LEASE_NOTE = 'with --max-loss, a VM runs under a lease: it is frozen while the cluster has no quorum';
-
 /** The settings of one volume. An absent field takes its default. */
 export const protectionSchema = z.strictObject({
   /** Seconds between two replicas, or 0 for none. Default: the setting of its pool. */

@@ -4,6 +4,8 @@ import { dirname } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
 
+const INPUT_BYTES_MAX = 256 * 1_048_576;
+
 function reason(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   const known: Readonly<Record<string, string>> = {
@@ -23,6 +25,9 @@ function refuse(path: string, verb: string, error: unknown): N3xError {
 /** The text of a file. Throws `N3X_INVALID` naming the file and why it cannot be read. */
 export function readInput(path: string): string {
   try {
+    const found = statSync(path);
+    if (found.size > INPUT_BYTES_MAX || found.isCharacterDevice() || found.isBlockDevice())
+      throw new Error('it is a device, or larger than 256 MiB');
     return decodeText(readFileSync(path));
   } catch (error) {
     throw refuse(path, 'read', error);

@@ -112,17 +112,13 @@ export async function addTarget(): Promise<Form> {
       const { name = 'NAME', repository = 'REPOSITORY', keyFile = fileOf(name), key } = values;
       const secret = `${KEY_PROJECT}.${name}`;
       const flags = { keyFile, ...Object.fromEntries(FILES.map(([file]) => [file, values[file]])) };
-      const findings = {
-        effects: ['The dry run does not open the repository.'],
-        warnings: repository.startsWith('/') ? [`Every host must have the same file system at ${repository}.`] : [],
-      };
       return [
         ...(key === 'password' ? [...project, secretStep(secret, values), deliveryStep(secret)] : []),
         step(
           lineOf('backup target create', [name, repository], flags),
           'addBackupTarget',
           () => ({ ...PATIENT, params: { name }, body: { repository, ...flags } }),
-          () => findings,
+          () => ({ effects: ['The dry run does not open the repository.'] }),
         ),
       ];
     },

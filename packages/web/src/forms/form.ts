@@ -1,6 +1,7 @@
 /** What a form is: fields, and the steps that follow from them. Each step is a command of n3xctl with its request. */
 import type { OperationId, RouteResult } from '@n3x/core/api/routes';
 import type { ClusterEvent } from '@n3x/core/model/event';
+import { messagesOf } from '@n3x/core/model/note';
 import { call, type Input, send } from '../api/client.ts';
 import { ctl } from '../parts/command.ts';
 
@@ -88,9 +89,9 @@ export const linesOf = (text = ''): string[] => text.split('\n').flatMap((line) 
 /** The flag for a checkbox. */
 export const checked = (value: string | undefined): true | undefined => (value ? true : undefined);
 
-function notesOf(answer: unknown): string[] {
-  const notes: unknown = Reflect.get(Object(answer), 'notes');
-  return Array.isArray(notes) ? notes.map(String) : [];
+/** The notes of an answer that say more than what the user has asked for. */
+function warningsOf(answer: unknown): string[] {
+  return messagesOf(Object(answer), 'hint', 'warning');
 }
 
 /** A step of one request. Its dry run shows the events that n3xd foresees, unless `describe` has other effects. */
@@ -108,9 +109,9 @@ export function step<Id extends OperationId>(
       if (answer.changed === false) return { effects: ['Nothing would change.'] };
       const { effects = events.map(({ about, message }) => `${about.name}: ${message}`), warnings = [] } =
         (await describe?.(answer)) ?? {};
-      return { effects, warnings: [...warnings, ...notesOf(answer)] };
+      return { effects: [...effects, ...messagesOf(answer, 'effect')], warnings: [...warnings, ...warningsOf(answer)] };
     },
-    run: async ({ signal }) => notesOf(await call(id, await input(), signal)),
+    run: async ({ signal }) => warningsOf(await call(id, await input(), signal)),
   };
 }
 

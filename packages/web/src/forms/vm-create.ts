@@ -119,17 +119,12 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
       const { choice, summary } = await call('planVm', { body }, signal);
       const { source } = vm.spec;
       const place = `Placement: ${summary}`;
-      const isLocked = flags.image && !flags.passwordHash && !flags.sshKey;
       return {
         effects: [
           ...(choice ? [place] : []),
           ...(source.kind === 'inline' ? [`Files: ${filesText(source, 'a disk')}`] : []),
         ],
-        warnings: [
-          ...(choice ? [] : [place]),
-          ...(isLocked ? ['Nobody can log in to a cloud image without a password or a key.'] : []),
-          ...notes,
-        ],
+        warnings: [...(choice ? [] : [place]), ...notes],
       };
     },
     run: async ({ signal }) => {

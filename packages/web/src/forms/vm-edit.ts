@@ -1,7 +1,6 @@
 /** The form that changes a VM. */
 import { changedSpec, keptFailover } from '@n3x/cli/sdk/requests/vm-change';
 import { checkedSpec } from '@n3x/cli/sdk/requests/vm-request';
-import { uncheckedChanges } from '@n3x/cli/sdk/texts/guest-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { differences, shown } from '@n3x/core/machine/state/difference';
 import { formatSizeMib } from '@n3x/core/model/quantity';
@@ -70,12 +69,8 @@ async function attachmentFields({ spec: { source }, project }: VmView): Promise<
   ];
 }
 
-function findings(before: VmView, { name, spec, revision, generation, power, hostName }: VmView): Findings {
-  const restarts = revision?.generation === generation && power === 'running' && hostName !== null;
-  return {
-    effects: differences(before.spec, spec).map((one) => `${one.path}: ${shown(one.old)} → ${shown(one.new)}`),
-    warnings: [...(restarts ? ['The guest restarts.'] : []), ...uncheckedChanges(name, name, before.spec, spec)],
-  };
+function findings(before: VmView, { spec }: VmView): Findings {
+  return { effects: differences(before.spec, spec).map((one) => `${one.path}: ${shown(one.old)} → ${shown(one.new)}`) };
 }
 
 /** `vm update`. Only what the user changes becomes a flag, so the changes of others stay. */

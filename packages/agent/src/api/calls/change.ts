@@ -1,5 +1,13 @@
 /** What the handlers of changes share. */
 import type { RouteResult } from '@n3x/core/api/routes';
+import { declarationOf } from '@n3x/core/machine/collection/members';
+import { differences } from '@n3x/core/machine/state/difference';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Note, noteFields } from '@n3x/core/model/note';
+import type { Vm } from '@n3x/core/model/vm';
+import type { VmSet } from '@n3x/core/model/vm-set';
+import { notesOn } from '@n3x/core/notes/notes';
+import { effectNotes } from '@n3x/core/notes/vm-change';
 import { vmView } from '../../views/views.ts';
 import type { Call } from './call.ts';
 import { knownVm } from './unknown-object.ts';
@@ -20,4 +28,25 @@ export async function changedVm(
 ): Promise<RouteResult<'startVm'>> {
   const state = await call.stateAt(index);
   return { vm: vmView(state, knownVm(state, name)), changed, index };
+}
+
+/** The state before a change, for its checks and notes. A dry run shows the difference, so it needs the newest. */
+export async function stateBefore(call: Pick<Call, 'dryRun' | 'stateFor' | 'stateNow'>): Promise<ClusterState> {
+  return call.dryRun === undefined ? call.stateNow() : await call.stateFor('linearizable');
+}
+
+/** What an answer says about a new spec of a VM or a set. A dry run says all that a plan of `apply` would. */
+export function updateReport(
+  call: Pick<Call, 'dryRun' | 'stateNow'>,
+  before: Vm | VmSet | undefined,
+  rebuild: boolean,
+  ofCheck: readonly Note[],
+): Pick<RouteResult<'updateVm'>, 'fields' | 'notes' | 'noteCodes'> {
+  const state = call.stateNow();
+  const after = before && state.table(before.kind).get(before.name);
+  if (before === undefined || after === undefined) return noteFields(ofCheck);
+  const notes = [...notesOn(state, before, after, rebuild), ...ofCheck];
+  if (call.dryRun === undefined) return noteFields(notes);
+  const fields = differences(declarationOf(before), declarationOf(after));
+  return { fields, ...noteFields([...effectNotes(before, after, rebuild), ...notes]) };
 }

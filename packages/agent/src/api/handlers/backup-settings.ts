@@ -3,16 +3,14 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
-import { liveCopyProblem } from '@n3x/core/machine/snapshot/request';
 import { isTimeZone } from '@n3x/core/model/backup-slots';
+import { noteFields, noteLists } from '@n3x/core/model/note';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { notesOn } from '@n3x/core/notes/notes';
 import { scheduleView } from '../../views/backup-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { oneTarget, withRepository } from './backup-lookup.ts';
-
-/** Most warnings about the VMs of a new schedule. */
-const NOTES_MAX = 5;
 
 /** `GET /v1/backup-targets` */
 function listBackupTargets(call: Call<'listBackupTargets'>): Promise<RouteResult<'listBackupTargets'>> {
@@ -32,7 +30,9 @@ async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResu
   const isNewRepository =
     !isKnown && !call.dryRun && (await withRepository(call, target, (restic) => restic.openOrCreate()));
   const { changed, index } = await call.command({ type: 'backupTargetAdd', ...target });
-  return { changed, index, isNewRepository };
+  const state = await call.stateAt(index);
+  const notes = changed ? notesOn(state, undefined, knownObject(state, 'backuptarget', target.name)) : [];
+  return { changed, index, isNewRepository, ...noteFields(notes) };
 }
 
 /** `DELETE /v1/backup-targets/:name` */
@@ -74,19 +74,15 @@ export function checkZone(timeZone: string): void {
 }
 
 async function putSchedule(
-  call: Pick<Call, 'command' | 'stateAt'>,
+  call: Pick<Call, 'command' | 'stateAt' | 'stateNow'>,
   command: BackupCommand<'backupScheduleAdd' | 'backupScheduleSet'>,
 ): Promise<RouteResult<'addBackupSchedule'>> {
+  const before = call.stateNow().table('backupschedule').get(command.name);
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
   const schedule = knownObject(state, 'backupschedule', command.name);
   const view = scheduleView(state, schedule, Date.now());
-  const notes = view.vms.flatMap((one) => {
-    const vm = state.vm(one);
-    const problem = vm?.volumes?.map((volume) => liveCopyProblem(state, vm, volume)).find(Boolean);
-    return problem === undefined ? [] : `its backups of ${one} fail while that runs: ${problem}`;
-  });
-  return { changed, index, schedule: view, notes: notes.slice(0, NOTES_MAX) };
+  return { changed, index, schedule: view, ...noteLists(notesOn(state, before, schedule)) };
 }
 
 /** `DELETE /v1/backup-schedules/:name` */

@@ -3,19 +3,21 @@ import { randomUUID } from 'node:crypto';
 import { contentNeeds, itemNeeds, projectOfObject } from '@n3x/core/access/needs';
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
-import { N3xError } from '@n3x/core/base/errors';
+import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
+import { addNotes } from '@n3x/core/collection/consequences';
 import { described, settingsOf, undescribed } from '@n3x/core/collection/described';
 import { planCollection as makePlan, type Plan, requestDigest } from '@n3x/core/collection/plan';
 import { outdatedPlanText } from '@n3x/core/machine/collection/collection';
 import { stepsOf } from '@n3x/core/machine/collection/commands';
-import { declarables, declarationOf, findDeclarable, referenceText } from '@n3x/core/machine/collection/members';
+import { declarables, findDeclarable, referenceText } from '@n3x/core/machine/collection/members';
 import { inForce } from '@n3x/core/machine/in-force';
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isFirstKind } from '@n3x/core/model/collection';
+import type { Note } from '@n3x/core/model/note';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
 import { USER_NETWORKING } from '@n3x/core/model/role';
-import type { VmSpec } from '@n3x/core/model/vm';
+import { specOf } from '@n3x/core/notes/vm-change';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 import type { Call } from '../calls/call.ts';
 import { knownProject } from '../calls/unknown-object.ts';
@@ -23,17 +25,18 @@ import { withRepository } from './backup-lookup.ts';
 import { checkZone } from './backup-settings.ts';
 import { DeviceCheck } from './device-check.ts';
 import { checkCatalogue } from './images.ts';
-import { checkMaxLoss } from './max-loss.ts';
 import { refuseLargePackets } from './networks.ts';
-import { checkVmRequest, notesOn } from './vm-request.ts';
+import { checkSetDisks, checkVmRequest } from './vm-request.ts';
+import { replicaNotes } from './volumes.ts';
 
 type PlanCall = Call<'planCollection'> | Call<'applyCollection'>;
 
 const inSlices = slicedQueue();
 
-function specOf(declared: Declaration | undefined): VmSpec | undefined {
-  if (declared?.kind === 'vm') return declared.spec;
-  return declared?.kind === 'vmset' ? declared.template : undefined;
+/** What {@link checkEarly} has found, by the `referenceText` of each object. */
+interface Findings {
+  readonly refusals: Map<string, ErrorBody>;
+  readonly doubts: Map<string, Note[]>;
 }
 
 /** The checks that the route of a single object makes before its command. */
@@ -42,39 +45,38 @@ async function checkEarly(
   state: ClusterState,
   declared: Declaration,
   devices: DeviceCheck,
-): Promise<void> {
+): Promise<Note[]> {
+  if (declared.kind === 'vm') return await checkVmRequest(call, declared, devices);
   const before = findDeclarable(state, declared);
-  const spec = specOf(declared);
-  if (spec !== undefined) {
-    const present = specOf(before && declarationOf(before));
-    checkVmRequest({ spec }, present);
-    await devices.require(declared.name, spec, present);
+  if (declared.kind === 'vmset') {
+    const doubts = await checkVmRequest(call, { ...declared, spec: declared.template }, devices);
+    if (before?.kind === 'vmset') checkSetDisks(declared.name, specOf(before), declared.template);
+    return doubts;
   }
-  if (declared.kind === 'vm') checkMaxLoss(state, declared);
   if (declared.kind === 'backupschedule') checkZone(declared.timeZone);
-  if (before !== undefined) return;
+  if (before !== undefined) return [];
   if (declared.kind === 'image' && declared.source.type === 'catalogue') checkCatalogue(declared.source.entry);
   if (declared.kind === 'network' && call.caller.allows({ action: 'network.create', name: declared.name })) {
     await refuseLargePackets(call, declared);
   }
+  return [];
 }
 
-/** The reasons of the refusals by {@link checkEarly}. */
-async function earlyRefusals(call: PlanCall, state: ClusterState): Promise<Map<Declaration, string>> {
-  const refusals = new Map<Declaration, string>();
+async function checkAll(call: PlanCall, state: ClusterState): Promise<Findings> {
+  const findings: Findings = { refusals: new Map(), doubts: new Map() };
   const mapped = call.body.objects.flatMap((one) =>
     one.kind === 'device' && !same(one.mappings, state.table('device').get(one.name)?.mappings) ? one.name : [],
   );
   const devices = new DeviceCheck(call, mapped);
   for (const declared of call.body.objects) {
     try {
-      await checkEarly(call, state, declared, devices);
+      findings.doubts.set(referenceText(declared), await checkEarly(call, state, declared, devices));
     } catch (error) {
       if (!(error instanceof N3xError)) throw error;
-      refusals.set(declared, error.message);
+      findings.refusals.set(referenceText(declared), error.toBody());
     }
   }
-  return refusals;
+  return findings;
 }
 
 /** Throws unless the caller may read every declared object. */
@@ -85,12 +87,12 @@ function requireReading(call: PlanCall): void {
   }
 }
 
-async function planFor(call: PlanCall, state: ClusterState, refusals: ReadonlyMap<Declaration, string>): Promise<Plan> {
+async function planFor(call: PlanCall, state: ClusterState, refusals: Findings['refusals']): Promise<Plan> {
   const { caller, params } = call;
   const steps = makePlan(state, params.name, call.body, {
     uid: randomUUID,
     sees: ({ kind, name }) => caller.sees(kind, name),
-    refusal: (declared) => refusals.get(declared),
+    refusal: (declared) => refusals.get(referenceText(declared)),
   });
   const plan = await inSlices(steps, call.signal);
   if (caller.seesAllVms) return plan;
@@ -106,12 +108,13 @@ async function planFor(call: PlanCall, state: ClusterState, refusals: ReadonlyMa
 /** `POST /v1/collections/:name/plan` */
 async function planCollection(call: Call<'planCollection'>): Promise<RouteResult<'planCollection'>> {
   requireReading(call);
-  const refusals = await earlyRefusals(call, await call.stateFor('linearizable'));
+  const { refusals, doubts } = await checkAll(call, await call.stateFor('linearizable'));
   const { view, after } = await planFor(call, call.stateNow(), refusals);
   for (const planned of view.objects) {
-    const object = planned.action === 'create' || planned.restarts ? findDeclarable(after, planned) : undefined;
-    const spec = specOf(object && declarationOf(object));
-    if (spec !== undefined) planned.notes.push(...(notesOn(after, spec).notes ?? []));
+    if (planned.action !== 'create' && planned.action !== 'change') continue;
+    addNotes(planned, doubts.get(referenceText(planned)) ?? []);
+    if (planned.fields.some(({ path }) => /^volumes\b/.test(path)))
+      addNotes(planned, replicaNotes(after, after.vm(planned.name)));
   }
   return view;
 }
@@ -120,7 +123,7 @@ async function planCollection(call: Call<'planCollection'>): Promise<RouteResult
 async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResult<'applyCollection'>> {
   const { name } = call.params;
   requireReading(call);
-  const refusals = await earlyRefusals(call, await call.stateFor('linearizable'));
+  const { refusals } = await checkAll(call, await call.stateFor('linearizable'));
   const state = call.stateNow();
   // A retry would get another plan, because its first attempt has changed the state. The log has the first result.
   if (state.request(call.options().requestId) !== undefined) {
@@ -132,7 +135,8 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   if ((call.body.plan ?? view.id) !== view.id) throw new N3xError('N3X_CONFLICT', outdatedPlanText(name));
   const refused = view.objects.find(({ action }) => action === 'refuse');
   if (refused !== undefined) {
-    throw new N3xError('N3X_REFUSED', `nothing was done, because of ${referenceText(refused)}: ${refused.notes[0]}`);
+    const message = `nothing was done, because of ${referenceText(refused)}: ${refused.notes[0]}`;
+    throw new N3xError('N3X_REFUSED', message, { details: { errorCode: refused.errorCode } });
   }
   if (!writes) {
     await call.caller.record();

@@ -4,6 +4,7 @@ import { NETWORK_LIST_MAX } from '@n3x/core/api/network-schemas';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { underlayOf } from '@n3x/core/host/networks/host-networks';
+import type { Command } from '@n3x/core/machine/command';
 import { unmatchedEnd } from '@n3x/core/machine/network/rules';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
@@ -11,6 +12,8 @@ import { FAMILIES } from '@n3x/core/model/ip';
 import { builtInFigures, SHAPES } from '@n3x/core/model/link-profile';
 import type { Network } from '@n3x/core/model/network';
 import { VXLAN_BYTES } from '@n3x/core/model/network-limits';
+import { noteFields } from '@n3x/core/model/note';
+import { notesOn } from '@n3x/core/notes/notes';
 import { networkView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm } from '../calls/change.ts';
@@ -76,15 +79,13 @@ export async function refuseLargePackets(
 async function createNetwork(call: Call<'createNetwork'>): Promise<RouteResult<'createNetwork'>> {
   const { name, spec } = call.body;
   await refuseLargePackets(call, call.body);
-  const { changed, index } = await call.command({ type: 'networkCreate', name, spec });
-  return answer(await call.stateAt(index), name, changed, index);
+  return await change(call, name, { type: 'networkCreate', name, spec });
 }
 
 /** `POST /v1/networks/:name/settings` */
 async function setNetwork(call: Call<'setNetwork'>): Promise<RouteResult<'setNetwork'>> {
   const { name } = call.params;
-  const { changed, index } = await call.command({ type: 'networkSet', name, changes: call.body });
-  return answer(await call.stateAt(index), name, changed, index);
+  return await change(call, name, { type: 'networkSet', name, changes: call.body });
 }
 
 /** `DELETE /v1/networks/:name` */
@@ -128,9 +129,16 @@ async function shapeHost(call: Call<'shapeHost'>): Promise<RouteResult<'shapeHos
   return { changed, index };
 }
 
-function answer(state: ClusterState, name: string, changed: boolean, index: number): RouteResult<'setNetwork'> {
+async function change(
+  call: Call<'createNetwork'> | Call<'setNetwork'>,
+  name: string,
+  command: Command,
+): Promise<RouteResult<'setNetwork'>> {
+  const before = call.stateNow().table('network').get(name);
+  const { changed, index } = await call.command(command);
+  const state = await call.stateAt(index);
   const network = knownObject(state, 'network', name);
-  return { network: networkView(state, network), changed, index };
+  return { network: networkView(state, network), changed, index, ...noteFields(notesOn(state, before, network)) };
 }
 
 /** Handlers for networks, by operation id. */

@@ -4,15 +4,15 @@ import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { draftVm } from '@n3x/core/machine/vm/vm';
+import { noteFields } from '@n3x/core/model/note';
+import { newVmNotes } from '@n3x/core/notes/new-vm';
 import { explainPlacement } from '@n3x/core/scheduler/explain';
 import { type DecisionExplanation, explainDecision } from '@n3x/core/scheduler/explain-decision';
 import { vmData } from '../../views/snapshot-view.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
-import { DeviceCheck } from './device-check.ts';
-import { checkMaxLoss } from './max-loss.ts';
-import { checkVmRequest, notesOn } from './vm-request.ts';
+import { checkVmRequest } from './vm-request.ts';
 
 type View = RouteResult<'explainVm'>;
 type Explained = ReturnType<typeof explainPlacement> & Partial<Pick<DecisionExplanation, 'decision'>>;
@@ -38,14 +38,13 @@ async function explainVm(call: Call<'explainVm'>): Promise<View> {
 async function planVm(call: Call<'planVm'>): Promise<View> {
   const state = await call.stateFor('linearizable');
   const { name, spec, power } = call.body;
-  checkVmRequest(call.body, state.vm(name)?.spec);
-  checkMaxLoss(state, call.body);
   for (const need of specNeeds(state, name, spec)) call.caller.require(need);
-  await new DeviceCheck(call).require(name, spec, state.vm(name)?.spec);
+  const doubts = await checkVmRequest(call, { kind: 'vm', name, spec, power });
   const at = { index: state.index, atMs: Date.now() };
   const draft = draftVm(state, state.cluster, { name, uid: 'plan', spec, power }, at);
   if (draft.type !== 'refused') {
-    return { ...shown(explainPlacement(state, draft.vm), 'now', state.index, false), ...notesOn(state, spec) };
+    const notes = [...newVmNotes(state, name, spec), ...doubts];
+    return { ...shown(explainPlacement(state, draft.vm), 'now', state.index, false), ...noteFields(notes) };
   }
   const { verdict } = draft;
   if (verdict.ok) throw new N3xError('N3X_INTERNAL', `VM ${name} was refused without a reason`);

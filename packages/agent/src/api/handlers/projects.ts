@@ -2,10 +2,12 @@
 
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
-import type { CommandResult } from '@n3x/core/machine/command-result';
+import type { Command } from '@n3x/core/machine/command';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { noteFields } from '@n3x/core/model/note';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import { notesOn } from '@n3x/core/notes/notes';
 import { projectView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { condition } from '../calls/change.ts';
@@ -32,29 +34,31 @@ async function getProject(call: Call<'getProject'>): Promise<RouteResult<'getPro
   return projectView(state, project);
 }
 
-/** The project after the change. Another change may already have followed. */
-async function shown(
+/** Answers with the project after the command. Another change may already have followed. */
+async function change(
   call: Call<'createProject'> | Call<'setProject'>,
   name: string,
-  { changed, index }: CommandResult & { ok: true },
+  command: Command,
 ): Promise<RouteResult<'setProject'>> {
+  const before = findProject(call.stateNow(), name);
+  const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
   const project = knownProject(state, name);
-  return { project: projectView(state, project), changed, index };
+  return { project: projectView(state, project), changed, index, ...noteFields(notesOn(state, before, project)) };
 }
 
 /** `POST /v1/projects` */
 async function createProject(call: Call<'createProject'>): Promise<RouteResult<'createProject'>> {
   const { name, quotas, strategy } = call.body;
   const asked = { type: 'projectCreate', name, quotas, ...(strategy === undefined ? {} : { strategy }) } as const;
-  return await shown(call, name, await call.command(asked));
+  return await change(call, name, asked);
 }
 
 /** `POST /v1/projects/:name/settings` */
 async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setProject'>> {
   const { name } = call.params;
   const { quotas = {}, strategy, approve, withdraw } = call.body;
-  const result = await call.command({
+  return await change(call, name, {
     type: 'projectSet',
     name,
     quotas,
@@ -63,7 +67,6 @@ async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setPro
     ...(strategy === undefined ? {} : { strategy }),
     ...condition(call),
   });
-  return await shown(call, name, result);
 }
 
 /** `DELETE /v1/projects/:name` */

@@ -2,21 +2,20 @@
 
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
-import { returningKeyNotes } from '@n3x/core/machine/vm/change-notes';
 import type { Vm } from '@n3x/core/model/vm';
+import { returningKeyNotes } from '@n3x/core/notes/vm-change';
 import type { Call } from '../calls/call.ts';
-import { changedVm, condition } from '../calls/change.ts';
+import { changedVm, condition, stateBefore, updateReport } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
-import { DeviceCheck } from './device-check.ts';
-import { checkVmRequest, notesOnChange } from './vm-request.ts';
+import { checkVmRequest } from './vm-request.ts';
 
 /** `POST /v1/vms/:name/spec` */
 async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>> {
   const { name } = call.params;
   const { spec, rebuild, ifGeneration } = call.body;
-  const before = call.backend.state()?.vm(name)?.spec;
-  checkVmRequest({ spec }, before);
-  if (before !== undefined) await new DeviceCheck(call).require(name, spec, before);
+  const before = (await stateBefore(call)).vm(name);
+  // Like a stopped VM, an unknown one needs no host. The command refuses it.
+  const doubts = await checkVmRequest(call, { kind: 'vm', name, spec, power: before?.power ?? 'stopped' });
   const { changed, index } = await call.command({
     type: 'vmUpdate',
     name,
@@ -27,7 +26,7 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   });
   return {
     ...(await changedVm(call, call.params.name, { changed, index })),
-    ...(changed ? notesOnChange(call.stateNow(), name, before, spec) : {}),
+    ...(changed && updateReport(call, before, rebuild, doubts)),
   };
 }
 

@@ -6,6 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { canOpen, isLocked, isRecoverable, missingReaders, servers } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Note, noteLists } from '@n3x/core/model/note';
 import type { Secret } from '@n3x/core/model/secret';
 import { sizeProblem } from '@n3x/core/model/secret-limits';
 import { projectOf } from '@n3x/core/model/vm-name';
@@ -68,14 +69,28 @@ function checkedValue({ params: { name }, body: { value, encoding } }: Call<'set
 }
 
 /** Warns about ways to lose a secret. Hosts make their keys at the first secret, so this waits for them. */
-async function risks(call: AnyCall, name: string): Promise<string[]> {
+async function risks(call: AnyCall, name: string): Promise<Note[]> {
   const late = await settled(call, (state) => {
     const secret = state.table('secret').get(name);
     return servers(state).filter((host) => host.reachable && secret !== undefined && !canOpen(host, secret));
   });
-  const notes = late.length === 0 ? [] : [`not all servers can read it yet: see \`n3xctl secret show ${name}\``];
+  const notes: Note[] =
+    late.length === 0
+      ? []
+      : [
+          {
+            code: 'SecretNotEverywhere',
+            message: `not all servers can read it yet: see \`n3xctl secret show ${name}\``,
+          },
+        ];
   if (call.stateNow().cluster.recoveryRecipient !== undefined) return notes;
-  return [...notes, 'a backup cannot restore secrets until an admin runs `n3xctl secret recovery-key`'];
+  return [
+    ...notes,
+    {
+      code: 'NoRecoveryKey',
+      message: 'a backup cannot restore secrets until an admin runs `n3xctl secret recovery-key`',
+    },
+  ];
 }
 
 /** `PUT /v1/secrets/:name` */
@@ -110,7 +125,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
     const message = `this request id has set version ${version} of secret ${name} before, and the secret does not have this value now: nothing was done. Use a new id for each change`;
     throw new N3xError('N3X_CONFLICT', message, { details: { name } });
   }
-  return { changed, index, version, restarts: Number(values?.['restarts']), notes: await risks(call, name) };
+  return { changed, index, version, restarts: Number(values?.['restarts']), ...noteLists(await risks(call, name)) };
 }
 
 /** `GET /v1/secrets` */

@@ -9,12 +9,13 @@ import { templateRefusal } from '@n3x/core/machine/set/set';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { draftVm } from '@n3x/core/machine/vm/vm';
 import type { Cluster } from '@n3x/core/model/cluster';
+import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm';
 import { memberName, memberSpec } from '@n3x/core/model/vm-set';
+import { newVmNotes } from '@n3x/core/notes/new-vm';
 import { type MemberPlacement, placeTogether } from '@n3x/core/scheduler/set-placement';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { DeviceCheck } from './device-check.ts';
 import { checkVmRequest } from './vm-request.ts';
 
 type View = RouteResult<'explainSet'>;
@@ -63,8 +64,7 @@ function draftMembers(state: ClusterState, cluster: Cluster, { name, template, r
 async function planSet(call: Call<'planSet'>): Promise<View> {
   const { body } = call;
   const { name, replicas, template } = body;
-  checkVmRequest({ spec: template });
-  await new DeviceCheck(call).require(name, template, undefined);
+  const doubts = await checkVmRequest(call, { kind: 'vmset', name, spec: template });
   const state = await call.stateFor('linearizable');
   if (state.table('vmset').get(name) !== undefined || state.vm(name) !== undefined) {
     const what = state.vm(name) === undefined ? 'set' : 'VM';
@@ -83,7 +83,8 @@ async function planSet(call: Call<'planSet'>): Promise<View> {
     displaces: [],
     summary: over?.message ?? '',
   }));
-  return { name, replicas, members: [...members, ...rest], index: state.index, stale: false };
+  const notes = noteFields([...newVmNotes(state, name, template), ...doubts]);
+  return { name, replicas, members: [...members, ...rest], ...notes, index: state.index, stale: false };
 }
 
 /** Handlers for the placement of sets, by operation id. */

@@ -3,14 +3,15 @@
 import { randomUUID } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
-import { returningKeyNotes } from '@n3x/core/machine/vm/change-notes';
-import type { VmSpec } from '@n3x/core/model/vm';
-import { memberName, templateRevision } from '@n3x/core/model/vm-set';
+import { noteFields } from '@n3x/core/model/note';
+import { newVmNotes } from '@n3x/core/notes/new-vm';
+import { specNotes } from '@n3x/core/notes/spec';
+import { returningKeyNotes, specOf } from '@n3x/core/notes/vm-change';
 import { setView } from '../../views/set-view.ts';
 import type { Call } from '../calls/call.ts';
+import { stateBefore, updateReport } from '../calls/change.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { DeviceCheck } from './device-check.ts';
-import { checkVmRequest, notesOn, notesOnChange } from './vm-request.ts';
+import { checkSetDisks, checkVmRequest } from './vm-request.ts';
 
 type RunCall = Call<'startSet'> | Call<'stopSet'> | Call<'restartSet'>;
 type ChangeCall = RunCall | Call<'scaleSet'> | Call<'updateSet'> | Call<'rollbackSet'>;
@@ -24,12 +25,6 @@ async function change(
   const state = await call.stateAt(index);
   const set = knownObject(state, 'vmset', name);
   return { set: setView(state, set), changed, index };
-}
-
-/** The current template of a set. Undefined when the set does not exist. */
-function templateOf({ backend }: ChangeCall | Call<'createSet'>, name: string): VmSpec | undefined {
-  const set = backend.state()?.table('vmset').get(name);
-  return set === undefined ? undefined : templateRevision(set, set.current)?.template;
 }
 
 function condition({ body: { ifGeneration } }: ChangeCall): { ifGeneration?: number } {
@@ -55,11 +50,12 @@ async function getSet(call: Call<'getSet'>): Promise<RouteResult<'getSet'>> {
 /** `POST /v1/sets` */
 async function createSet(call: Call<'createSet'>): Promise<RouteResult<'createSet'>> {
   const { power, ...asked } = call.body;
-  checkVmRequest({ spec: asked.template }, templateOf(call, asked.name));
-  await new DeviceCheck(call).require(asked.name, asked.template, templateOf(call, asked.name));
+  const doubts = await checkVmRequest(call, { kind: 'vmset', name: asked.name, spec: asked.template });
   const stopped = power === 'stopped' ? { power } : {};
   const answer = await change(call, asked.name, { type: 'vmSetCreate', uid: randomUUID(), ...asked, ...stopped });
-  return { ...answer, ...notesOn(call.stateNow(), asked.template) };
+  const state = call.stateNow();
+  const notes = answer.changed ? newVmNotes(state, asked.name, asked.template) : specNotes(state, asked.template);
+  return { ...answer, ...noteFields([...notes, ...doubts]) };
 }
 
 /** `DELETE /v1/sets/:name` */
@@ -102,9 +98,9 @@ async function scaleSet(call: Call<'scaleSet'>): Promise<RouteResult<'scaleSet'>
 async function updateSet(call: Call<'updateSet'>): Promise<RouteResult<'updateSet'>> {
   const { name } = call.params;
   const { template, rebuild, maxUnavailable, onFailure } = call.body;
-  const before = templateOf(call, name);
-  checkVmRequest({ spec: template }, before);
-  await new DeviceCheck(call).require(name, template, before);
+  const before = (await stateBefore(call)).table('vmset').get(name);
+  const doubts = await checkVmRequest(call, { kind: 'vmset', name, spec: template });
+  if (before !== undefined) checkSetDisks(name, specOf(before), template);
   const answer = await change(call, name, {
     type: 'vmSetUpdate',
     name,
@@ -114,21 +110,21 @@ async function updateSet(call: Call<'updateSet'>): Promise<RouteResult<'updateSe
     ...(maxUnavailable === undefined ? {} : { maxUnavailable }),
     ...(onFailure === undefined ? {} : { onFailure }),
   });
-  return { ...answer, ...(answer.changed && notesOnChange(call.stateNow(), memberName(name, 0), before, template)) };
+  return { ...answer, ...(answer.changed && updateReport(call, before, rebuild, doubts)) };
 }
 
 /** `POST /v1/sets/:name/rollback` */
 async function rollbackSet(call: Call<'rollbackSet'>): Promise<RouteResult<'rollbackSet'>> {
   const { name } = call.params;
   const { to } = call.body;
-  const before = templateOf(call, name);
+  const before = call.stateNow().table('vmset').get(name);
   const answer = await change(call, name, {
     type: 'vmSetRollback',
     name,
     ...condition(call),
     ...(to === undefined ? {} : { to }),
   });
-  const notes = returningKeyNotes(name, before, answer.set.template);
+  const notes = returningKeyNotes(name, before && specOf(before), answer.set.template);
   return notes.length === 0 ? answer : { ...answer, notes };
 }
 

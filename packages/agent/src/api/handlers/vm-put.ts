@@ -5,15 +5,16 @@ import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { digestOf } from '@n3x/core/machine/command-digest';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { noteFields } from '@n3x/core/model/note';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { notesOn } from '@n3x/core/notes/notes';
+import { specNotes } from '@n3x/core/notes/spec';
 import type { Caller } from '../../access/caller.ts';
 import { vmView } from '../../views/views.ts';
 import type { ApiBackend } from '../calls/backend.ts';
 import type { Call } from '../calls/call.ts';
 import { knownVm } from '../calls/unknown-object.ts';
-import { DeviceCheck } from './device-check.ts';
-import { checkMaxLoss } from './max-loss.ts';
-import { checkVmRequest, notesOnChange } from './vm-request.ts';
+import { checkVmRequest } from './vm-request.ts';
 
 /** The permission to check first. A caller without any gets the same refusal whether or not the VM exists. */
 export function accessOfPut(backend: ApiBackend, caller: Caller, name: string): Access {
@@ -54,10 +55,8 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
   if (!creates && 'power' in command) {
     caller.require({ action: command.power === 'running' ? 'vm.start' : 'vm.stop', name, project: projectOf(name) });
   }
-  const present = before.vm(name)?.spec;
-  checkVmRequest(body, present);
-  checkMaxLoss(before, { ...body, name });
-  await new DeviceCheck(call).require(name, body.spec, present);
+  const present = before.vm(name);
+  const doubts = await checkVmRequest(call, { ...body, kind: 'vm', name });
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
   const vm = knownVm(state, name);
@@ -66,6 +65,6 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
     changed,
     created: creates && changed,
     index,
-    ...notesOnChange(state, name, present, body.spec),
+    ...noteFields(changed ? [...notesOn(state, present, vm), ...doubts] : specNotes(state, vm.spec)),
   };
 }

@@ -1,51 +1,96 @@
-/** Refuses VMs early that pass their schema but would fail on every host. */
+/**
+ * The refusals of a VM or a set that its schema and the state machine do not have. Those two also read the log, so new
+ * rules go here. A spec may keep a problem that its stored spec has.
+ */
 
 import { parseKey } from '@n3x/core/api/key-text';
-import type { RouteBody } from '@n3x/core/api/routes';
-import { findImpossible, hypervisorNotes } from '@n3x/core/guest/hypervisor-limits';
-import { portClaims } from '@n3x/core/machine/network/cluster-ports';
+import { N3xError } from '@n3x/core/base/errors';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
+import { findImpossible } from '@n3x/core/guest/hypervisor-limits';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { changeNotes } from '@n3x/core/machine/vm/change-notes';
+import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import { flakeRefs } from '@n3x/core/model/flake-refs';
 import { newUses, specImages } from '@n3x/core/model/image-uses';
-import { parseAddress } from '@n3x/core/model/ip';
 import type { Issue } from '@n3x/core/model/issues';
-import { poolNames } from '@n3x/core/model/pool';
-import { privateKeyNotes } from '@n3x/core/model/private-keys';
-import { LEASE_NOTE } from '@n3x/core/model/protection';
-import { isFenced, type VmSpec } from '@n3x/core/model/vm';
+import type { Note } from '@n3x/core/model/note';
+import { bootOf, type Power, type VmSpec } from '@n3x/core/model/vm';
+import { replicaObstacle } from '@n3x/core/notes/max-loss';
+import { specOf } from '@n3x/core/notes/vm-change';
+import type { Call } from '../calls/call.ts';
 import { invalid } from '../calls/problems.ts';
 import { damagedKeys } from './damaged-keys.ts';
+import { DeviceCheck } from './device-check.ts';
 import { checkCatalogue } from './images.ts';
-import { maxLossNotes } from './max-loss.ts';
 
-/**
- * Throws `N3X_INVALID` for a VM that cannot work on any host. Accepts problems that the existing VM (`before`) already
- * has. A restored VM has its data, even if its image has left the catalogue.
- */
-export function checkVmRequest(
-  request: Pick<RouteBody<'createVm'>, 'spec'>,
-  before?: VmSpec,
-  isRestored = false,
-): void {
-  const known = before === undefined ? [] : findImpossible(before);
-  const issues: Issue[] = findImpossible(request.spec)
-    .filter((message) => !known.includes(message))
-    .map((message) => ({ path: '', steps: [], message }));
-  for (const [path, ref] of flakeRefs(request)) {
+/** A VM or a set as a request wants it. */
+interface Wanted {
+  readonly kind: 'vm' | 'vmset';
+  readonly name: string;
+  readonly spec: VmSpec;
+  readonly power?: Power | undefined;
+}
+
+/** Rejects with `N3X_INVALID` for a spec that can never work, or with `N3X_REFUSED`. Resolves with its doubts. */
+export async function checkVmRequest(
+  call: Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateNow' | 'signal'>,
+  { kind, name, spec, power }: Wanted,
+  devices = new DeviceCheck(call),
+): Promise<Note[]> {
+  const stored = call.backend.state()?.table(kind).get(name);
+  const before = stored && specOf(stored);
+  checkSpec(spec, before);
+  const damaged = damagedKeys(spec, before);
+  if (damaged.length > 0) throw invalid(damaged);
+  for (const { ref } of newUses(before ? specImages(before) : [], specImages(spec))) checkCatalogue(ref);
+  const text = bootOf(spec.source)?.userData;
+  const isNewText = text !== undefined && text !== (before && bootOf(before.source)?.userData);
+  const notes = isNewText ? await (await import('../user-data/check.ts')).USER_DATA.check(text, call.signal) : [];
+  // A stopped VM may wait for a better host.
+  if (kind === 'vm' && before === undefined && power !== 'stopped') checkMaxLoss(call.stateNow(), name, spec);
+  await devices.require(name, spec, before);
+  return notes;
+}
+
+/** Throws `N3X_INVALID` for a spec that no host can run, unless the spec `before` it has the same problem. */
+export function checkSpec(spec: VmSpec, before: VmSpec | undefined): void {
+  const known = new Set(before && issuesOf(before).map(({ message }) => message));
+  const issues = [...issuesOf(spec).filter(({ message }) => !known.has(message)), ...keysInModules(spec)];
+  if (issues.length > 0) throw invalid(issues);
+}
+
+function issuesOf(spec: VmSpec): Issue[] {
+  const issues: Issue[] = findImpossible(spec).map((message) => ({ path: '', steps: [], message }));
+  for (const [path, ref] of flakeRefs(spec)) {
     const wrong = refuseFlakeRef(ref);
     if (wrong !== null) issues.push({ path, steps: [path], message: wrong });
   }
-  const { readiness } = request.spec;
-  if (readiness.type === 'console') {
-    const wrong = refusePattern(readiness.pattern);
+  if (spec.readiness.type === 'console') {
+    const wrong = refusePattern(spec.readiness.pattern);
     const path = 'spec.readiness.pattern';
     if (wrong !== null) issues.push({ path, steps: [path], message: wrong });
   }
-  issues.push(...keysInModules(request.spec));
-  if (!isRestored) issues.push(...damagedKeys(request.spec, before));
-  if (issues.length > 0) throw invalid(issues);
-  if (isRestored) return;
-  for (const { ref } of newUses(before ? specImages(before) : [], specImages(request.spec))) checkCatalogue(ref);
+  return issues;
+}
+
+function checkMaxLoss(state: ClusterState, name: string, spec: VmSpec): void {
+  const obstacle = replicaObstacle(state, spec);
+  if (obstacle?.everywhere !== true) return;
+  const wayOut = 'use a pool on XFS, btrfs, ZFS or LVM thin, or leave out --max-loss';
+  throw new N3xError('N3X_REFUSED', `--max-loss of VM ${name} needs replicas, but ${obstacle.text}: ${wayOut}`);
+}
+
+/** Throws `N3X_REFUSED` if an update changes the disks of a set. The state machine would, with advice for a single VM. */
+export function checkSetDisks(name: string, before: VmSpec, after: VmSpec): void {
+  if (bootOf(before.source) === undefined || bootOf(after.source) === undefined) return;
+  const old = volumeSpecs(before).filter((one) => !isMachineVolume(one));
+  const next = volumeSpecs(after).filter((one) => !isMachineVolume(one));
+  const areSame = next.every(
+    ({ sizeMib, image }, at) => sizeMib === old[at]?.sizeMib && (!image || image === old[at].image),
+  );
+  if (areSame && old.length === next.length) return;
+  const wayOut = 'create another set, or enlarge the disk of each VM with `n3xctl volume grow`';
+  throw new N3xError('N3X_REFUSED', `the disks of the set ${name} cannot change: ${wayOut}`, { details: { name } });
 }
 
 /** Inline modules with a key for this API. Only texts with a valid checksum count. */
@@ -59,53 +104,14 @@ function keysInModules({ source }: VmSpec): Issue[] {
   });
 }
 
-/** Notes about the limits of a VM, as part of an answer. */
-export function notesOn(state: ClusterState, spec: VmSpec): { notes?: string[] } {
-  const notes = [...hypervisorNotes(spec, state.hosts()), ...looseTaps(state, spec), ...otherWays(state, spec)];
-  if (portClaims(spec).length > 0 && parseAddress(state.cluster?.settings.address ?? '')?.family !== 'ipv4') {
-    notes.push('the cluster has no IPv4 address for its ports yet: run "n3xctl cluster set address=ADDRESS"');
-  }
-  notes.push(...privateKeyNotes(spec), ...missingPools(state, spec));
-  if (spec.secrets !== undefined && spec.source.kind === 'flake') {
-    notes.push("the guest gets its secrets only if its flake imports n3x's nixosModules.guest-secrets");
-  }
-  if (spec.maxLossSeconds !== undefined) notes.push(LEASE_NOTE, ...maxLossNotes(state, spec));
-  if ((spec.hostLossGraceSeconds ?? 0) > 0 && !isFenced(spec)) {
-    notes.push('--host-loss-grace has no effect, because the VM stays with its host: it needs --failover restart');
-  }
-  return notes.length === 0 ? {} : { notes };
-}
-
-/** Like {@link notesOn}, with what a change from `before` does in the guest of the VM `name`. */
-export function notesOnChange(
-  state: ClusterState,
-  name: string,
-  before: VmSpec | undefined,
-  spec: VmSpec,
-): { notes?: string[] } {
-  const notes = [...changeNotes(state, name, before ?? spec, spec), ...(notesOn(state, spec).notes ?? [])];
-  return notes.length === 0 ? {} : { notes };
-}
-
-/** All flake references with their locations. */
-function flakeRefs({ spec: { source } }: Pick<RouteBody<'createVm'>, 'spec'>): [path: string, ref: string][] {
-  if (source.kind === 'flake') return [['spec.source.ref', source.ref]];
-  const refs: [string, string][] = [];
-  source.modules.forEach((module, position) => {
-    if (module.kind === 'flake') refs.push([`spec.source.modules[${position}].ref`, module.ref]);
-  });
-  if (source.nixpkgs !== undefined) refs.push(['spec.source.nixpkgs', source.nixpkgs]);
-  if (source.microvm !== undefined) refs.push(['spec.source.microvm', source.microvm]);
-  return refs;
-}
-
 /**
  * Why a cluster cannot use a flake reference, or null. A relative path would mean a different place on each host, and
  * never the one that the user meant.
  */
-export function refuseFlakeRef(ref: string): string | null {
+function refuseFlakeRef(ref: string): string | null {
   const path = /^(?:path:|git\+file:|file:)?(.*)$/.exec(ref)?.[1] ?? ref;
   const hasScheme = path !== ref;
+  if (hasScheme && /%(?![0-9a-f]{2})/i.test(path)) return `write %25 for the % in ${withoutSecrets(ref)}`;
   const relative = /^\.{1,2}(?:$|[/?])/.test(path) || path.startsWith('~') || (hasScheme && !path.startsWith('/'));
   if (!relative) return null;
   return `the relative path ${ref} is useless on other hosts: use an absolute path that exists on every host, or a URL like github:owner/repo`;
@@ -118,39 +124,4 @@ function refusePattern(pattern: string): string | null {
   } catch (error) {
     return error instanceof SyntaxError ? error.message : String(error);
   }
-}
-
-/** Pools that no host has. Such a host may still join, so this is no error. */
-function missingPools(state: ClusterState, { source }: VmSpec): string[] {
-  const asked = new Set(source.kind === 'inline' ? source.volumes.flatMap(({ pool }) => pool ?? []) : []);
-  if (asked.size === 0) return [];
-  const known = new Set([...state.hosts()].flatMap(poolNames));
-  return [...asked]
-    .filter((pool) => !known.has(pool))
-    .map((pool) => `no host has a pool ${pool}, so the VM cannot start yet: "n3xctl volume pool list" lists the pools`);
-}
-
-/** Taps that nothing connects unless the user does. */
-function looseTaps(state: ClusterState, { source }: VmSpec): string[] {
-  if (source.kind !== 'inline') return [];
-  const names = source.interfaces.flatMap((one) => (one.type === 'tap' && one.routed !== true && one.network) || []);
-  return [...new Set(names)]
-    .filter((name) => state.table('network').get(name)?.spec.link === undefined)
-    .map(
-      (name) =>
-        `network ${name} has no --vxlan or --vlan, so n3x does not connect the VM to it: bridge or route its tap yourself`,
-    );
-}
-
-/** Interfaces that are on a network which n3x connects, but not by way of it. */
-function otherWays(state: ClusterState, { source }: VmSpec): string[] {
-  if (source.kind !== 'inline') return [];
-  return source.interfaces.flatMap((one) => {
-    if (one.type === 'user' || one.network === undefined || (one.type === 'tap' && one.routed !== true)) return [];
-    if (state.table('network').get(one.network)?.spec.link === undefined) return [];
-    const what = one.type === 'tap' ? 'a routed tap' : `an interface of type ${one.type}`;
-    return [
-      `${what} does not reach the other VMs of network ${one.network}: use --net network=${one.network} for that`,
-    ];
-  });
 }

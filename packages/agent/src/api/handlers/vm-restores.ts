@@ -19,7 +19,6 @@ import { identityNotes } from '@n3x/core/machine/backup/identity-notes';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
-import { returningKeyNotes } from '@n3x/core/machine/vm/change-notes';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
 import { formatRetention } from '@n3x/core/model/retention';
@@ -28,6 +27,8 @@ import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import { SET_LABEL } from '@n3x/core/model/vm-set';
+import { specNotes } from '@n3x/core/notes/spec';
+import { returningKeyNotes } from '@n3x/core/notes/vm-change';
 import { parseManifest } from '../../backups/archive.ts';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
@@ -35,7 +36,7 @@ import { findJob, startJob, storedAs } from './backup-jobs.ts';
 import { findBackup, oneTarget, withRepository } from './backup-lookup.ts';
 import { mayPass } from './on-host.ts';
 import type { GuestUpgrade } from './upgrade.ts';
-import { checkVmRequest, notesOn } from './vm-request.ts';
+import { checkSpec } from './vm-request.ts';
 import { openTunnel } from './vm-streams.ts';
 
 type RestoreCall = Call<'restoreBackup'> | Call<'testBackup'> | Call<'importVm'>;
@@ -97,7 +98,7 @@ async function create(
     return { job: findJob(state, job.name), notes: job.creates.leftOut?.map(({ message }) => message) ?? [] };
   }
   // A backup is of a VM that n3x has accepted before. A file may come from anywhere.
-  checkVmRequest({ spec: wanted }, of && wanted, true);
+  checkSpec(wanted, of && wanted);
   const { spec, host, dataOnly, mayStart, leftOut } = await planFor(call, wanted, choices);
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
@@ -128,7 +129,7 @@ async function create(
       ? []
       : returningKeyNotes(name, state.vm(manifest.name)?.spec, spec)),
     ...(after === 'test' ? [] : protectionNotes(name, manifest)),
-    ...(notesOn(state, spec).notes ?? []),
+    ...specNotes(state, spec).map(({ message }) => message),
   ];
   return await startJob(call, command, notes);
 }

@@ -3,11 +3,13 @@
 import { randomUUID } from 'node:crypto';
 import type { BriefResult, RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
-import { specObstacle } from '@n3x/core/machine/move/obstacles';
 import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm';
+import { newVmNotes, whyNeverLive } from '@n3x/core/notes/new-vm';
+import { specNotes } from '@n3x/core/notes/spec';
 import { liveTargets } from '../../views/live-targets.ts';
 import { vmData } from '../../views/snapshot-view.ts';
 import { vmBrief, vmView } from '../../views/views.ts';
@@ -16,9 +18,7 @@ import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { isPast } from '../calls/past-state.ts';
 import { knownVm, unknownObject } from '../calls/unknown-object.ts';
-import { DeviceCheck } from './device-check.ts';
-import { checkMaxLoss } from './max-loss.ts';
-import { checkVmRequest, notesOn } from './vm-request.ts';
+import { checkVmRequest } from './vm-request.ts';
 
 /** `GET /v1/vms` */
 function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefResult<'listVms'>> {
@@ -45,13 +45,13 @@ async function getVm(call: Call<'getVm'>): Promise<RouteResult<'getVm'>> {
 /** `POST /v1/vms` */
 async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>> {
   const { name, spec, power } = call.body;
-  checkVmRequest(call.body, call.backend.state()?.vm(name)?.spec);
-  checkMaxLoss(call.backend.state(), call.body);
-  await new DeviceCheck(call).require(name, spec, call.backend.state()?.vm(name)?.spec);
+  const doubts = await checkVmRequest(call, { kind: 'vm', name, spec, power });
   const done = await call.command({ type: 'vmCreate', name, uid: randomUUID(), spec, power });
-  const mayMove = done.changed && call.stateNow().hostCount > 1 && spec.placement.host === undefined;
-  const neverLive = mayMove ? specObstacle(spec) : undefined;
-  return { ...(await changedVm(call, name, done)), ...notesOn(call.stateNow(), spec), ...(neverLive && { neverLive }) };
+  const answer = await changedVm(call, name, done);
+  const state = call.stateNow();
+  if (!done.changed) return { ...answer, ...noteFields(specNotes(state, spec)) };
+  const neverLive = whyNeverLive(state, spec);
+  return { ...answer, ...noteFields([...newVmNotes(state, name, spec), ...doubts]), ...(neverLive && { neverLive }) };
 }
 
 /** `DELETE /v1/vms/:name` */

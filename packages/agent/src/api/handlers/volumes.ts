@@ -9,9 +9,11 @@ import { dataHostId, replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { diskSerial, lateVolumes, plugProblem } from '@n3x/core/model/hot-plug';
+import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { tooSmall } from '@n3x/core/model/volume';
+import { growthNote } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
 import { poolViews } from '../../views/views.ts';
 import { type Owned, volumeView } from '../../views/volume-view.ts';
@@ -136,7 +138,9 @@ async function cancelVolumeMove(call: Call<'cancelVolumeMove'>): Promise<RouteRe
 async function growVolume(call: Call<'growVolume'>): Promise<RouteResult<'growVolume'>> {
   const uid = await uidOf(call, call.params.ref);
   const result = await call.command({ type: 'volumeGrow', uid, sizeMib: call.body.sizeMib });
-  return changedVolume(await call.stateAt(result.index), uid, result);
+  const answer = changedVolume(await call.stateAt(result.index), uid, result);
+  const { volume, changed } = answer;
+  return { ...answer, ...noteFields(changed && volume?.vm ? [growthNote(volume.fsType)] : []) };
 }
 
 /** `POST /v1/volumes/:ref/settings` */
@@ -146,11 +150,22 @@ async function setVolume(call: Call<'setVolume'>): Promise<RouteResult<'setVolum
   const state = await call.stateAt(result.index);
   const answer = changedVolume(state, uid, result);
   const vm = volumeOf(state, uid)?.vm;
+  const problem = replicaProblem(state, vm);
+  if (problem === undefined || answer.volume?.replicas === undefined) return answer;
+  const volume = { ...answer.volume, replicas: { ...answer.volume.replicas, problem } };
+  return { ...answer, volume, ...noteFields(replicaNotes(state, vm)) };
+}
+
+/** The leader has not chosen hosts for new settings yet, so this tells what it will find. Undefined without replicas. */
+function replicaProblem(state: ClusterState, vm: Vm | undefined): string | null | undefined {
   const plan = vm && dataHostId(vm) !== undefined ? replicaPlan(state, vm) : undefined;
-  if (vm === undefined || plan === undefined || answer.volume?.replicas === undefined) return answer;
-  // The leader has not chosen hosts for the new settings yet, so tell what it will find.
-  const { problem = null } = chooseReplicaHosts(state, vm, plan, Date.now());
-  return { ...answer, volume: { ...answer.volume, replicas: { ...answer.volume.replicas, problem } } };
+  return vm && plan && (chooseReplicaHosts(state, vm, plan, Date.now()).problem ?? null);
+}
+
+/** A note if the new settings of a VM's volumes ask for more replicas than it can get. */
+export function replicaNotes(state: ClusterState, vm: Vm | undefined): Note[] {
+  const problem = replicaProblem(state, vm);
+  return problem ? [{ code: 'TooFewReplicas', message: `it has too few replicas: ${problem}` }] : [];
 }
 
 /** `POST /v1/vms/:name/volumes` */

@@ -2,7 +2,8 @@
 
 import { N3xError } from '@n3x/core/base/errors';
 import type { ChannelSettings } from '@n3x/core/model/channel';
-import { readFile, stat } from '../../base/disk.ts';
+import { stat } from '../../base/disk.ts';
+import { readSmallText } from '../../base/small-file.ts';
 
 const FILE_BYTES_MAX = 1_048_576;
 
@@ -24,7 +25,7 @@ async function readSmall(path: string): Promise<string> {
   const found = await stat(path).catch(() => undefined);
   if (found === undefined) throw wrong(path, 'does not exist: put it on every server');
   if (!found.isFile() || found.size > FILE_BYTES_MAX) throw wrong(path, 'must be a plain file of at most 1 MiB');
-  const text = await readFile(path, 'utf8').catch(() => undefined);
+  const text = await readSmallText(path).catch(() => undefined);
   if (text === undefined) throw wrong(path, 'cannot be read');
   return text.trim();
 }

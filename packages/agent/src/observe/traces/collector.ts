@@ -1,7 +1,8 @@
 /** One request to the collector. The files are read each time, so a token may arrive late or change. */
 
 import { type IncomingMessage, request as plainRequest } from 'node:http';
-import { readFile, stat } from '../../base/disk.ts';
+import { stat } from '../../base/disk.ts';
+import { readSmallText } from '../../base/small-file.ts';
 import type { TraceConfig } from '../../config/config.ts';
 
 const FILE_BYTES_MAX = 1_048_576;
@@ -17,7 +18,7 @@ export interface Answer {
 async function readSmall(path: string): Promise<string> {
   const found = await stat(path);
   if (!found.isFile() || found.size > FILE_BYTES_MAX) throw new Error(`${path} must be a file of at most 1 MiB`);
-  return readFile(path, 'utf8');
+  return readSmallText(path);
 }
 
 async function readHeaders(path: string): Promise<Record<string, string>> {

@@ -37,10 +37,7 @@ export async function addTarget(
     { name, ...answer },
     { names: [name], text: () => `backup target ${name}: ${answer.changed ? how : 'unchanged'}\n` },
   );
-  if (answer.isNewRepository)
-    context.tell(`keep a copy of ${flags.keyFile} away from the hosts: nothing can be restored without it`);
-  if (answer.changed && repository.startsWith('/'))
-    context.tell(`every host must have the same file system at ${repository}`);
+  context.showNotes(answer);
 }
 
 /** `backup target list`. */
@@ -60,15 +57,11 @@ export async function removeTarget(context: Context, [name = '']: readonly strin
 }
 
 async function showSchedule(context: Context, answer: RouteResult<'addBackupSchedule'>, deed: string): Promise<void> {
-  const { name, vms, nextAtMs } = answer.schedule;
+  const { name, nextAtMs } = answer.schedule;
   const text = () =>
     `backup schedule ${name}: ${answer.changed ? deed : 'unchanged'}; it runs next at ${formatTime(nextAtMs)}\n`;
   await context.show(answer, { names: [name], text });
-  if (vms.length === 0)
-    context.tell(
-      'it selects no VM of this project yet: a VM counts once it has started, and without --select it needs a volume',
-    );
-  context.warn(answer.notes);
+  context.showNotes(answer);
 }
 
 /** `backup schedule create NAME`. */

@@ -3,7 +3,7 @@ import { type PlanView, planIdSchema } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { agree } from '../../invocation/consent.ts';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
-import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
+import { EXIT_CODES, ExitWith, RefusedPlan } from '../../output/exit-codes.ts';
 import { planSummary, planText } from '../../output/plan-text.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -53,7 +53,7 @@ function checkRefusals({ objects }: PlanView, { places }: Files): void {
   const what = `${first.kind} ${first.name}`;
   const others = more.length === 0 ? 'is' : `and ${more.length} more are`;
   const message = `${places.get(what)}: nothing was done, because ${what} ${others} refused: ${first.notes[0]}`;
-  throw new N3xError(ERROR_CODES.refused, printable(message));
+  throw new RefusedPlan(first.errorCode ?? ERROR_CODES.refused, printable(message));
 }
 
 /** `diff -f PATH`. */

@@ -1,22 +1,15 @@
 /** Splits YAML or JSON into its objects, and remembers the line of each field. */
 import { describeError } from '@n3x/core/base/errors';
 import { pasteHint } from '@n3x/core/base/text-file';
-import {
-  type Document,
-  isAlias,
-  isMap,
-  isNode,
-  isScalar,
-  isSeq,
-  LineCounter,
-  parseAllDocuments,
-  type YAMLError,
-} from 'yaml';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
+import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, YAMLError } from 'yaml';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { readYaml } from '../../sdk/requests/yaml-input.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** Limit for the expansion of aliases in one document. It lets each of the most objects use a few. */
-const ALIASES_MAX = 10_000;
+/** A table or an assignment, as in TOML. */
+const TOML_LINE = /^(?:\[\[?[a-z][\w.-]*\]\]?$|[\w.-]+ *=)/;
+const ALIAS_HINT = 'an alias works only within its document: to share settings, write the objects as one list';
 
 /** A document, or an item of a document that is a list. */
 export interface Found {
@@ -39,7 +32,6 @@ function offsetOf(document: Document.Parsed, steps: readonly (string | number)[]
   let node: unknown = document.contents;
   let offset = document.contents?.range[0] ?? 0;
   for (const step of steps) {
-    if (isAlias(node)) node = node.resolve(document);
     const pair = isMap(node) ? node.items.find(({ key }) => isScalar(key) && String(key.value) === step) : undefined;
     node = isSeq(node) ? node.items[Number(step)] : pair?.value;
     const start = pair?.key ?? node;
@@ -48,21 +40,36 @@ function offsetOf(document: Document.Parsed, steps: readonly (string | number)[]
   return offset;
 }
 
+function refuseToml(file: string, text: string): void {
+  const lines = text.split('\n').map((line) => line.trim());
+  const first = lines.findIndex((line) => line !== '' && !line.startsWith('#'));
+  if (!TOML_LINE.test(lines[first] ?? '')) return;
+  const message = `${printable(file)}:${first + 1}: this looks like TOML: write YAML or JSON`;
+  throw new UsageError(message, '"n3xctl export" prints an example');
+}
+
 /** The objects of a text. Throws `UsageError` with file and line. */
 export function documentsIn(file: string, text: string): Found[] {
   const lineCounter = new LineCounter();
   const at = (offset: number): string => `${printable(file)}:${lineCounter.linePos(offset).line}`;
   const lineAt = (offset: number): string => text.split('\n')[lineCounter.linePos(offset).line - 1] ?? '';
-  const options = { lineCounter, merge: true, stringKeys: true, prettyErrors: false, logLevel: 'error' } as const;
-  return parseAllDocuments(text, options).flatMap((document) => {
-    const problems = [...document.errors, ...document.warnings];
-    const problem = problems.find(({ code }) => code === 'TAB_AS_INDENT') ?? problems[0];
-    if (problem !== undefined) {
-      const pasted = pasteHint(lineAt(problem.pos[0]));
-      const known = pasted === undefined ? PROBLEMS[problem.code] : undefined;
-      const what = known ?? `this is not valid YAML or JSON: ${pasted ?? printable(problem.message.slice(0, 200))}`;
-      throw new UsageError(`${at(problem.pos[0])}: ${what}`);
-    }
+  const refusal = ({ code, pos: [offset], message }: YAMLError): UsageError => {
+    const pasted = pasteHint(lineAt(offset));
+    const known = pasted === undefined ? PROBLEMS[code] : undefined;
+    const what =
+      known ?? `this is not valid YAML or JSON: ${pasted ?? printable(withoutSecrets(message).slice(0, 200))}`;
+    return new UsageError(`${at(offset)}: ${what}`, code === 'BAD_ALIAS' ? ALIAS_HINT : undefined);
+  };
+  refuseToml(file, text);
+  let documents: Document.Parsed[];
+  try {
+    documents = readYaml(text, { lineCounter, merge: true });
+  } catch (error) {
+    throw error instanceof YAMLError ? refusal(error) : error;
+  }
+  return documents.flatMap((document) => {
+    const [warning] = document.warnings;
+    if (warning !== undefined) throw refusal(warning);
     const found = (value: unknown, ...prefix: number[]): Found => ({
       value,
       place: (steps = []) => at(offsetOf(document, [...prefix, ...steps])),
@@ -70,10 +77,9 @@ export function documentsIn(file: string, text: string): Found[] {
     });
     let whole: unknown;
     try {
-      whole = document.toJS({ maxAliasCount: ALIASES_MAX });
+      whole = document.toJS();
     } catch (error) {
-      const hint = 'an alias works only within its document: to share settings, write the objects as one list';
-      throw new UsageError(`${found(null).place()}: ${printable(describeError(error))}`, hint);
+      throw new UsageError(`${found(null).place()}: ${printable(describeError(error))}`);
     }
     if (whole === null) return [];
     return Array.isArray(whole) ? whole.map((value, position) => found(value, position)) : [found(whole)];

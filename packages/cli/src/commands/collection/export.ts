@@ -1,6 +1,7 @@
 /** `export`: the cluster as a file that `apply` reads. */
 import { isDeepStrictEqual } from 'node:util';
 import { type Declaration, declarationSchema, isNamedInProject } from '@n3x/core/api/collection-routes';
+import { normalized } from '@n3x/core/api/normalize';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { DECLARED_MAX } from '@n3x/core/model/collection';
@@ -8,7 +9,6 @@ import type { Context } from '../../invocation/context.ts';
 import { withoutDefaults } from '../../output/without-defaults.ts';
 import { stringify } from '../../output/yaml.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
-import { declaredWithTimeouts } from '../../sdk/requests/system-timeouts.ts';
 import { collectionFlag } from './files.ts';
 
 /** The fields in the order of the schema. A newer n3xd may send fields that this build does not know. */
@@ -18,7 +18,7 @@ function written(object: Declaration, withDefaults: boolean): unknown {
   // Without `power`, a later apply does not start a VM that somebody has stopped.
   if ('power' in ordered && ordered.power === 'running') delete ordered.power;
   return withoutDefaults(ordered, (short) =>
-    isDeepStrictEqual(declarationSchema.safeParse(declaredWithTimeouts(short)).data, ordered),
+    isDeepStrictEqual(declarationSchema.safeParse(normalized(short)).data, ordered),
   );
 }
 

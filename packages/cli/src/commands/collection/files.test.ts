@@ -84,6 +84,7 @@ t.test('a refused file names its cause', async (t) => {
     [Buffer.from('# Grüße\nkind: x', 'latin1'), /a.yaml:2: kind/],
     ['```yaml\ncollection: a\n```', /a.yaml:1: .*code fence/],
     ['// old\n[\n{ "collection": "a" }\n]', /a.yaml:1: .*remove the comment/],
+    ['# mine\n[[vm]]\nname = "a"', /a.yaml:2: this looks like TOML/],
     ['collection:\u00a0a', /a.yaml:1: .*no-break space/],
     ['{ kind: vm, name: a, spec: { memory: 1G } }', /did you mean "memoryMib"/],
     ['{ kind: vm, name: a, spec: { cores: 2 } }', /did you mean "vcpu"/],

@@ -2,6 +2,7 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { type Declaration, declarationSchema, firstTwins, isNamedInProject } from '@n3x/core/api/collection-routes';
+import { normalized } from '@n3x/core/api/normalize';
 import { pasteHint } from '@n3x/core/base/text-file';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
 import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
@@ -10,7 +11,6 @@ import type { Context } from '../../invocation/context.ts';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
-import { declaredWithTimeouts } from '../../sdk/requests/system-timeouts.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { inputName, readText } from '../../terminal/text-input.ts';
 import { documentsIn, type Found } from './documents.ts';
@@ -84,7 +84,7 @@ async function listFiles(cwd: string, paths: readonly string[]): Promise<string[
     try {
       files.push(...(await list(path, true)));
     } catch (error) {
-      throw error instanceof UsageError ? error : new UsageError(`cannot read ${path}: ${reasonOf(error)}`);
+      throw error instanceof UsageError ? error : new UsageError(`cannot read ${inputName(path)}: ${reasonOf(error)}`);
     }
   }
   if (files.length === 0) throw new UsageError(`${paths.join(', ')} has no .yaml, .yml or .json file`);
@@ -140,7 +140,7 @@ export async function readFiles(context: Context, paths: readonly string[], flag
         );
       }
       const declared = isNamedInProject(kind) ? qualified(project, found, 'name') : found;
-      const object = checked(declarationSchema, { ...declared, value: declaredWithTimeouts(declared.value) });
+      const object = checked(declarationSchema, { ...declared, value: normalized(declared.value) });
       bytes += Buffer.byteLength(JSON.stringify(object)) + 1;
       if (objects.push(object) > DECLARED_MAX || bytes > BYTES_MAX) {
         throw new UsageError(

@@ -1,5 +1,6 @@
 /** `device create`, `list`, `show`, `set` and `delete`. */
 import { type MapRequest, mapRequestSchema } from '@n3x/core/api/device-routes';
+import { normalized } from '@n3x/core/api/normalize';
 import { mappingText } from '@n3x/core/model/device-uses';
 import type { Context } from '../../invocation/context.ts';
 import { deviceDetails, deviceTable } from '../../output/device-text.ts';
@@ -13,15 +14,8 @@ function requestOf(context: Context, { pci, rom, usb, serial, folder, grant, rep
   if ([pci, usb, folder].filter((one) => one !== undefined).length !== 1) {
     throw new UsageError('name one of --pci, --usb and --folder', '"n3xctl host devices HOST" shows the hardware');
   }
-  const parsed = mapRequestSchema.safeParse({
-    pci: pci?.toLowerCase(),
-    usb: usb?.toLowerCase(),
-    folder: folder?.replace(/\/+$/, ''),
-    rom,
-    serial,
-    replace,
-    projects: grant ?? (context.chosenProject === undefined ? undefined : [context.chosenProject]),
-  });
+  const projects = grant ?? (context.chosenProject === undefined ? undefined : [context.chosenProject]);
+  const parsed = mapRequestSchema.safeParse(normalized({ pci, usb, folder, rom, serial, replace, projects }));
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   throw new UsageError(`--${issue?.path[0] === 'projects' ? 'grant' : String(issue?.path[0])}: ${issue?.message}`);

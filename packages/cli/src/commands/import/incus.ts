@@ -3,9 +3,9 @@
  * (Incus's "Instance options" and "Devices").
  */
 import { join } from 'node:path';
-import { parseDocument, visit } from 'yaml';
 import { z } from 'zod';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { readYamlValue } from '../../sdk/requests/yaml-input.ts';
 import {
   checkArchitecture,
   container,
@@ -62,17 +62,14 @@ type Settings = z.infer<typeof settingsSchema>;
 type Device = readonly [key: string, options: Settings];
 
 function parse(text: string): z.infer<typeof fileSchema> {
-  // All values of Incus are strings, with or without quotes.
-  const document = parseDocument(text, { schema: 'failsafe' });
-  const [error] = document.errors;
-  if (error !== undefined) throw new UsageError(`its YAML is invalid in line ${error.linePos?.[0].line}: ${WAY_OUT}`);
-  visit(document, {
-    Alias: (_, alias) => {
-      if (alias.resolve(document) === undefined)
-        throw new UsageError(`its YAML has a value that begins with *: ${WAY_OUT}`);
-    },
-  });
-  const { data } = fileSchema.safeParse(document.toJS());
+  let value: unknown;
+  try {
+    // All values of Incus are strings, with or without quotes.
+    value = readYamlValue(text, { schema: 'failsafe' });
+  } catch (error) {
+    throw error instanceof SyntaxError ? new UsageError(`${error.message}: ${WAY_OUT}`) : error;
+  }
+  const { data } = fileSchema.safeParse(value);
   if (data === undefined) throw new UsageError(`it has no instance with architecture, config and devices: ${WAY_OUT}`);
   return data;
 }

@@ -45,7 +45,7 @@ const BUS_BY_NAME = new Map([
 /** The children with this name in any namespace, or all of them. */
 function all(parent: Element, name?: string): XmlElement[] {
   const elements = parent?.children.filter((one) => one instanceof XmlElement) ?? [];
-  return elements.filter((one) => name === undefined || one.name.replace(/.*:/, '') === name);
+  return elements.filter((one) => name === undefined || one.name.replace(/^.*:/, '') === name);
 }
 
 /** The text at a path like `os/type`, or the attribute at one like `os/type@arch`. Undefined if it is empty. */

@@ -202,6 +202,7 @@ t.test('what cannot work is named', async (t) => {
     [INCUS.replace('image.os', 'volatile.idmap.base'), /container/],
     [`arch: aarch64\n${PROXMOX}`, /for aarch64/],
     [LIBVIRT.replace('<os>', '<os><kernel>k</kernel>'), /boot loader/],
+    [`<domain>${'<a>'.repeat(100_000)}`, /nested too deeply/],
     [LIBVIRT.slice(0, 200), /invalid in line 7/],
     [INCUS.replace(MAC, '***'), /begins with \*/],
     ['memory: 4G', /memory is "4G"/],

@@ -25,6 +25,7 @@ export interface Original {
 const TEXT_BYTES_MAX = 4 * MIB;
 const UNKNOWN =
   'it is not a file of `n3xctl vm export`, Proxmox, libvirt or Incus: unpack it first if it is compressed';
+const TOO_DEEP = 'it is nested too deeply, or has too many entries: use the file as its manager wrote it';
 const UNPACKERS = [
   ['\x1f\x8b', createGunzip],
   ['\x28\xb5\x2f\xfd', createZstdDecompress],
@@ -88,6 +89,8 @@ export async function readOriginal(reader: ByteReader, file: string, asked?: Man
   try {
     return await read(await unpacked(reader), file, asked);
   } catch (error) {
+    // The readers of XML and of long lists run out of stack.
+    if (error instanceof RangeError) throw new UsageError(printable(`cannot import ${inputName(file)}: ${TOO_DEEP}`));
     if (!(error instanceof UsageError)) throw error;
     throw new UsageError(printable(`cannot import ${inputName(file)}: ${error.message}`));
   }

@@ -46,8 +46,6 @@ export async function allow(
 ): Promise<void> {
   const addRule = parseRule('rule', words.join(' '));
   await change(context, name, { addRule, ...(flags.force && { force: true }) }, 'rule added', flags);
-  if (addRule.outside !== undefined)
-    context.tell('these VMs reach only the outside machines that their rules name: that includes name servers');
 }
 
 /** `network acl delete NETWORK NUMBER|RULE...`. */

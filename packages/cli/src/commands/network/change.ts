@@ -15,6 +15,7 @@ export async function waitForNetwork(
 /** Changes a network, and with `--wait` waits for the hosts. */
 export async function setNetwork(context: Context, name: string, body: NetworkChanges, { wait }: WaitFlag) {
   const answer = await context.call('setNetwork', { params: { name }, body });
+  context.showNotes(answer);
   if (wait) await waitForNetwork(context, answer.network);
   return answer;
 }

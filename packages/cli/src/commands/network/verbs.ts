@@ -23,6 +23,7 @@ export async function create(context: Context, [name = '']: readonly string[], f
   context.refuseStale();
   const body = await networkRequest(name, flags);
   const answer = await context.call('createNetwork', { body });
+  context.showNotes(answer);
   if (flags.wait) await waitForNetwork(context, answer.network);
   const text = () => `network ${name}: ${answer.changed ? 'created' : 'unchanged'}\n`;
   await context.show(answer, { names: [name], text });

@@ -120,15 +120,14 @@ t.test('projects are shown in every form', async (t) => {
   t.match((await project('show', 'shop', '--stale')).stderr, /^stale: as of index 9/);
 });
 
-t.test('detached volumes and snapshots are shown, and an open quota of snapshots is pointed out', async (t) => {
+t.test('detached volumes and snapshots are shown', async (t) => {
   const api = await ApiDouble.start(t);
   let shop: ProjectView = { ...SHOP, used: { ...SHOP.used, diskMib: 3072, snapshotMib: 2048 }, detachedMib: 1024 };
   api.on('getProject', () => shop).on('setProject', () => ({ project: shop, changed: true, index: 9 }));
   const project = (...args: string[]) => runCli(['project', ...args, '--socket', api.socket]);
-  t.match((await project('set', 'shop', 'disk=4G')).stderr, /disk= does not limit snapshots/);
   shop = { ...shop, quotas: { snapshotMib: { maximum: 8192 } } };
   t.match(await project('set', 'shop', 'disk=4G', 'snapshots=8G'), { stdout: /snapshots 2G of 8G/, stderr: /^$/ });
-  t.match(api.seen('setProject')[1]?.body, { quotas: { snapshotMib: { maximum: 8192 } } });
+  t.match(api.seen('setProject')[0]?.body, { quotas: { snapshotMib: { maximum: 8192 } } });
   t.match((await project('show', 'shop')).stdout, /Disk: +3G\n +detached: +1G\nSnapshots: +2G of 8G at most\n/);
 });
 

@@ -1,6 +1,3 @@
-/** The verbs of projects. */
-import type { ProjectView } from '@n3x/core/api/project-routes';
-import type { QuotaChanges } from '@n3x/core/model/project';
 import type { Context } from '../../invocation/context.ts';
 import { approvalsText, projectDetails, projectLine, projectTable } from '../../output/project-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -17,13 +14,6 @@ export const { list, show } = readingVerbs({
   details: (project, _paint, nowMs) => projectDetails(project, nowMs),
 });
 
-/** Says so when a request limits the volumes of a project, and its snapshots can still fill a pool. */
-function tellOpenSnapshots(context: Context, asked: QuotaChanges, { name, quotas, used }: ProjectView): void {
-  const isOpen = quotas.snapshotMib === undefined && used.snapshotMib !== undefined;
-  if (!isOpen || typeof asked.diskMib?.maximum !== 'number') return;
-  context.tell(`disk= does not limit snapshots: "n3xctl project set ${name} snapshots=SIZE" does`);
-}
-
 /** `project create NAME [SETTING...]`. */
 export async function create(context: Context, [name = '', ...texts]: readonly string[]): Promise<void> {
   context.refuseStale();
@@ -31,7 +21,7 @@ export async function create(context: Context, [name = '', ...texts]: readonly s
   const answer = await context.call('createProject', { body });
   const text = () => projectLine(answer.project, answer.changed ? 'created' : 'unchanged');
   await context.show(answer, { names: [name], text });
-  tellOpenSnapshots(context, body.quotas, answer.project);
+  context.showNotes(answer);
 }
 
 /** `project set NAME SETTING...`. */
@@ -50,12 +40,8 @@ export async function set(
   const text = () =>
     projectLine(answer.project, answer.changed ? 'set' : 'unchanged') +
     (hasApprovals ? approvalsText(answer.project) : '');
-  const notes = (approvals.approve?.sources ?? []).map(
-    (ref) => `everyone who can push to ${ref} can become root on the hosts`,
-  );
-  await context.show(notes.length === 0 ? answer : { ...answer, notes }, { names: [name], text });
-  context.warn(notes);
-  tellOpenSnapshots(context, body.quotas, answer.project);
+  await context.show(answer, { names: [name], text });
+  context.showNotes(answer);
 }
 
 /** `project delete NAME`. */

@@ -1,6 +1,5 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import type { Context } from '../../invocation/context.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
@@ -9,11 +8,9 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
 import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
 import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
-import { userDataNotes } from '../../sdk/requests/user-data.ts';
 import { asBefore } from '../../sdk/requests/vm-defaults.ts';
 import { checkedSpec, namingFlags, type VmCreateFlags, vmRequest } from '../../sdk/requests/vm-request.ts';
-import { smallDiskNotes } from '../../sdk/requests/volume.ts';
-import { filesText, guestText, keepsAllFiles, newMachineNotes } from '../../sdk/texts/guest-text.ts';
+import { filesText, guestText, keepsAllFiles } from '../../sdk/texts/guest-text.ts';
 import { findEither, showSet } from '../../verbs/vm-or-set.ts';
 import { volumeRef } from '../../verbs/volume-reference.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
@@ -45,15 +42,11 @@ export async function create(context: Context, args: readonly string[], options:
     options.like === undefined
       ? [await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env)), {}]
       : await (await import('./like.ts')).requestLike(context, name, options.like, flags);
-  context.warn(await userDataNotes(request.spec));
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
     await images?.uploadFiles(context, name, await checkedSpec(request.spec), files);
   }
   if (options.image !== undefined) await images?.fitDisk(context, request, options);
-  const { source } = request.spec;
-  if (source.kind === 'inline') tellNotes(context, smallDiskNotes(source.volumes ?? []));
-  if (source.kind === 'inline') context.warn(newMachineNotes(source));
   await namingFlags(request, () => send(context, request, { ...(options.replicas && limits), ...options }));
 }
 
@@ -67,15 +60,14 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
     const placement = await context.call('planVm', { body: request });
     const text = () =>
       `${placementText(placement, context.paint, Date.now(), context.options.output === 'wide')}\nnothing was changed\n`;
-    tellNotes(context, placement.notes);
+    context.showNotes(placement);
     return await context.show({ request, placement }, { names: [name], text });
   }
   const deadlines = waitDeadlines(context, options.wait === true);
   const ask = (spec: VmCreateRequest['spec']) =>
     context.call('createVm', { deadline: deadlines.request, body: { ...request, spec } });
   const answer = await asked(context, request, options, deadlines.request, ask);
-  tellNotes(context, answer.notes);
-  if (answer.neverLive !== undefined) tellNotes(context, [`${name} cannot move live, because ${answer.neverLive}`]);
+  context.showNotes(answer);
   const vm =
     options.wait === true
       ? await waitForVm(context, {
@@ -86,11 +78,11 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
       : answer.vm;
   if (options.wait && options.start && options.image && !options.ready && vm.spec.readiness.type === 'process') {
     const wayOut = `with qemu-guest-agent in it, \`n3xctl vm update ${name} --ready agent\` lets n3x tell`;
-    tellNotes(context, [`QEMU runs, but the guest may still be booting: ${wayOut}`]);
+    context.tell(`QEMU runs, but the guest may still be booting: ${wayOut}`);
   }
-  const { changed, index, notes } = answer;
+  const { changed, index, notes, noteCodes } = answer;
   await context.show(
-    { vm, changed, index, ...(notes === undefined ? {} : { notes }) },
+    { vm, changed, index, ...(notes === undefined ? {} : { notes, noteCodes }) },
     { names: [name], text: () => createdLine(vm, changed, options) },
   );
 }
@@ -103,11 +95,6 @@ function createdLine(vm: VmView, changed: boolean, { sshKey = [] }: VmCreateOpti
   // ssh does not find a key that has its own place.
   const [, key] = (sshKey.length === 1 && /^([\w./~-]+)\.pub$/.exec(sshKey[0] ?? '')) || [];
   return `${line.trimEnd()}; ${guest}${key === undefined ? '' : ` -i ${key}`}\n`;
-}
-
-function tellNotes(context: Context, notes: readonly string[] | undefined): void {
-  if (context.structured || context.quiet) return;
-  for (const note of notes ?? []) context.note(`note: ${note}`);
 }
 
 /**
@@ -157,6 +144,7 @@ async function createSet(
     const placement = await context.call('planSet', { body: asked });
     const { setPlacementText } = await import('../../output/set-placement-text.ts');
     const text = () => `${setPlacementText(placement, context.paint)}\nnothing was changed\n`;
+    context.showNotes(placement);
     return await context.show({ request: asked, placement }, { names: [name], text });
   }
   const deadlines = waitDeadlines(context, options.wait === true);
@@ -164,7 +152,7 @@ async function createSet(
     context.call('createSet', { deadline: deadlines.request, body: body(template) });
   const answer = await asked(context, request, options, deadlines.request, ask);
   const { source } = answer.set.template;
-  const files = source.kind === 'inline' && !keepsAllFiles(source) ? [`each of its VMs: ${filesText(source)}`] : [];
-  tellNotes(context, [...(answer.notes ?? privateKeyNotes(request.spec)), ...files]);
+  context.showNotes(answer);
+  if (source.kind === 'inline' && !keepsAllFiles(source)) context.tell(`each of its VMs: ${filesText(source)}`);
   await showSet(context, answer, options.wait === true ? deadlines.whole : undefined, 'create');
 }

@@ -1,14 +1,17 @@
 /** A spec in the user's editor. */
 import { spawn } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
 import { CommandFailure } from '../../output/error-report.ts';
+import { stringify } from '../../output/yaml.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { readSmallFile } from '../../sdk/requests/small-file.ts';
 import { checkedSpec } from '../../sdk/requests/vm-request.ts';
+import { readYamlValue } from '../../sdk/requests/yaml-input.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 
 function runEditor(command: string, file: string, env: Terminal['env']): Promise<number> {
@@ -32,7 +35,6 @@ export async function editSpec(terminal: Terminal, name: string, spec: VmView['s
   if (editor === undefined || editor.trim() === '') {
     throw new UsageError('no editor: set EDITOR', `for example: EDITOR=vi n3xctl vm edit ${name}`);
   }
-  const { parse, stringify } = await import('../../output/yaml.ts');
   const directory = await mkdtemp(join(tmpdir(), 'n3xctl-edit-'));
   const file = join(directory, `${name}.yaml`);
   await writeFile(
@@ -45,7 +47,7 @@ export async function editSpec(terminal: Terminal, name: string, spec: VmView['s
     throw new CommandFailure(ERROR_CODES.invalid, `nothing was changed: the editor ended with code ${code}`);
   }
   try {
-    const edited = await checkedSpec(parse(decodeText(await readFile(file))));
+    const edited = await checkedSpec(readYamlValue(decodeText(readSmallFile(file))));
     await rm(directory, { recursive: true, force: true });
     return edited;
   } catch (error) {

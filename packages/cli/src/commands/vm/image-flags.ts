@@ -93,7 +93,7 @@ export async function uploadFiles(
   }
 }
 
-/** Enlarges a disk of the default size, if its image needs more. Warns of an ISO, which may also be meant for a disk. */
+/** Enlarges a disk of the default size, if its image needs more. */
 export async function fitDisk(
   context: Context,
   { name: vm, spec: { source } }: VmCreateRequest,
@@ -109,7 +109,5 @@ export async function fitDisk(
       if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
       return undefined;
     });
-  if (found?.content?.type === 'iso')
-    context.warn([`${disk.image} is an ISO, and the disk begins as a copy of it: did you mean --iso?`]);
   enlargeDisk(disk, flags, found?.content?.bytes);
 }

@@ -2,7 +2,7 @@ import type { VmCreateRequest } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t, { type Test } from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
-import { makeSet, makeVm, makeVolume } from '../../testing/objects.ts';
+import { makeSet, makeVm } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';
 
 const volumes = [{ name: 'root', sizeMib: 256, image: 'import-0123456789-abcdef-0' }];
@@ -13,7 +13,7 @@ const refuse = (code: keyof typeof ERROR_CODES) => () => {
 };
 
 async function setUp(t: Test) {
-  const cwd = t.testdir({ 'bad.yaml': '#cloud-config\na: b: c\n', 's.raw': 'x' });
+  const cwd = t.testdir({ 's.raw': 'x' });
   const api = await ApiDouble.start(t);
   const ctl = (line: string) => runCli([...line.split(' '), '--socket', api.socket], { cwd });
   api.on('getImage', refuse('notFound')).on('getVm', () => vm);
@@ -34,16 +34,11 @@ t.test('the name of an image may have its project', async (t) => {
 
 t.test('likely mistakes are named', async (t) => {
   const { api, ctl } = await setUp(t);
-  api.on('createImage', refuse('conflict')).on('getVolume', () => makeVolume());
+  api.on('createImage', refuse('conflict'));
   const told = {
-    'create a --iso u': /no disk to install to/,
     'create a --cdrom u': /--iso/,
     'create a --image s.raw': /image create NAME FILE/,
-    'create a --boot disk --tpm --volume name=root,from=v1-0': /name=n3x-efi,from=.*name=n3x-tpm,from=/,
-    'create a --image u --user-data bad.yaml': /^n3xctl: --user-data: .* line 2/,
-    'update web --user-data bad.yaml': /^n3xctl: --user-data: .* line 2/,
-    'update web --disk-bus sata': /vm screen web.*vm rollback web/,
-    'update web --disk-bus sata --ready tcp:22 --forward 22': /^$/,
+    'update web --iso s.raw --dry-run': /--dry-run sends no file/,
     'update web --memory 2G': /^$/,
   };
   for (const [line, text] of Object.entries(told)) t.match((await ctl(`vm ${line}`)).stderr, text, line);
@@ -61,9 +56,9 @@ t.test('ssh waits for a guest that started two minutes ago', async (t) => {
   t.equal(attempts, 2);
 });
 
-t.test('other disks need another set', async (t) => {
+t.test('another image needs another set', async (t) => {
   const { api, ctl } = await setUp(t);
-  api.on('getVm', refuse('notFound')).on('updateSet', refuse('refused'));
+  api.on('getVm', refuse('notFound'));
   api.on('getSet', () => ({ ...makeSet(), template: vm.spec }));
-  for (const flag of ['--image v', '--disk 1G']) t.match((await ctl(`vm update web ${flag}`)).stderr, /another set/);
+  t.match((await ctl('vm update web --image v')).stderr, /another set/);
 });

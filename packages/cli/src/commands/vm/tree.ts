@@ -187,6 +187,7 @@ An option replaces the whole setting: --label app=web leaves that label only. To
       load: async () => (await import('./update.ts')).update,
     })
       .argument(...VM_OR_SET)
+      .addOption(new Option('--dry-run', 'show the change and its consequences, and change nothing').conflicts('wait'))
       .option('--rebuild', 'build again, for a flake that has changed'),
     'update',
   )

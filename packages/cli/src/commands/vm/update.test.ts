@@ -202,15 +202,14 @@ t.test('a VM keeps its failover when the settings change that it came from', asy
   api.on('updateVm', () => ({ vm: bound, changed: true, index: 12 }));
   const update = async (vm: typeof bound, ...flags: string[]) => {
     api.on('getVm', () => vm);
-    const { stderr } = await runCli(['vm', 'update', 'web', ...flags, '--socket', api.socket]);
+    await runCli(['vm', 'update', 'web', ...flags, '--socket', api.socket]);
     const body = api.requests.at(-1)?.body as { readonly spec: typeof vm.spec } | undefined;
-    return [body?.spec.failover, stderr];
+    return body?.spec.failover;
   };
-  const note = (kept: string) => `note: web keeps --failover ${kept}, which cannot change while it has a host\n`;
-  t.same(await update(bound, '--host', 'any'), ['stay', note('stay')]);
-  t.same(await update(makeVm({ spec: { source: { kind: 'inline' } } }), '--host', 'n1'), ['restart', note('restart')]);
-  t.same(await update({ ...bound, assignment: null, hostName: null }, '--host', 'any'), [undefined, '']);
-  t.same(await update(bound, '--host', 'any', '--failover', 'restart'), ['restart', ''], 'the user may choose');
+  t.equal(await update(bound, '--host', 'any'), 'stay');
+  t.equal(await update(makeVm({ spec: { source: { kind: 'inline' } } }), '--host', 'n1'), 'restart');
+  t.equal(await update({ ...bound, assignment: null, hostName: null }, '--host', 'any'), undefined);
+  t.equal(await update(bound, '--host', 'any', '--failover', 'restart'), 'restart', 'the user may choose');
 });
 
 t.test('--disk changes only the size of the volume at /, and --volume leaves that one alone', async (t) => {
@@ -227,14 +226,4 @@ t.test('--disk changes only the size of the volume at /, and --volume leaves tha
   t.match(await run('--disk', 'none'), { code: 2, stderr: /removes no volume: .*volume detach web\/root/ });
   api.on('getVm', () => inline);
   t.match(await run('--disk', '20G'), { code: 2, stderr: /web has no disk.*n3xctl volume create web root:20G:\// });
-});
-
-t.test('an update says which devices a new list takes away', async (t) => {
-  const api = await ApiDouble.start(t);
-  const vm = makeVm({ spec: { source: { kind: 'inline', devices: ['gpu'] } } });
-  api.on('getVm', () => vm).on('updateVm', () => ({ vm, changed: true, index: 12 }));
-  const run = (flags: string) => runCli(['vm', 'update', 'web', ...flags.split(' '), '--socket', api.socket]);
-  t.match(await run('--device zigbee'), { code: 0, stderr: 'web loses gpu: repeat --device' });
-  for (const flags of ['--device gpu --device zigbee', '--device none', '--share films:/media'])
-    t.match(await run(flags), { code: 0, stderr: /^(?!.*loses)/s }, flags);
 });

@@ -1,24 +1,23 @@
 /** The verbs that change what a VM or a set is. */
 
+import type { RouteResult } from '@n3x/core/api/routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import { privateKeyNotes } from '@n3x/core/model/private-keys';
-import { LEASE_NOTE } from '@n3x/core/model/protection';
 import type { Context } from '../../invocation/context.ts';
+import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
 import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
-import { userDataNotes } from '../../sdk/requests/user-data.ts';
 import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
-import { replacedDevices, uncheckedChanges } from '../../sdk/texts/guest-text.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 
 /** Flags of `vm update`. */
 export interface VmUpdateOptions extends VmFlags, SetFlags {
   readonly rebuild?: true;
+  readonly dryRun?: true;
   readonly wait?: boolean;
 }
 
@@ -29,7 +28,7 @@ interface Change {
   readonly name: string;
   readonly rebuild: boolean;
   readonly waits: boolean;
-  readonly flags: SetFlags & Pick<VmFlags, 'userData'>;
+  readonly flags: SetFlags & Pick<VmUpdateOptions, 'dryRun'>;
   /** Makes the new spec from the present one. It is checked afterwards. */
   readonly make: (before: VmView['spec']) => unknown;
 }
@@ -39,65 +38,51 @@ export function notASet(name: string): UsageError {
   return new UsageError(`--max-unavailable and --on-failure are for sets, and ${name} is a VM`);
 }
 
-/** The cluster's advice about the size of a disk is for a single VM. */
-function setRefusal(error: unknown, name: string, before: VmView['spec'], after: VmView['spec']): unknown {
-  const disks = ({ source }: VmView['spec']) =>
-    source.kind === 'inline' && source.boot
-      ? source.volumes
-          .filter((one) => !isMachineVolume(one))
-          .map((one) => [one.sizeMib, one.image])
-          .join()
-      : '';
-  if (!(error instanceof N3xError) || error.code !== ERROR_CODES.refused || disks(before) === disks(after))
-    return error;
-  const wayOut = 'create another set, or enlarge the disk of each VM with `n3xctl volume grow`';
-  return new N3xError(error.code, `the disks of the set ${name} cannot change: ${wayOut}`, { cause: error });
+/** Shows what an update would do. */
+async function showDryRun(
+  context: Context,
+  name: string,
+  answer: RouteResult<'updateVm'> | RouteResult<'updateSet'>,
+): Promise<void> {
+  const { fieldLines } = await import('../../output/plan-text.ts');
+  const { changed, fields = [], notes = [] } = answer;
+  const head = `${'vm' in answer ? 'vm' : 'set'} ${name}: ${changed ? 'would change' : 'unchanged'}\n`;
+  const lines = [...fields.flatMap(fieldLines), ...notes].map((line) => `    ${printable(line)}\n`);
+  await context.show(answer, { names: [name], text: () => `${head}${lines.join('')}nothing was changed\n` });
 }
 
-/** Reads, changes and writes, again when somebody else has changed it meanwhile. */
-async function change(
-  context: Context,
-  { name, rebuild, waits, flags, make }: Change,
-  attempts: number,
-): Promise<void> {
-  context.refuseStale();
-  const deadlines = waitDeadlines(context, waits);
+/** Reads the VM or set, and sends its new spec. */
+async function send(context: Context, { name, rebuild, flags, make }: Change, deadline: Deadline) {
   const limits = setLimits(flags);
+  const found = await findEither(context, name, deadline);
+  const present = 'vm' in found ? found.vm.spec : found.set.template;
+  const made = await checkedSpec(await make(present));
+  const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, made) : made;
+  const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
+  const spec = { ...asked, ...kept };
+  // An n3xd without this dry run refuses the request.
+  const request = { deadline, params: { name }, dryRun: flags.dryRun };
+  if ('set' in found) {
+    const body = { template: spec, rebuild, ...limits, ifGeneration: found.set.generation };
+    return await context.call('updateSet', { ...request, body });
+  }
+  if (Object.keys(limits).length > 0) throw notASet(name);
+  return await context.call('updateVm', { ...request, body: { spec, rebuild, ifGeneration: found.vm.generation } });
+}
+
+/** Makes a change, again when somebody else has changed the VM or set meanwhile. */
+async function change(context: Context, asked: Change, attempts: number): Promise<void> {
+  context.refuseStale();
+  const deadlines = waitDeadlines(context, asked.waits);
+  const until = asked.waits ? deadlines.whole : undefined;
   for (let attempt = 1; ; attempt++) {
-    const found = await findEither(context, name, deadlines.request);
-    const before = 'vm' in found ? found.vm : found.set;
-    const present = 'vm' in found ? found.vm.spec : found.set.template;
-    const made = await checkedSpec(await make(present));
-    const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, made) : made;
-    if (flags.userData !== undefined) context.warn(await userDataNotes(asked));
-    const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
-    const spec = { ...asked, ...kept };
-    const tell = (notes: readonly string[] = []) => {
-      for (const note of privateKeyNotes(spec)) context.note(`note: ${note}`);
-      context.warn(replacedDevices(name, present, spec));
-      context.warn(uncheckedChanges(name, 'set' in found ? `${name}-0` : name, present, spec));
-      if (spec.maxLossSeconds !== undefined && present.maxLossSeconds === undefined)
-        context.note(`note: ${LEASE_NOTE}`);
-      context.warn(notes.filter((note) => note !== LEASE_NOTE && !privateKeyNotes(spec).includes(note)));
-      if (kept.failover === undefined) return;
-      context.note(`note: ${name} keeps --failover ${kept.failover}, which cannot change while it has a host`);
-    };
     try {
-      if ('set' in found) {
-        const body = { template: spec, rebuild, ...limits, ifGeneration: before.generation };
-        const answer = await context
-          .call('updateSet', { deadline: deadlines.request, params: { name }, body })
-          .catch((error: unknown) => {
-            throw setRefusal(error, name, present, spec);
-          });
-        tell(answer.notes);
-        return await showSet(context, answer, waits ? deadlines.whole : undefined, 'update');
-      }
-      if (Object.keys(limits).length > 0) throw notASet(name);
-      const body = { spec, rebuild, ifGeneration: before.generation };
-      const answer = await context.call('updateVm', { deadline: deadlines.request, params: { name }, body });
-      tell(answer.notes);
-      return await showVm(context, answer, waits ? deadlines.whole : undefined, 'update');
+      const answer = await send(context, asked, deadlines.request);
+      if (asked.flags.dryRun) return await showDryRun(context, asked.name, answer);
+      context.warn(answer.notes ?? []);
+      return await ('vm' in answer
+        ? showVm(context, answer, until, 'update')
+        : showSet(context, answer, until, 'update'));
     } catch (error) {
       const overtaken =
         error instanceof N3xError && error.code === ERROR_CODES.conflict && 'ifGeneration' in (error.details ?? {});
@@ -114,6 +99,7 @@ export async function update(context: Context, args: readonly string[], options:
   const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
   const make = (before: VmView['spec']): unknown => changedSpec(before, name, flags, base);
   if (files.size > 0) {
+    if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
     const found = await findEither(context, name, context.requestDeadline());
     await images?.uploadFiles(
       context,

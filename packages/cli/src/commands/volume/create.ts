@@ -3,12 +3,13 @@
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { ADDING_VOLUME, plugProblem, VOLUME_FAILED } from '@n3x/core/model/hot-plug';
+import { smallDiskNotes } from '@n3x/core/model/root-disk';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
-import { parseVolume, smallDiskNotes } from '../../sdk/requests/volume.ts';
+import { parseVolume } from '../../sdk/requests/volume.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { follow } from '../../wait/poll.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
@@ -85,7 +86,7 @@ export async function create(context: Context, args: readonly string[], flags: C
   const { request: deadline, whole } = waitDeadlines(context, flags.wait === true);
   const answer = await context.call('createVolume', { deadline, params: { name }, body });
   let { volume } = answer;
-  context.warn([...smallDiskNotes([body]), ...(answer.notes ?? [])]);
+  context.warn([...smallDiskNotes(body).map(({ message }) => message), ...(answer.notes ?? [])]);
   // Only a running VM has notes.
   if (flags.wait && answer.notes && volume) {
     await waitForDisk(context, name, volume.uid, whole);

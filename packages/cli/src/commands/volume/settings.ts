@@ -7,7 +7,6 @@ import { planText, scheduleText } from '../../output/replica-text.ts';
 import { parseProtection } from '../../sdk/requests/protection.ts';
 import { parseSize } from '../../sdk/requests/volume.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
-import { printable } from '../../sdk/texts/printable.ts';
 import { showList } from '../../verbs/listing.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
@@ -32,13 +31,7 @@ export async function grow(
   const volume = waits ? await waitForVolumeWork(context, 'growing', uid, whole) : answer.volume;
   const sizes = `from ${formatMemory(before.sizeMib)} to ${formatMemory(sizeMib)}`;
   const done = answer.changed ? `${waits ? 'grown' : 'grows'} ${sizes}` : 'unchanged';
-  if (answer.changed && before.vm !== null && !context.structured && !context.quiet) {
-    context.note(
-      before.fsType === 'none'
-        ? 'note: cloud-init grows a root file system at the next boot; grow other partitions in the guest'
-        : 'note: a guest without --flake grows its file system at its next start',
-    );
-  }
+  context.showNotes(answer);
   await context.show({ ...answer, volume }, { names: [uid], text: () => `volume ${uid}: ${done}\n` });
 }
 
@@ -49,8 +42,7 @@ export async function set(context: Context, [ref = '', ...settings]: readonly st
   const answer = await context.call('setVolume', { params: { ref }, body });
   const { volume, changed } = answer;
   const uid = volume?.uid ?? ref;
-  const problem = volume?.replicas?.everySeconds ? volume.replicas.problem : null;
-  if (problem && !context.structured) context.note(`note: it has too few replicas: ${printable(problem)}`);
+  context.showNotes(answer);
   const now = `replicas: ${planText(volume?.replicas)}; snapshots: ${(volume && scheduleText(volume)) ?? 'off'}`;
   await context.show(answer, {
     names: [uid],

@@ -1,6 +1,5 @@
 import t from 'tap';
 import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
-import { checkCloudConfig } from './cloud-config.ts';
 import { changedSpec } from './vm-change.ts';
 import { asBefore } from './vm-defaults.ts';
 import { checkedSpec, vmRequest } from './vm-request.ts';
@@ -44,7 +43,7 @@ t.test('a whole system has minutes to boot and to shut down, and an existing one
   const stored = { ...spec, ...short };
   const changed = (given: object) => changedSpec(stored, 'a', given, BASE);
   t.has(changed({ memory: '4G' }), short);
-  t.has(changed({ readyTimeout: 'default', stopTimeout: 'default' }), long);
+  t.has(await checkedSpec(changed({ readyTimeout: 'default', stopTimeout: 'default' })), long);
   t.same(asBefore(spec, {}, stored), stored, 'a repeated create is no conflict');
   t.ok(WAIT_TIMEOUT_MS > (spec.stopTimeoutSeconds + spec.readyTimeoutSeconds) * 1000, '--wait outlasts a restart');
 });
@@ -79,14 +78,6 @@ t.test('an interface keeps its chosen MAC', async (t) => {
   t.same(await macs(`tap,mac=${other}`), [other]);
   t.same(await macs('tap,mac=auto'), [undefined]);
   t.same(await macs('tap', `user,mac=${mac}`), [undefined, mac]);
-});
-
-t.test('user-data is refused only if PyYAML refuses it', async (t) => {
-  const check = (text: string) => () => checkCloudConfig(`#cloud-config\n${text}\n`);
-  for (const text of ['a: [b', 'a: "b', 'a:\n\t- b', 'a:\n  - b\n c: d']) t.throws(check(text), /line \d/, text);
-  for (const text of ['a: 1\na: 2', 'a: [\nb\n]', 'a: "b\nc"', 'a: "b"#c', 'a: [sh, -, b]'])
-    t.doesNotThrow(check(text), text);
-  t.same(checkCloudConfig('## template: jinja\n#cloud-config\n{% if a %}'), []);
 });
 
 t.test('a password is taken only as a hash, and turns cloud-init on', async (t) => {

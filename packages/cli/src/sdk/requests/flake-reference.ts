@@ -4,6 +4,8 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
+import querystring from 'node:querystring';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { UsageError } from '../errors/usage-error.ts';
 
 /** Where relative paths start. */
@@ -77,12 +79,13 @@ export function absoluteFlake(flag: string, ref: string, base: PathBase): string
   if (ref === '') throw new UsageError(`${flag}: the flake reference is empty`);
   if (ref.startsWith('path:')) return explicitPath(flag, ref, base);
   const gitFile = /^git\+file:(?:\/\/)?(\/[^?]*)/.exec(ref);
-  if (base.isRemote !== true && gitFile?.[1] !== undefined && !isDirectory(decodeURI(gitFile[1]))) {
+  if (base.isRemote !== true && gitFile?.[1] !== undefined && !isDirectory(querystring.unescape(gitFile[1]))) {
     throw new UsageError(`${flag}: there is no directory ${gitFile[1]}`);
   }
   if (ref.startsWith('~/') && base.home !== undefined) return pathReference(flag, join(base.home, ref.slice(2)));
   if (ref.startsWith('/') || /^\.{1,2}(\/|$)/.test(ref)) return pathReference(flag, resolve(base.cwd, ref));
-  if (/[\s"'`$\\]/.test(ref)) throw new UsageError(`${flag}: "${ref}" contains spaces, quotes, $ or \\`);
+  if (/[\s"'`$\\]/.test(ref))
+    throw new UsageError(`${flag}: "${withoutSecrets(ref)}" contains spaces, quotes, $ or \\`);
   return ref;
 }
 
@@ -98,6 +101,7 @@ export function parseFlake(flag: string, text: string, base: PathBase): FlakeAtt
 
 /** Reads a reference to a whole flake, without an attribute. Throws `UsageError`. */
 export function parseWholeFlake(flag: string, text: string, base: PathBase): string {
-  if (text.includes('#')) throw new UsageError(`${flag}: "${text}" has an attribute; name only the flake`);
+  if (text.includes('#'))
+    throw new UsageError(`${flag}: "${withoutSecrets(text)}" has an attribute; name only the flake`);
   return absoluteFlake(flag, text, base);
 }

@@ -1,6 +1,7 @@
 import { basename, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import type { GuestModule } from '@n3x/core/model/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { type PathBase, parseFlake } from './flake-reference.ts';
@@ -12,9 +13,11 @@ const MODULE_BYTES_MAX = 65_536;
 export function parseModule(text: string, base: PathBase): GuestModule {
   if (text.includes('#')) {
     const { ref, attribute } = parseFlake('--module', text, base);
-    if (attribute === undefined) throw new UsageError(`--module: "${text}" has no attribute after the #`);
+    if (attribute === undefined)
+      throw new UsageError(`--module: "${withoutSecrets(text)}" has no attribute after the #`);
     return { kind: 'flake', ref, attribute };
   }
+  if (text.includes('://')) throw new UsageError('--module: a flake needs its attribute: write FLAKE#ATTRIBUTE');
   const path = resolve(base.cwd, text);
   let content: string;
   try {

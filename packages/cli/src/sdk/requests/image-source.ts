@@ -1,4 +1,6 @@
 /** The name, URL and digest of a new image. */
+
+import { plainDigest, plainUrl } from '@n3x/core/model/spellings';
 import { UsageError } from '../errors/usage-error.ts';
 
 /** With the longest project, a name has room for this many characters. */
@@ -16,17 +18,17 @@ export function nameOfFile(file: string): string {
 
 /** The URL as a browser would ask for it. No error repeats it, because it may contain a password. */
 export function urlOf(text: string): string {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol !== 'https:' && url?.protocol !== 'http:') {
-    throw new UsageError('the URL of an image must be like https://HOST/PATH, or begin with http://');
-  }
-  url.hash = '';
-  return url.href;
+  const url = plainUrl(text);
+  if (URL.canParse(url) && /^https?:\/\/[^#]+$/.test(url)) return url;
+  throw new UsageError(
+    'the URL of an image must be like https://HOST/PATH, or begin with http://',
+    text.includes('@') ? 'in a password, write %23 for #, %2F for / and %3F for ?' : undefined,
+  );
 }
 
 /** Reads `--sha256`. Throws `UsageError`. */
 export function parseDigest(digest: string | undefined): string | undefined {
-  const sha256 = digest?.toLowerCase().replace(/^sha256:/, '');
+  const sha256 = digest && plainDigest(digest);
   if (sha256 !== undefined && !/^[0-9a-f]{64}$/.test(sha256)) {
     throw new UsageError('--sha256 takes 64 digits from 0-9 and a-f, as sha256sum prints them');
   }

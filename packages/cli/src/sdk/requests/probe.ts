@@ -1,3 +1,4 @@
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import type { VmSpecInput } from '@n3x/core/model/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { PROBE_FORMS } from './choices.ts';
@@ -50,5 +51,5 @@ export function parseProbe(flag: string, text: string): ProbeInput {
     return { type, port: parsePort(flag, rest.slice(0, slash)), path: rest.slice(slash) };
   }
   if (type === 'command' && rest.trim() !== '') return { type, argv: parseWords(flag, rest.trim()) };
-  throw new UsageError(`${flag}: "${text}" is not one of ${PROBE_FORMS}`);
+  throw new UsageError(`${flag}: "${withoutSecrets(text)}" is not one of ${PROBE_FORMS}`);
 }

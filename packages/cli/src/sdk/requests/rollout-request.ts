@@ -1,5 +1,6 @@
 /** The flags of `rollout plan` and `rollout start` put together into the request they mean. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import type { RolloutCheck } from '@n3x/core/model/rollout';
 import { UsageError } from '../errors/usage-error.ts';
 import { OFFLINE_MODES, parseChoice } from './choices.ts';
@@ -64,7 +65,7 @@ export function parseCheck(flag: string, text: string): RolloutCheck {
   }
   if (type === 'command' && rest.trim() !== '') return { type, argv: parseWords(flag, rest.trim()) };
   if (/^https?:\/\/\S+$/.test(text) && URL.canParse(text)) return { type: 'http', url: text };
-  throw new UsageError(`${flag}: "${text}" is not one of ${CHECK_FORMS}`);
+  throw new UsageError(`${flag}: "${withoutSecrets(text)}" is not one of ${CHECK_FORMS}`);
 }
 
 /**

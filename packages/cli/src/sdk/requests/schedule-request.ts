@@ -1,6 +1,7 @@
 /** The flags of a backup schedule. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { parseRetention, type Retention } from '@n3x/core/model/retention';
+import { plainTime } from '@n3x/core/model/spellings';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseLabels } from './labels.ts';
 
@@ -16,7 +17,7 @@ export interface ScheduleFlags {
 
 /** Reads `--at`. Throws `UsageError`. */
 export function readTimes(text: string): string[] {
-  const times = text.split(',').map((time) => time.trim().replace(/^\d:/, '0$&'));
+  const times = text.split(',').map(plainTime);
   const wrong = times.find((time) => !/^(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}$/.test(time));
   if (wrong !== undefined) throw new UsageError(`--at: "${wrong}" is no time of the day: write one like 02:30`);
   return [...new Set(times)].sort();

@@ -1,6 +1,6 @@
 /** Reads the public keys that may log into a guest: from `--ssh-key`, or the caller's keys from the places where ssh looks. */
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeLoosely } from '@n3x/core/base/text-file';
@@ -59,7 +59,7 @@ function publicKeyFiles(directory: string): string {
   const texts: string[] = [];
   try {
     const names = readdirSync(directory).filter((name) => /^id_.*\.pub$/.test(name));
-    for (const name of names.sort()) texts.push(decodeLoosely(readFileSync(join(directory, name))));
+    for (const name of names.sort()) texts.push(decodeLoosely(readSmallFile(join(directory, name))));
   } catch (error) {
     // Without the directory, or the right to read a file, there are as many as were read.
     if (!(error instanceof Error && 'code' in error)) throw error;

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
+import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { USER_DATA_MAX } from '@n3x/core/model/boot-limits';
-import type { VmSpecInput } from '@n3x/core/model/vm';
 import { reasonOf } from '../errors/file-error.ts';
 import { UsageError } from '../errors/usage-error.ts';
 import type { PathBase } from './flake-reference.ts';
@@ -12,17 +12,11 @@ export function readUserData(flag: string, file: string, { cwd }: PathBase): str
   try {
     bytes = readStart(file === '-' ? 0 : resolve(cwd, file), USER_DATA_MAX + 1);
   } catch (error) {
-    throw new UsageError(`${flag}: cannot read ${file}: ${reasonOf(error)}`);
+    throw new UsageError(`${flag}: cannot read ${withoutSecrets(file)}: ${reasonOf(error)}`);
   }
   if (bytes.length > USER_DATA_MAX)
     throw new UsageError(`${flag}: ${file} is larger than 64 KiB: let it #include the rest`);
   const text = textOf(`${flag}: ${file}`, bytes);
   if (text.trim() === '') throw new UsageError(`${flag}: ${file} is empty`);
   return text;
-}
-
-/** Notes about user-data. Throws `UsageError` if it is broken. Only a VM with user-data loads the parser. */
-export async function userDataNotes({ source }: VmSpecInput): Promise<string[]> {
-  const text = source.kind === 'inline' ? source.boot?.userData : undefined;
-  return text === undefined ? [] : (await import('./cloud-config.ts')).checkCloudConfig(text);
 }

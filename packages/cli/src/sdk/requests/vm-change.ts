@@ -7,7 +7,6 @@ import { changedDisks } from './boot.ts';
 import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
 import { parseNetworkChoice, withKeptMacs } from './network.ts';
-import { withSystemTimeouts } from './system-timeouts.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
 import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
@@ -157,7 +156,7 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
     ...(isSet(restart) && { restart: { ...spec.restart, ...restart } }),
     placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement.requireLabels } },
   };
-  return withSystemTimeouts(paths.reduce<unknown>(without, changed));
+  return paths.reduce<unknown>(without, changed);
 }
 
 /**

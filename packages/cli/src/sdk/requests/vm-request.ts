@@ -154,11 +154,13 @@ export function flagOf(path: readonly PropertyKey[]): string {
 }
 
 /** A spec checked as the API will check it, with its defaults. Throws `UsageError` that names the flag or field. */
-export async function checkedSpec(spec: unknown): Promise<VmView['spec']> {
-  const [{ vmSpecSchema }, { describeIssues }] = await Promise.all([
+export async function checkedSpec(written: unknown): Promise<VmView['spec']> {
+  const [{ vmSpecSchema }, { describeIssues }, { normalizedSpec }] = await Promise.all([
     import('@n3x/core/model/vm'),
     import('@n3x/core/model/issues'),
+    import('@n3x/core/api/normalize'),
   ]);
+  const spec = normalizedSpec(written);
   const checked = vmSpecSchema.safeParse(spec);
   if (checked.success) return checked.data;
   const [issue] = describeIssues(checked.error, vmSpecSchema, spec);

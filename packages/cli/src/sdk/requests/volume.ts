@@ -1,6 +1,7 @@
 import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
 import { DISK_RATE_MAX } from '@n3x/core/model/hardware-revision';
 import { formatSizeMib, parseSizeMib } from '@n3x/core/model/quantity';
+import { DISK_MIB_MIN } from '@n3x/core/model/root-disk';
 import type { VmSpecInput } from '@n3x/core/model/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { FILE_SYSTEMS, parseChoice } from './choices.ts';
@@ -32,8 +33,6 @@ export function parseDiskRate(flag: string, text: string): number {
 
 /** The mount point of the volume that `--disk` makes. */
 export const DISK_MOUNT = '/';
-/** The least for `--disk`, in MiB. A smaller number most likely lacks its unit. */
-const DISK_MIB_MIN = 256;
 
 /** Reads `--disk SIZE`: the volume that holds all files of a guest. Throws `UsageError`. */
 export function parseDisk(text: string): VolumeInput {
@@ -41,16 +40,6 @@ export function parseDisk(text: string): VolumeInput {
   if (sizeMib >= DISK_MIB_MIN) return { name: ROOT_VOLUME, sizeMib, mountPoint: DISK_MOUNT };
   const hint = /^\d+$/.test(text) ? `; a number without a unit counts MiB, so did you mean ${text}G?` : '';
   throw new UsageError(`--disk: "${text}" is too small for a guest: the least is ${DISK_MIB_MIN}M${hint}`);
-}
-
-/** A warning for a volume at `/` that was not asked for with `--disk`, and is smaller than that allows. */
-export function smallDiskNotes(volumes: readonly AskedVolume[]): string[] {
-  const small = volumes.filter(
-    ({ mountPoint, sizeMib = DISK_MIB_MIN }) => mountPoint === DISK_MOUNT && sizeMib < DISK_MIB_MIN,
-  );
-  return small.map(
-    ({ name }) => `${name} is the guest's whole disk, and with less than ${DISK_MIB_MIN}M the guest may not boot`,
-  );
 }
 
 /** Reads a mount point. Throws `UsageError`; `flag` is named in it. */

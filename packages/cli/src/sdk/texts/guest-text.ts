@@ -1,7 +1,6 @@
 /** What a guest that is described by flags has, and the way into it. */
-import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
-import { isMachineVolume, machineVolumes } from '@n3x/core/model/boot-limits';
-import { usedDevices } from '@n3x/core/model/device-uses';
+import type { VmView } from '@n3x/core/api/schemas';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { keysText } from '@n3x/core/model/ssh-key';
 import { isImported } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
@@ -59,49 +58,4 @@ export function sourceText(source: VmView['spec']['source']): string {
   const image = source.volumes[0]?.image;
   if (image === undefined) return 'own system';
   return isImported(image) ? 'imported' : `image ${image}`;
-}
-
-/** A note if a change takes devices or folders from a VM while it gives it others. The user may have meant to add them. */
-export function replacedDevices(name: string, before: VmView['spec'], after: VmView['spec']): string[] {
-  const had = usedDevices(before);
-  const has = usedDevices(after);
-  const lost = had.filter((one) => !has.includes(one));
-  if (lost.length === 0 || has.every((one) => had.includes(one))) return [];
-  return [`${name} loses ${lost.join(', ')}: repeat --device and --share for each one that it should have`];
-}
-
-/** A note if new hardware may break the guest, and no probe would notice. `vm` is the VM, or one of the set. */
-export function uncheckedChanges(name: string, vm: string, before: VmView['spec'], after: VmView['spec']): string[] {
-  const hardware = ({ source }: VmView['spec']) => {
-    if (source.kind !== 'inline' || source.boot === undefined) return '';
-    const { firmware, machine, nic, diskBus, order, tpm } = source.boot;
-    const buses = source.volumes.filter((one) => !isMachineVolume(one)).map(({ bus = diskBus }) => bus);
-    return [firmware, machine, nic, order, tpm, buses].join();
-  };
-  if (after.readiness.type !== 'process' || hardware(before) === hardware(after)) return [];
-  return [
-    `n3x cannot tell whether the guest works with this hardware: look with \`n3xctl vm screen ${vm}\`, and go back with \`n3xctl vm rollback ${name}\``,
-  ];
-}
-
-/** What a new VM with its own system may lack. */
-export function newMachineNotes({
-  boot,
-  volumes = [],
-}: Extract<VmCreateRequest['spec']['source'], { kind: 'inline' }>): string[] {
-  if (boot === undefined) return [];
-  const { firmware = 'uefi', tpm = false, cdroms = [], cloudInit } = boot;
-  const first = volumes.find((one) => !isMachineVolume(one));
-  if (first === undefined && cdroms.length > 0)
-    return ['it has no disk to install to: for that, create it with --disk SIZE'];
-  if (first?.from === undefined) return [];
-  const fresh = machineVolumes({ firmware, tpm }).filter(({ name }) => !volumes.some((one) => one.name === name));
-  const flags = fresh.map(({ name }) => `--volume name=${name},from=UID`).join(' ');
-  const notes: string[] = [];
-  if (fresh.length > 0)
-    notes.push(
-      `the disk comes without its boot entries or TPM keys: to keep them, create the VM with ${flags}${tpm ? '' : ', and for a TPM with --tpm --volume name=n3x-tpm,from=UID'}`,
-    );
-  if (cloudInit) notes.push('cloud-init sees a new instance: it replaces the host keys, and runs the user-data again');
-  return notes;
 }

@@ -59,7 +59,7 @@ export function errorMessage(error: unknown, path?: Message): Message {
   return { 1: SEVERITY.error, 2: message, 3: hint === undefined ? code : `${code}: ${hint}`, 4: path };
 }
 
-/** The `Diagnostic` of a warning. */
-export function warningMessage(text: string): Message {
-  return { 1: SEVERITY.warning, 2: text };
+/** The `Diagnostic` of a warning. A note of the cluster has its code below it. */
+export function warningMessage(text: string, code?: string): Message {
+  return { 1: SEVERITY.warning, 2: text, 3: code };
 }

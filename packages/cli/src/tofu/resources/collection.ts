@@ -10,7 +10,7 @@ import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import { pause } from '../../sdk/client/deadline.ts';
 import { isTransient } from '../../wait/poll.ts';
 import type { Cluster } from './cluster.ts';
-import { existsAlready, type Preview, type Task } from './resource.ts';
+import { existsAlready, type Preview, showNotes, type Task } from './resource.ts';
 
 /** Time in ms in which another change can join the last one. tofu's -parallelism limits their number. */
 const GATHER_MS = 15;
@@ -40,10 +40,10 @@ function partOf({ objects }: PlanView, { kind, name }: Declaration): Planned {
   return planned;
 }
 
-function requireAsAsked({ kind, name, action, notes, fields }: Planned, isNew: boolean): void {
+function requireAsAsked({ kind, name, action, notes, fields, errorCode }: Planned, isNew: boolean): void {
   // A refusal names fields only if the object exists.
   if (isNew && (action === 'refuse' ? fields.length > 0 : action !== 'create')) throw existsAlready(kind, name);
-  if (action === 'refuse') throw new N3xError(ERROR_CODES.refused, `${kind} ${name}: ${notes[0]}`);
+  if (action === 'refuse') throw new N3xError(errorCode ?? ERROR_CODES.refused, `${kind} ${name}: ${notes[0]}`);
   if (!isNew && action === 'create') {
     throw new N3xError(ERROR_CODES.conflict, `${kind} ${name} was deleted after the plan was made: plan again`);
   }
@@ -88,21 +88,28 @@ async function drain(cluster: Cluster, queue: Change[]): Promise<void> {
 }
 
 /** Creates or changes an object. Gives its part of the plan, with the index of the apply. */
-export async function declare({ cluster, id, warn }: Task, object: Declaration, isNew: boolean): Promise<PlanView> {
+export async function declare(task: Task, object: Declaration, isNew: boolean): Promise<PlanView> {
+  const { cluster, id } = task;
   const change = { object, isNew, ...Promise.withResolvers<PlanView>() };
   const queue = QUEUES.get(cluster);
   if (queue === undefined) void drain(cluster, [change]);
   else queue.push(change);
   const plan = await change.promise;
   // tofu's plan has shown the notes of an update.
-  if (isNew) for (const note of partOf(plan, object).notes) warn(`${object.kind} ${id}: ${note}`);
+  if (isNew) showNotes(task, `${object.kind} ${id}`, partOf(plan, object));
   return plan;
 }
 
-/** What {@link declare} would do to an existing object. */
+/** What {@link declare} would do to an existing object. Rejects for settings that can never work. */
 export async function preview({ cluster }: Task, object: Declaration): Promise<Preview> {
-  const { action, notes } = partOf(await cluster.context.call('planCollection', requestFor([object])), object);
-  return { isRefused: action === 'refuse', notes };
+  const { action, notes, noteCodes } = partOf(
+    await cluster.context.call('planCollection', requestFor([object])),
+    object,
+  );
+  // Neither another resource nor a replacement can mend these, and a replacement would delete the object first.
+  if (noteCodes?.includes('InvalidSettings'))
+    throw new N3xError(ERROR_CODES.invalid, `${object.kind} ${object.name}: ${notes[0]}`);
+  return { isRefused: action === 'refuse', notes, noteCodes };
 }
 
 function withoutKind<T extends { kind: unknown }>({ kind: _kind, ...settings }: T): Omit<T, 'kind'> {

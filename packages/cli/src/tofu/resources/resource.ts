@@ -1,6 +1,7 @@
 /** What each type of resource must say and do. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { nameSchema } from '@n3x/core/model/names';
+import type { WithNotes } from '@n3x/core/model/note';
 import { DEFAULT_PROJECT, localName, projectNameSchema, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import type { z } from 'zod';
 import type { Values } from '../values/paths.ts';
@@ -37,7 +38,12 @@ export interface Task {
   readonly id: string;
   /** What tofu has stored. Empty before a creation or an import. */
   readonly state: Values;
-  warn(text: string): void;
+  warn(text: string, code?: string): void;
+}
+
+/** Shows the notes of an answer as warnings. */
+export function showNotes({ warn }: Task, about: string, { notes = [], noteCodes }: WithNotes): void {
+  for (const [at, note] of notes.entries()) warn(`${about}: ${note}`, noteCodes?.[at]);
 }
 
 /** A change that the cluster has accepted. From here on, the state must have the object. */
@@ -49,7 +55,7 @@ export interface Written {
 }
 
 /** What the cluster says about a change in place. */
-export interface Preview {
+export interface Preview extends WithNotes {
   readonly isRefused: boolean;
   readonly notes: readonly string[];
 }

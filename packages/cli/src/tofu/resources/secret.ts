@@ -5,7 +5,7 @@ import { secretHostsSchema } from '@n3x/core/model/secret';
 import { z } from 'zod';
 import { WrongAttribute } from '../values/check.ts';
 import { alike } from '../values/drift.ts';
-import { existsAlready, IN_PROJECT, namesOf, type Resource, type Task, type Written } from './resource.ts';
+import { existsAlready, IN_PROJECT, namesOf, type Resource, showNotes, type Task, type Written } from './resource.ts';
 
 const { value, encoding, follow } = SECRET_ROUTES.setSecret.body.shape;
 
@@ -62,8 +62,7 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   if (isRaised || settings.follow !== actual?.follow) {
     if (valueWo === undefined) throw new N3xError(ERROR_CODES.invalid, `secret ${id}: this change needs value_wo`);
     const body = { value: valueWo, encoding: settings.encoding, follow: settings.follow };
-    const { notes } = await cluster.context.call('setSecret', { params, body });
-    for (const note of notes) task.warn(note);
+    showNotes(task, `secret ${id}`, await cluster.context.call('setSecret', { params, body }));
     cluster.forget();
   }
   const hosts = settings.allHosts ? 'all' : sorted(settings.hosts);

@@ -6,7 +6,7 @@ import { projectOf } from '@n3x/core/model/vm-name';
 import { DEFAULT_POOL, lineOf } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
-import { existsAlready, IN_PROJECT, type Resource, type Task, type Written } from './resource.ts';
+import { existsAlready, IN_PROJECT, type Resource, showNotes, type Task, type Written } from './resource.ts';
 
 const schema = VOLUME_ROUTES.createDetachedVolume.body.extend({ ...IN_PROJECT, deleteData: z.boolean().optional() });
 type Settings = z.infer<typeof schema>;
@@ -55,7 +55,11 @@ async function create({ cluster, id: name }: Task, { sizeMib, fsType, pool, host
 async function grow(task: Task, settings: Settings): Promise<Written> {
   const { cluster, id } = task;
   if (await mustGrow(task, settings)) {
-    await cluster.context.call('growVolume', { params: { ref: id }, body: { sizeMib: settings.sizeMib } });
+    const answer = await cluster.context.call('growVolume', {
+      params: { ref: id },
+      body: { sizeMib: settings.sizeMib },
+    });
+    showNotes(task, `volume ${id}`, answer);
     cluster.forget();
   }
   return { finish: () => waitForVolumeWork(cluster.context, 'growing', id, cluster.deadline()) };

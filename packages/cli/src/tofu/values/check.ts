@@ -1,8 +1,9 @@
 /** Checks a configuration against its schema, and says what is wrong with the names of tofu. */
+
+import { normalized } from '@n3x/core/api/normalize';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { describeIssues } from '@n3x/core/model/issues';
 import type { z } from 'zod';
-import { declaredWithTimeouts } from '../../sdk/requests/system-timeouts.ts';
 import { toInput } from './convert.ts';
 import { type Path, UNKNOWN, valueAt } from './paths.ts';
 import { type Shape, stepsAlong } from './shape.ts';
@@ -22,7 +23,7 @@ export class WrongAttribute extends N3xError {
 
 /** The settings with their defaults; undefined while a part is unknown. Throws for the first known part that is wrong. */
 export function checked<T>(schema: z.ZodType<T>, shape: Shape, values: unknown): T | undefined {
-  const input = declaredWithTimeouts(toInput(shape, values));
+  const input = normalized(toInput(shape, values));
   const { data, error } = schema.safeParse(input);
   const issue = error && describeIssues(error, schema, input).find(({ steps }) => valueAt(input, steps) !== UNKNOWN);
   if (issue === undefined) return data;

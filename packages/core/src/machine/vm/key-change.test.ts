@@ -1,11 +1,10 @@
 import t from 'tap';
-import { ofChange } from '../../collection/consequences.ts';
 import { keysOf } from '../../model/guest-keys.ts';
 import { REMOVED_KEYS_MAX } from '../../model/ssh-key.ts';
 import type { Vm } from '../../model/vm.ts';
+import { changeNotes, effectNotes, returningKeyNotes } from '../../notes/vm-change.ts';
 import { sampleSpec } from '../sample.ts';
 import { JudgedCluster } from '../test-judged.ts';
-import { changeNotes, returningKeyNotes } from './change-notes.ts';
 
 const key = (name: string) => `ssh-ed25519 ${name.padEnd(68, 'A')} ${name}`;
 
@@ -65,17 +64,16 @@ t.test('neither a rollback nor a clone brings a removed key back', async (t) => 
   t.match(returningKeyNotes('db', cluster.db.spec, specWith(['old'])).join(), /login for old comes back/);
 });
 
-t.test('a plan says what an update says', async (t) => {
+t.test('no note promises what a booted guest may not get', async (t) => {
   const { state, db } = new Keyed();
-  for (const [spec, expected] of [
-    [specWith(['new']), /Any other guest keeps its login for old until/],
-    [specWith(['old'], { userData: '#cloud-config' }), /runs the new bootcmd .* but runcmd/],
-    [specWith(['old'], { passwordHash: `$6$salt$${'a'.repeat(86)}` }), /password only at the first boot/],
+  for (const [spec, code, message] of [
+    [specWith(['new']), 'KeysDelayed', /Any other guest keeps its login for old until/],
+    [specWith(['old'], { userData: '#cloud-config' }), 'UserDataFirstBoot', /runs the new bootcmd .* but runcmd/],
+    [specWith(['old'], { passwordHash: `$6$salt$${'a'.repeat(86)}` }), 'PasswordFirstBoot', /only at the first boot/],
   ] as const) {
-    const notes = changeNotes(state, 'db', db.spec, spec);
-    t.match(notes.join(), expected);
-    t.strictSame(ofChange(state, db, { ...db, spec }).notes, notes);
+    t.match(changeNotes(state, db, { ...db, spec }), [{ code, message }]);
+    t.strictSame(effectNotes(db, { ...db, spec }), []);
   }
-  const windows = changeNotes(state, 'db', db.spec, specWith(['new'], { os: 'windows' }));
-  t.match(windows.join(), /keeps its login for old: change its authorized_keys from within/);
+  const [windows] = changeNotes(state, db, { ...db, spec: specWith(['new'], { os: 'windows' }) });
+  t.match(windows?.message, /keeps its login for old: change its authorized_keys from within/);
 });

@@ -1,4 +1,6 @@
 /** What a row of the table says about a field of a VM's spec, and how it reaches that field's value. */
+
+import type { Note } from '../note.ts';
 import type { Approved } from '../project.ts';
 import type { VmSpec } from '../vm.ts';
 
@@ -9,9 +11,9 @@ import type { VmSpec } from '../vm.ts';
  * - `agent`: through the guest agent, or else at the next start.
  * - `build`: a new build. The guest restarts if the runner differs.
  * - `start`: a new build and a restart, even if the runner is the same.
- * - `{ note }`: a guest that has booted gets it in part or never. The note tells the user.
+ * - a note: a guest that has booted gets it in part or never. The note tells the user.
  */
-export type Change = 'immediate' | 'agent' | 'build' | 'start' | { readonly note: string };
+export type Change = 'immediate' | 'agent' | 'build' | 'start' | Note;
 
 /** The settings that rule a live move out. The first of a VM is named. */
 export const SPEC_OBSTACLES = ['hypervisor', 'architecture', 'device', 'userNetwork', 'routedTap'] as const;

@@ -102,14 +102,18 @@ const BOOT: Rows<Boot> = {
   userData: {
     ...BUILT,
     change: {
-      note: 'a guest that has booted runs the new bootcmd and boot hooks from its next start on, but runcmd, users, packages and write_files only count at the first boot',
+      code: 'UserDataFirstBoot',
+      message:
+        'a guest that has booted runs the new bootcmd and boot hooks from its next start on, but runcmd, users, packages and write_files only count at the first boot',
     },
     isPrivate: true,
   },
   passwordHash: {
     ...BUILT,
     change: {
-      note: 'cloud-init sets the password only at the first boot: a guest that has booted keeps its own until you run `passwd` there',
+      code: 'PasswordFirstBoot',
+      message:
+        'cloud-init sets the password only at the first boot: a guest that has booted keeps its own until you run `passwd` there',
     },
     isPrivate: true,
   },

@@ -172,6 +172,14 @@ t.test('a redirect gives away neither the login nor the encryption', async (t) =
   t.throws(() => webUrl(at.origin, new URL(at.origin.replace('http', 'https'))), /from https to plain http/);
 });
 
+t.test('a password may have a %, and a list may come from any editor', async (t) => {
+  const list = Buffer.from(`\ufeff${hex(NEW)}  other\r${hex(OLD)}  a b.img\r`, 'utf16le');
+  const at = await site(t, ({ url }, response) => response.end(url === '/SUMS' ? list : OLD));
+  const url = `${at.origin.replace('//', '//a:5%%40%ab@')}/a%20b.img`;
+  t.same(await at.get({ url, checksum: { sumsUrl: `${at.origin}/SUMS` } }), whole(OLD));
+  t.equal(at.asked[1]?.authorization, `Basic ${btoa('a:5%@%ab')}`);
+});
+
 t.test("a vendor's list gives the checksum", async (t) => {
   const sum = hex(OLD);
   for (const line of [`${sum}  a.img`, `${sum} *./a.img\r`, `SHA256 (a.img) = ${sum}`, `${sum}  x/a.img`]) {

@@ -1,4 +1,6 @@
 /** A GET that follows redirects and ends when its server is silent. Messages name only the server: URLs may hold secrets. */
+
+import { isUtf8 } from 'node:buffer';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { sendRequest, UntrustedServer } from '../../../../base/http-client.ts';
@@ -37,7 +39,17 @@ export function webUrl(text: string, from?: URL): URL {
   if (from?.protocol === 'https:' && url.protocol === 'http:') {
     throw downloadFailed(`${from.host} redirects from https to plain http: use another URL, or upload the file`, false);
   }
+  url.username = withLiteralPercents(url.username);
+  url.password = withLiteralPercents(url.password);
   return url;
+}
+
+/** In a login, a % that begins no valid escape stands for itself. */
+function withLiteralPercents(text: string): string {
+  return text.replace(/(?:%[0-9a-f]{2})+|%/gi, (escapes) => {
+    const isValid = escapes !== '%' && isUtf8(Buffer.from(escapes.replaceAll('%', ''), 'hex'));
+    return isValid ? escapes : escapes.replaceAll('%', '%25');
+  });
 }
 
 function stalled(server: string, ms: number): DriverFailure {

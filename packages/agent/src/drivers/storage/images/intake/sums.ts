@@ -1,6 +1,7 @@
 /** Vendors' lists of checksums, such as SHA256SUMS. Their signatures are not checked. */
 import { basename } from 'node:path';
 import querystring from 'node:querystring';
+import { decodeLoosely } from '@n3x/core/base/text-file';
 import { bodyOf, downloadFailed, get, type Patience, wrongStatus } from './http-get.ts';
 import { printable } from './refusals.ts';
 
@@ -17,7 +18,7 @@ export interface Sum {
 /** The checksum of the file at `path` on its server. Lines may name folders too: the longest match wins. */
 export function findSum(list: string, path: string): Sum | undefined {
   let best = { file: '', hex: '' };
-  for (const line of list.split('\n')) {
+  for (const line of list.split(/[\r\n]/)) {
     const { hex = '', file: named = '' } = (GNU.exec(line.trim()) ?? BSD.exec(line.trim()))?.groups ?? {};
     const file = named.replace(/^\.\//, '');
     if (file.length > best.file.length && path.endsWith(`/${file}`)) best = { file, hex: hex.toLowerCase() };
@@ -32,14 +33,15 @@ export async function fetchSum(list: URL, file: URL, patience: Patience): Promis
     downloadFailed(`the list of checksums on ${list.host} ${what}: add the image by URL and SHA-256`, false);
   try {
     if (answer.response.statusCode !== 200) throw wrongStatus(answer, 'the list of checksums');
-    const decoder = new TextDecoder();
-    let text = '';
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
     for await (const chunk of bodyOf(answer, patience)) {
-      text += decoder.decode(chunk, { stream: true });
-      if (text.length > LIST_BYTES_MAX) throw wrong('is too long');
+      chunks.push(chunk);
+      bytes += chunk.length;
+      if (bytes > LIST_BYTES_MAX) throw wrong('is too long');
     }
     const path = querystring.unescape(file.pathname);
-    const sum = findSum(text, path);
+    const sum = findSum(decodeLoosely(Buffer.concat(chunks)), path);
     if (sum === undefined) throw wrong(`has no line for ${printable(basename(path))}`);
     return sum;
   } finally {

@@ -1,0 +1,78 @@
+/** Checks user-data in a separate thread, so that no text can block the loop. Only that thread loads the YAML parser. */
+import { once } from 'node:events';
+import { extname, join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { Note } from '@n3x/core/model/note';
+import { Slots } from '../../base/slots.ts';
+import { withDeadline } from '../../base/waiting.ts';
+import { invalid } from '../calls/problems.ts';
+import type { Flaw } from './cloud-config.ts';
+
+const PROGRAM = join(import.meta.dirname, `user-data-thread${extname(import.meta.filename)}`);
+/** Time limit for one text, in ms. */
+const LIMIT_MS = 30_000;
+/** Time in ms for which the thread waits for another text. A collection may have a thousand. */
+const IDLE_MS = 5_000;
+const HEAP_MIB = 256;
+
+/** One thread, which exists only while texts arrive. */
+export class UserDataCheck {
+  readonly #program: string;
+  readonly #limitMs: number;
+  readonly #slots = new Slots(1);
+  #worker: Worker | undefined;
+  #idle: NodeJS.Timeout | undefined;
+
+  /** Only tests pass arguments. */
+  constructor(program = PROGRAM, limitMs = LIMIT_MS) {
+    this.#program = program;
+    this.#limitMs = limitMs;
+  }
+
+  /** Rejects with `N3X_INVALID` if cloud-init would skip the text. Resolves with a note if that is not certain. */
+  async check(text: string, signal?: AbortSignal): Promise<Note[]> {
+    let flaw: Flaw | undefined;
+    try {
+      flaw = await this.#slots.run(() => this.#ask(text), signal);
+    } catch (cause) {
+      if (signal?.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected', { cause });
+      return [{ code: 'UserDataDoubtful', message: `the user-data was not checked: ${describeError(cause)}` }];
+    }
+    if (flaw === undefined) return [];
+    if (!flaw.isCertain)
+      return [{ code: 'UserDataDoubtful', message: `cloud-init may skip some of the user-data: ${flaw.text}` }];
+    throw invalid([{ path: '', steps: [], message: `cloud-init would ignore this user-data: ${flaw.text}` }]);
+  }
+
+  async #ask(text: string): Promise<Flaw | undefined> {
+    clearTimeout(this.#idle);
+    const worker = this.#worker ?? this.#start();
+    worker.postMessage(text);
+    try {
+      const [flaw] = await withDeadline(once(worker, 'message'), this.#limitMs, 'reading it', () => undefined);
+      worker.unref();
+      this.#idle = setTimeout(() => this.#end(worker), IDLE_MS).unref();
+      return flaw;
+    } catch (error) {
+      this.#end(worker);
+      throw error;
+    }
+  }
+
+  #start(): Worker {
+    const worker = new Worker(this.#program, { execArgv: [], resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB } });
+    // An error between two texts must not end n3xd.
+    worker.on('error', () => this.#end(worker));
+    this.#worker = worker;
+    return worker;
+  }
+
+  #end(worker: Worker): void {
+    if (this.#worker === worker) this.#worker = undefined;
+    void worker.terminate();
+  }
+}
+
+/** The check that all requests share. */
+export const USER_DATA = new UserDataCheck();

@@ -1,0 +1,162 @@
+/** Reads a cloud-config as PyYAML would, the parser of cloud-init. That differs from the standard in both directions. */
+import {
+  CST,
+  type Document,
+  isAlias,
+  isCollection,
+  isMap,
+  isScalar,
+  isSeq,
+  Lexer,
+  type Node,
+  parseDocument,
+  visit,
+  type YAMLMap,
+} from 'yaml';
+
+/** Something that is wrong with user-data. */
+export interface Flaw {
+  /** Whether cloud-init certainly skips all of it. */
+  readonly isCertain: boolean;
+  readonly text: string;
+}
+
+type Placed = Flaw & { readonly offset: number };
+
+const TAB = 'use spaces in place of the tab';
+/** PyYAML refuses a text with one of these anywhere. */
+const UNPRINTABLE = /[^\P{Cc}\t\n]|[\ufffe\uffff]/u;
+
+/** Errors that PyYAML has too. */
+const FATAL: ReadonlySet<string> = new Set([
+  'BAD_DQ_ESCAPE',
+  'BAD_INDENT',
+  'BAD_SCALAR_START',
+  'BLOCK_AS_IMPLICIT_KEY',
+  'MISSING_CHAR',
+  'MULTILINE_IMPLICIT_KEY',
+  'MULTIPLE_DOCS',
+  'RESOURCE_EXHAUSTION',
+  'TAB_AS_INDENT',
+  'UNEXPECTED_TOKEN',
+]);
+
+/** PyYAML takes `[-]`, lets quotes and brackets go on at any indentation, and needs no space before a comment there. */
+function mayBeLenient(text: string): boolean {
+  if (/[\s,[]-[,\]}]/.test(text)) return true;
+  const tokens = [...new Lexer().lex(text)];
+  const last = new Map([...']}"\''].map((mark) => [mark, tokens.findLastIndex((one) => one.includes(mark))]));
+  return tokens.some((token, at) => {
+    const follows = (mark: string) => (last.get(mark) ?? -1) > at;
+    const first = token.charAt(0);
+    if (token === CST.FLOW_END) return follows(']') || follows('}');
+    if (first === '#') return /["'[\]{},]$/.test(tokens[at - 1] ?? '');
+    return (first === '"' || first === "'") && !/^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')$/s.test(token) && follows(first);
+  });
+}
+
+function certain(offset: number, text: string): Placed {
+  return { isCertain: true, offset, text };
+}
+
+function syntaxFlaw(text: string, { errors: [error] }: Document): Placed | undefined {
+  if (error === undefined) return undefined;
+  const own: Readonly<Record<string, string>> = {
+    TAB_AS_INDENT: TAB,
+    MULTIPLE_DOCS: 'a second document begins here: remove the line with ---',
+    RESOURCE_EXHAUSTION: 'it is nested too deeply',
+  };
+  return {
+    isCertain: FATAL.has(error.code) && !mayBeLenient(text),
+    offset: error.pos[0],
+    text: `invalid YAML: ${own[error.code] ?? error.message.slice(0, 200)}`,
+  };
+}
+
+/** PyYAML takes tabs only in quotes, comments and block scalars. */
+function tabFlaw(text: string): Placed | undefined {
+  const marks: readonly string[] = [CST.DOCUMENT, CST.FLOW_END, CST.SCALAR];
+  let offset = 0;
+  let previous = '';
+  let awaitsBlock = false;
+  for (const token of new Lexer().lex(text)) {
+    const isContent = previous === CST.SCALAR;
+    const takesTabs = isContent ? awaitsBlock : /^["'#]/.test(token);
+    if (!takesTabs && token.includes('\t')) return certain(offset + token.indexOf('\t'), TAB);
+    awaitsBlock = !isContent && (awaitsBlock || /^[|>]/.test(token));
+    if (!marks.includes(token)) offset += token.length;
+    previous = token;
+  }
+  return undefined;
+}
+
+function keyFlaw({ items }: YAMLMap): Placed | undefined {
+  const seen = new Set<unknown>();
+  for (const { key } of items) {
+    if (isCollection(key)) return certain(key.range?.[0] ?? 0, 'put text that begins with { or [ in quotes');
+    if (!isScalar(key)) continue;
+    if (seen.has(key.value))
+      return {
+        isCertain: false,
+        offset: key.range?.[0] ?? 0,
+        text: 'this key appears twice, and only the last one counts',
+      };
+    seen.add(key.value);
+  }
+  return undefined;
+}
+
+/** Adds the node's anchor to `anchors`. */
+function nodeFlaw(node: Node, anchors: Set<string>, isKey: boolean, isInBrackets: boolean): Placed | undefined {
+  const offset = node.range?.[0] ?? 0;
+  // PyYAML ends the name of an alias at a colon.
+  if (isAlias(node))
+    return anchors.has(node.source.replace(/:$/, ''))
+      ? undefined
+      : certain(offset, 'put text that begins with * in quotes');
+  if (node.anchor !== undefined) {
+    if (anchors.has(node.anchor)) return certain(offset, 'this anchor appears twice: rename one');
+    anchors.add(node.anchor);
+  }
+  if (/^!./.test(node.tag ?? '')) return certain(offset, 'put text that begins with ! in quotes');
+  if (isMap(node)) return keyFlaw(node);
+  const plain = isScalar(node) && node.type === 'PLAIN' && node.tag === undefined ? (node.source ?? '') : '';
+  if (plain === '=' && !isKey) return certain(offset, 'put a single = in quotes');
+  return isInBrackets && plain.indexOf('?') > 0
+    ? certain(offset, 'within brackets, put text with ? in quotes')
+    : undefined;
+}
+
+function contentFlaw(document: Document, root: 'map' | 'list'): Placed | undefined {
+  const { contents } = document;
+  if (contents === null || (isScalar(contents) && contents.value === null)) return undefined;
+  if (!(root === 'map' ? isMap(contents) : isSeq(contents)))
+    return certain(
+      contents.range?.[0] ?? 0,
+      root === 'map' ? 'it must have settings like "KEY: VALUE"' : 'it must be a list',
+    );
+  const anchors = new Set<string>();
+  const flaws: Placed[] = [];
+  visit(document, {
+    Node(key, node, parents) {
+      const flaw = nodeFlaw(node, anchors, key === 'key', parents.findLast(isCollection)?.flow === true);
+      if (flaw !== undefined) flaws.push(flaw);
+    },
+  });
+  return flaws.find(({ isCertain }) => isCertain) ?? flaws[0];
+}
+
+/** The first flaw of YAML whose top must be a `root`, with its line. */
+export function cloudConfigFlaw(written: string, root: 'map' | 'list'): Flaw | undefined {
+  // YAML 1.1 has more line breaks.
+  const text = written.replace(/\r\n?|[\u0085\u2028\u2029]/g, '\n');
+  const unprintable = text.search(UNPRINTABLE);
+  const document = parseDocument(text, { version: '1.1', uniqueKeys: false, prettyErrors: false });
+  const flaw =
+    unprintable >= 0
+      ? certain(unprintable, 'remove the control character')
+      : (syntaxFlaw(text, document) ?? tabFlaw(text) ?? contentFlaw(document, root));
+  if (flaw === undefined) return undefined;
+  const line = text.trimEnd().slice(0, flaw.offset).split('\n').length;
+  return { isCertain: flaw.isCertain, text: `line ${line}: ${flaw.text}` };
+}

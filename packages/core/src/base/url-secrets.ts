@@ -1,0 +1,20 @@
+/** Keeps the passwords and signatures in URLs out of messages. */
+
+const SCHEME = /^\s*(?:[a-z][a-z0-9+.-]{0,15}:){1,2}\/\//i;
+
+/** A URL without its login and its query. It may be malformed, so all before its last `@` counts as a login. */
+export function withoutSecrets(text: string): string {
+  const scheme = SCHEME.exec(text)?.[0] ?? '';
+  const at = text.lastIndexOf('@');
+  const login = text.slice(0, at + 1);
+  // A text without a scheme may still be a mistyped URL.
+  if (scheme === '' && !login.includes(':') && !/^[^/?]*\/[^?]*\?.*=/s.test(text)) return text;
+  if (login.includes('?')) return `${scheme}...`;
+  const rest = at < 0 ? text : `${scheme}...${text.slice(at)}`;
+  return rest.replace(/\?.*/s, '?...');
+}
+
+/** Whether a URL has a password before its host. */
+export function hasPassword(url: string): boolean {
+  return /^[^/]*\/\/[^/:@]*:[^/@]+@/.test(url);
+}

@@ -1,0 +1,13 @@
+import type { VmSpec } from './vm.ts';
+
+/** All flake references of a spec, with their places in a request. */
+export function flakeRefs({ source }: VmSpec): [path: string, ref: string][] {
+  if (source.kind === 'flake') return [['spec.source.ref', source.ref]];
+  const refs: [string, string][] = [];
+  source.modules.forEach((module, position) => {
+    if (module.kind === 'flake') refs.push([`spec.source.modules[${position}].ref`, module.ref]);
+  });
+  if (source.nixpkgs !== undefined) refs.push(['spec.source.nixpkgs', source.nixpkgs]);
+  if (source.microvm !== undefined) refs.push(['spec.source.microvm', source.microvm]);
+  return refs;
+}

@@ -1,0 +1,102 @@
+/** Notes: the consequences of a request. `docs/reference/notes.md` lists their codes. They are never stored in the log. */
+
+/** `effect`: what the user has asked for. `hint`: worth knowing. `warning`: it matters even with `--quiet`. */
+type Level = 'effect' | 'hint' | 'warning';
+
+/** Every code with its level. The meaning of a code never changes, but the wording of its message may. */
+export const NOTE_LEVELS = {
+  NoRestart: 'effect',
+  AtNextStart: 'effect',
+  GuestRestarts: 'warning',
+
+  KeysDelayed: 'warning',
+  KeysStay: 'warning',
+  UserDataFirstBoot: 'warning',
+  PasswordFirstBoot: 'warning',
+  SecureBootKeysMissing: 'warning',
+  SecureBootKeysStay: 'warning',
+  HardwareUnchecked: 'warning',
+  DevicesReplaced: 'warning',
+  FailoverKept: 'warning',
+  FailedBefore: 'warning',
+  GuestMustGrow: 'effect',
+  TooFewReplicas: 'warning',
+
+  NoDisk: 'warning',
+  NoLogin: 'hint',
+  NoSerialLogin: 'hint',
+  NoVirtioDrivers: 'hint',
+  DiskFromIso: 'warning',
+  SmallRootDisk: 'hint',
+  MachineStateMissing: 'warning',
+  NewInstance: 'warning',
+  VolumeStartsEmpty: 'hint',
+  NoLiveMove: 'hint',
+
+  UserDataDoubtful: 'warning',
+  NoShutdown: 'hint',
+  ScriptedInitrd: 'hint',
+  NotMounted: 'hint',
+  HostFeatureMissing: 'hint',
+  Emulated: 'hint',
+  NotConnected: 'hint',
+  NoClusterAddress: 'hint',
+  PoolMissing: 'hint',
+  SecretExposed: 'hint',
+  SecretsNeedModule: 'hint',
+  RunsUnderLease: 'hint',
+  NoInstantSnapshots: 'hint',
+  GraceUnused: 'hint',
+
+  AddressesStay: 'hint',
+  OutsideLimited: 'hint',
+  RuleUnmatched: 'hint',
+  SourceGivesRoot: 'warning',
+  SnapshotsUnlimited: 'hint',
+  KeepBackupKey: 'hint',
+  SharedPathNeeded: 'hint',
+  NoVmSelected: 'hint',
+  BackupsWillFail: 'warning',
+  BackupsExpireSooner: 'warning',
+  SecretNotEverywhere: 'hint',
+  NoRecoveryKey: 'hint',
+
+  InvalidSettings: 'warning',
+  Refused: 'warning',
+  NotInCollection: 'hint',
+  TakenOver: 'effect',
+  NotPruned: 'hint',
+  DataKept: 'effect',
+  RolesLost: 'warning',
+} as const satisfies Record<string, Level>;
+
+/** What programs read of a note. */
+export type NoteCode = keyof typeof NOTE_LEVELS;
+
+/** One consequence, in one line. */
+export interface Note {
+  readonly code: NoteCode;
+  readonly message: string;
+}
+
+/** Notes in an answer. An earlier n3xd sends no codes, and a later one may send unknown ones. */
+export interface WithNotes {
+  readonly notes?: readonly string[] | undefined;
+  readonly noteCodes?: readonly string[] | undefined;
+}
+
+/** The fields of an answer that always has `notes`. */
+export function noteLists(notes: readonly Note[]): { notes: string[]; noteCodes: string[] } {
+  return { notes: notes.map(({ message }) => message), noteCodes: notes.map(({ code }) => code) };
+}
+
+/** The fields of an answer that has `notes` only if there are some. */
+export function noteFields(notes: readonly Note[]): { notes?: string[]; noteCodes?: string[] } {
+  return notes.length === 0 ? {} : noteLists(notes);
+}
+
+/** The messages of an answer that have one of these levels. A note without a known code is a hint. */
+export function messagesOf({ notes = [], noteCodes = [] }: WithNotes, ...levels: Level[]): string[] {
+  const known: Readonly<Record<string, Level>> = NOTE_LEVELS;
+  return notes.filter((_, at) => levels.includes(known[noteCodes[at] ?? ''] ?? 'hint'));
+}

@@ -1,0 +1,40 @@
+/** Notes about backup targets and schedules. */
+import { selects } from '../machine/backup/due.ts';
+import { keepsFewerBackups } from '../machine/deletion/risks.ts';
+import { liveCopyProblem } from '../machine/snapshot/request.ts';
+import { vmsOfProject } from '../machine/state/project-use.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { BackupSchedule } from '../model/backup-schedule.ts';
+import type { BackupTarget } from '../model/backup-target.ts';
+import type { Note } from '../model/note.ts';
+import { projectOf } from '../model/vm-name.ts';
+
+/** Most VMs of a schedule that get a note. */
+const VMS_NAMED = 5;
+
+/** For a new target. */
+export function targetNotes({ settings: { keyFile, repository } }: BackupTarget): Note[] {
+  const message = `keep a copy of ${keyFile} away from the hosts: nothing can be restored without it`;
+  const notes: Note[] = [{ code: 'KeepBackupKey', message }];
+  if (repository.startsWith('/'))
+    notes.push({ code: 'SharedPathNeeded', message: `every host must have the same file system at ${repository}` });
+  return notes;
+}
+
+/** For a new or changed schedule. */
+export function scheduleNotes(state: ClusterState, before: BackupSchedule | undefined, after: BackupSchedule): Note[] {
+  const notes: Note[] = [];
+  if (before !== undefined && keepsFewerBackups(before, after.settings))
+    notes.push({ code: 'BackupsExpireSooner', message: 'it deletes its existing backups sooner' });
+  const vms = [...vmsOfProject(state, projectOf(after.name))].filter((vm) => selects(after, vm));
+  if (vms.length === 0) {
+    const rule = 'a VM counts once it has started, and without --select it needs a volume';
+    notes.push({ code: 'NoVmSelected', message: `it selects no VM of this project yet: ${rule}` });
+  }
+  const failing = vms.flatMap((vm): Note[] => {
+    const problem = vm.volumes?.map((volume) => liveCopyProblem(state, vm, volume)).find(Boolean);
+    if (problem === undefined) return [];
+    return [{ code: 'BackupsWillFail', message: `its backups of ${vm.name} fail while that runs: ${problem}` }];
+  });
+  return [...notes, ...failing.slice(0, VMS_NAMED)];
+}

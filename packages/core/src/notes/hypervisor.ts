@@ -1,0 +1,89 @@
+/** Limits of hypervisors and hosts that a user should know. */
+import { HYPERVISOR_SUPPORT } from '../guest/hypervisor-support.ts';
+import { emulatedOn, offersSystem } from '../model/emulation.ts';
+import type { Host } from '../model/host.ts';
+import { missingHyperV } from '../model/hyper-v.ts';
+import type { Note } from '../model/note.ts';
+import type { VmSpec } from '../model/vm.ts';
+
+/** Hosts named in one note. */
+const NAMED_HOSTS = 4;
+
+/** Limits that do not prevent the VM from running, one line each; `hosts` are all hosts of the cluster. */
+export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' | 'facts'>>): Note[] {
+  const { source, placement } = spec;
+  if (source.kind !== 'inline') return [];
+  const { hypervisor, interfaces, boot } = source;
+  const { shutdown, scriptedInitrd } = HYPERVISOR_SUPPORT[hypervisor];
+  const candidates = [...hosts].filter(
+    ({ name, facts }) =>
+      facts !== undefined &&
+      (placement.host === undefined || placement.host === name) &&
+      offersSystem(placement, facts),
+  );
+  const notes: Note[] = [];
+  const hard = candidates.filter(({ facts }) => facts !== undefined && !shutdown.includes(facts.system));
+  if (shutdown.length === 0 || hard.length > 0) {
+    const where = shutdown.length === 0 || hard.length === candidates.length ? '' : ` on ${named(hard)}`;
+    notes.push({
+      code: 'NoShutdown',
+      message: `${hypervisor} cannot ask a guest to shut down${where}: each stop, update and move cuts the guest off like a power failure`,
+    });
+  }
+  if (scriptedInitrd === true) {
+    notes.push({
+      code: 'ScriptedInitrd',
+      message: `guests on ${hypervisor} need NixOS's scripted initrd, which NixOS 26.11 plans to remove: a later --rebuild may need another hypervisor`,
+    });
+  }
+  const bare = source.volumes.filter(({ mountPoint }) => mountPoint === undefined).map(({ name }) => name);
+  if (bare.length > 0 && boot === undefined) {
+    notes.push({
+      code: 'NotMounted',
+      message: `the guest gets ${bare.join(', ')} as a disk that is not mounted: a mount point changes that (NAME:SIZE:/PATH)`,
+    });
+  }
+  const without = (...features: string[]) =>
+    candidates.filter(({ facts }) => !features.some((feature) => facts?.features.includes(feature)));
+  const bridgeless = without('bridge-helper');
+  if (interfaces.some(({ type }) => type === 'bridge') && bridgeless.length > 0) {
+    notes.push({
+      code: 'HostFeatureMissing',
+      message: `interfaces of type bridge need a setuid qemu-bridge-helper, which is missing on ${named(bridgeless)}`,
+    });
+  }
+  const slow = boot === undefined ? [] : without('kvm');
+  if (slow.length > 0)
+    notes.push({
+      code: 'Emulated',
+      message: `there is no KVM on ${named(slow)}, so the guest is emulated there, and very slow`,
+    });
+  const plainer =
+    boot?.os === 'windows' ? candidates.filter(({ facts }) => missingHyperV(facts?.processor).length > 0) : [];
+  if (plainer.length > 0) {
+    notes.push({
+      code: 'HostFeatureMissing',
+      message: `Windows runs without some enlightenments that are missing on ${named(plainer)}: "n3xctl host show" names them`,
+    });
+  }
+  const foreign = candidates.filter(({ facts }) => emulatedOn(placement, facts?.system) !== undefined);
+  if (foreign.length > 0)
+    notes.push({
+      code: 'Emulated',
+      message: `the guest is emulated on ${named(foreign)}, so it builds and runs slowly there`,
+    });
+  const unitless = without('microvm');
+  if (spec.readiness.type === 'notify' && unitless.length > 0) {
+    notes.push({
+      code: 'HostFeatureMissing',
+      message: `readiness by notify needs microvm.nix's host module, which is missing on ${named(unitless)}`,
+    });
+  }
+  return notes;
+}
+
+function named(hosts: readonly Pick<Host, 'name'>[]): string {
+  const names = hosts.slice(0, NAMED_HOSTS).map(({ name }) => name);
+  if (hosts.length > NAMED_HOSTS) names.push(`${hosts.length - NAMED_HOSTS} more`);
+  return names.join(', ');
+}

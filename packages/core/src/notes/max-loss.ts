@@ -1,0 +1,35 @@
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Note } from '../model/note.ts';
+import { blocksReplicas, poolNames } from '../model/pool.ts';
+import type { VmSpec } from '../model/vm.ts';
+import { DEFAULT_POOL } from '../model/volume.ts';
+
+/** Most hosts that a message names. */
+const HOSTS_NAMED = 3;
+
+/** Where the VM would get no replicas, and whether that is so on every host that it may get. */
+export function replicaObstacle(state: ClusterState, spec: VmSpec): { text: string; everywhere: boolean } | undefined {
+  const { source, placement, maxLossSeconds } = spec;
+  if (maxLossSeconds === undefined || source.kind !== 'inline') return undefined;
+  const poolOf = (from: string | undefined) => (from === undefined ? undefined : state.table('volume').get(from)?.pool);
+  const pools = [...new Set(source.volumes.map(({ pool, from }) => poolOf(from) ?? pool ?? DEFAULT_POOL))];
+  const hosts = [...state.hosts()].filter(
+    (host) => (placement.host ?? host.name) === host.name && pools.every((pool) => poolNames(host).includes(pool)),
+  );
+  const pool = pools.find((one) => hosts.some((host) => blocksReplicas(host, one)));
+  if (pool === undefined) return undefined;
+  const names = hosts.filter((host) => blocksReplicas(host, pool)).map(({ name }) => name);
+  const where = `${names.slice(0, HOSTS_NAMED).join(', ')}${names.length > HOSTS_NAMED ? ' and others' : ''}`;
+  return {
+    text: `pool ${pool} of ${where} has no instant snapshots`,
+    everywhere: hosts.every((host) => pools.some((one) => blocksReplicas(host, one))),
+  };
+}
+
+/** A note for a VM that some hosts cannot take. */
+export function maxLossNotes(state: ClusterState, spec: VmSpec): Note[] {
+  const problem = replicaObstacle(state, spec);
+  if (problem === undefined) return [];
+  const message = `${problem.text}, so --max-loss cannot protect a VM there, and placement avoids it: "n3xctl volume pool list" shows the pools that can`;
+  return [{ code: 'NoInstantSnapshots', message }];
+}

@@ -1,0 +1,34 @@
+/** Notes about networks. */
+import { unmatchedEnd } from '../machine/network/rules.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Network } from '../model/network.ts';
+import { ruleText, selectorWords } from '../model/network-rule.ts';
+import type { Note } from '../model/note.ts';
+
+function givenToGuests({ spec }: Network): unknown {
+  return [spec.dns ?? [], spec.ipv4?.gateway, spec.ipv6?.gateway];
+}
+
+/** For a new or changed network. */
+export function networkNotes(state: ClusterState, before: Network | undefined, after: Network): Note[] {
+  const notes: Note[] = [];
+  if (before !== undefined && !same(givenToGuests(before), givenToGuests(after)))
+    notes.push({
+      code: 'AddressesStay',
+      message: 'existing VMs keep the gateway and name servers that they were given',
+    });
+  const known = new Set(before?.spec.rules?.map(ruleText));
+  const added = after.spec.rules?.filter((rule) => !known.has(ruleText(rule))) ?? [];
+  if (added.some(({ outside }) => outside !== undefined)) {
+    const message = 'these VMs reach only the outside machines that their rules name: that includes name servers';
+    notes.push({ code: 'OutsideLimited', message });
+  }
+  // A new network has no VMs that could match.
+  const [nobody] = before === undefined ? [] : added.flatMap((rule) => unmatchedEnd(state, after.name, rule) ?? []);
+  if (nobody !== undefined) {
+    const message = `no VM on network ${after.name} matches ${selectorWords(nobody).join(' and ')} yet`;
+    notes.push({ code: 'RuleUnmatched', message });
+  }
+  return notes;
+}

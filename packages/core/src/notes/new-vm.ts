@@ -1,0 +1,97 @@
+/** Notes about choices that are made when a VM or a set is created. */
+import { specObstacle } from '../machine/move/obstacles.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Boot } from '../model/boot.ts';
+import { isMachineVolume, machineVolumes } from '../model/boot-limits.ts';
+import { DEFAULT_READINESS } from '../model/health.ts';
+import { imageNameFor } from '../model/image.ts';
+import { isCatalogueRef } from '../model/image-names.ts';
+import type { Note } from '../model/note.ts';
+import { smallDiskNotes } from '../model/root-disk.ts';
+import type { InlineSource, VmSpec, Volume } from '../model/vm.ts';
+import { specNotes } from './spec.ts';
+
+/** Why a VM will restart whenever it moves. Undefined too if it has nowhere to move. */
+export function whyNeverLive(state: ClusterState, spec: VmSpec): string | undefined {
+  return state.hostCount > 1 && spec.placement.host === undefined ? specObstacle(spec) : undefined;
+}
+
+/** Volumes that begin empty, although the data of the VM's predecessor is still there. */
+function* emptyVolumes(state: ClusterState, vm: string, volumes: readonly Volume[]): Generator<Note> {
+  const fresh = volumes.filter(({ from }) => from === undefined).map(({ name }) => name);
+  if (fresh.length === 0) return;
+  for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
+    if (formerVm !== vm || !fresh.includes(name) || deleting === true) continue;
+    const wayOut = `add "from: ${uid}" in a file, or from=${uid} to --volume`;
+    yield {
+      code: 'VolumeStartsEmpty',
+      message: `volume ${name} starts empty: for the data of the former ${vm}, ${wayOut}`,
+    };
+  }
+}
+
+function* ofReusedDisk(volumes: readonly Volume[], boot: Boot): Generator<Note> {
+  const fresh = machineVolumes(boot).filter(({ name }) => !volumes.some((one) => one.name === name && one.from));
+  if (fresh.length > 0) {
+    const flags = fresh.map(({ name }) => `--volume name=${name},from=UID`).join(' ');
+    const tpm = boot.tpm ? '' : ', and for a TPM with --tpm --volume name=n3x-tpm,from=UID';
+    const message = `the disk comes without its boot entries or TPM keys: to keep them, create the VM with ${flags}${tpm}`;
+    yield { code: 'MachineStateMissing', message };
+  }
+  if (boot.cloudInit) {
+    const message = 'cloud-init sees a new instance: it replaces the host keys, and runs the user-data again';
+    yield { code: 'NewInstance', message };
+  }
+}
+
+function* ofInstaller(disk: Volume | undefined, { os, diskBus, cdroms }: Boot): Generator<Note> {
+  const isos = cdroms.filter((one) => one !== null).length;
+  if (isos > 0 && disk === undefined)
+    yield { code: 'NoDisk', message: 'it has no disk to install to: for that, create it with --disk SIZE' };
+  // A second ISO probably has the drivers.
+  if (isos === 1 && os === 'windows' && ['virtio', 'scsi'].includes(disk?.bus ?? diskBus)) {
+    const message = 'the installer of Windows finds no disk on virtio: use --disk-bus sata, or add an ISO with drivers';
+    yield { code: 'NoVirtioDrivers', message };
+  }
+}
+
+function* ofOwnSystem(
+  state: ClusterState,
+  vm: string,
+  spec: VmSpec,
+  source: InlineSource,
+  boot: Boot,
+): Generator<Note> {
+  const disk = source.volumes.find((one) => !isMachineVolume(one));
+  const image = disk?.image;
+  if (disk?.from !== undefined) yield* ofReusedDisk(source.volumes, boot);
+  else if (image === undefined) yield* ofInstaller(disk, boot);
+  else if (state.table('image').get(imageNameFor(vm, image))?.content?.type === 'iso')
+    yield {
+      code: 'DiskFromIso',
+      message: `${image} is an ISO, and the disk begins as a copy of it: did you mean --iso?`,
+    };
+  const hasOwnLogin = boot.cdroms.length > 0 || boot.order.includes('net') || disk?.from !== undefined;
+  if (boot.cloudInit && !hasOwnLogin && (source.sshKeys ?? boot.passwordHash ?? boot.userData) === undefined)
+    yield { code: 'NoLogin', message: 'nobody can log in to a cloud image without a password or a key' };
+  // Only the images of the catalogue are known to show a login there.
+  if (!isCatalogueRef(image ?? '') && same(spec.readiness, DEFAULT_READINESS)) {
+    const message =
+      'it is ready only when its serial port shows a login: if its system has none, use the readiness process';
+    yield { code: 'NoSerialLogin', message };
+  }
+}
+
+/** All notes for a new VM or set. It need not exist in `state`. */
+export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Note[] {
+  const { source } = spec;
+  if (source.kind !== 'inline') return specNotes(state, spec);
+  const notes = [...emptyVolumes(state, name, source.volumes), ...source.volumes.flatMap(smallDiskNotes)];
+  if (source.boot !== undefined) notes.push(...ofOwnSystem(state, name, spec, source, source.boot));
+  notes.push(...specNotes(state, spec));
+  const obstacle = whyNeverLive(state, spec);
+  if (obstacle !== undefined)
+    notes.push({ code: 'NoLiveMove', message: `${name} cannot move live, because ${obstacle}` });
+  return notes;
+}

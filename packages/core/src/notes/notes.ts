@@ -1,0 +1,46 @@
+/** The consequences of a new or changed object. The routes of single objects and the plans of collections both ask here. */
+import type { Declarable } from '../machine/collection/members.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Note } from '../model/note.ts';
+import type { Vm } from '../model/vm.ts';
+import type { VmSet } from '../model/vm-set.ts';
+import { scheduleNotes, targetNotes } from './backups.ts';
+import { networkNotes } from './network.ts';
+import { newVmNotes } from './new-vm.ts';
+import { projectNotes } from './project.ts';
+import { specNotes } from './spec.ts';
+import { changeNotes, grownVolumeNotes, specOf } from './vm-change.ts';
+
+function guestNotes(state: ClusterState, before: Vm | VmSet | undefined, after: Vm | VmSet, rebuild: boolean): Note[] {
+  const spec = specOf(after);
+  if (before === undefined) return newVmNotes(state, after.name, spec);
+  const grown = grownVolumeNotes(before, after);
+  if (!rebuild && same(specOf(before), spec)) return grown;
+  return [...changeNotes(state, before, after), ...grown, ...specNotes(state, spec, specOf(before))];
+}
+
+/** `state` has the change, and `before` is undefined for a new object. `rebuild`: a VM or a set is built again. */
+export function notesOn(
+  state: ClusterState,
+  before: Declarable | undefined,
+  after: Declarable,
+  rebuild = false,
+): Note[] {
+  switch (after.kind) {
+    case 'vm':
+    case 'vmset':
+      return guestNotes(state, before !== undefined && 'uid' in before ? before : undefined, after, rebuild);
+    case 'network':
+      return networkNotes(state, before?.kind === 'network' ? before : undefined, after);
+    case 'project':
+      return projectNotes(state, before?.kind === 'project' ? before : undefined, after);
+    case 'backupschedule':
+      return scheduleNotes(state, before?.kind === 'backupschedule' ? before : undefined, after);
+    case 'backuptarget':
+      return before === undefined ? targetNotes(after) : [];
+    case 'device':
+    case 'image':
+      return [];
+  }
+}

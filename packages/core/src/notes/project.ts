@@ -1,0 +1,29 @@
+/** Notes about projects. */
+import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
+import { inForce } from '../machine/in-force.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Note } from '../model/note.ts';
+import type { Project } from '../model/project.ts';
+
+/** For a new or changed project. */
+export function projectNotes(state: ClusterState, before: Project | undefined, after: Project): Note[] {
+  const { name, quotas, approved } = after;
+  const notes: Note[] = [];
+  for (const ref of approved?.sources ?? []) {
+    if (before?.approved?.sources.includes(ref)) continue;
+    const shown = hasPassword(ref) ? withoutSecrets(ref) : ref;
+    notes.push({ code: 'SourceGivesRoot', message: `everyone who can push to ${shown} can become root on the hosts` });
+    if (hasPassword(ref))
+      notes.push({
+        code: 'SecretExposed',
+        message: `everybody who sees the project can read the password in ${shown}`,
+      });
+  }
+  const disk = quotas.diskMib?.maximum;
+  const limitsDisk = disk !== undefined && disk !== before?.quotas.diskMib?.maximum;
+  if (limitsDisk && quotas.snapshotMib === undefined && inForce(state, 6)) {
+    const message = `disk= does not limit snapshots: "n3xctl project set ${name} snapshots=SIZE" does`;
+    notes.push({ code: 'SnapshotsUnlimited', message });
+  }
+  return notes;
+}

@@ -1,0 +1,86 @@
+/** Notes that hold for as long as a VM has its spec. */
+import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
+import { portClaims } from '../machine/network/cluster-ports.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { flakeRefs } from '../model/flake-refs.ts';
+import { parseAddress } from '../model/ip.ts';
+import type { Note } from '../model/note.ts';
+import { poolNames } from '../model/pool.ts';
+import { type InlineSource, isFenced, type VmSpec } from '../model/vm.ts';
+import { hypervisorNotes } from './hypervisor.ts';
+import { maxLossNotes } from './max-loss.ts';
+
+const PRIVATE_KEY = /-----BEGIN [A-Z0-9 ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{58}/;
+
+/** Earlier versions accepted such specs, so they are not refused. */
+function* exposedSecrets(spec: VmSpec): Generator<Note> {
+  for (const module of spec.source.kind === 'inline' ? spec.source.modules : []) {
+    if (module.kind !== 'text' || !PRIVATE_KEY.test(module.text)) continue;
+    const message = `module ${module.name} contains a private key, and every user of the host can read it in the Nix store: pass a new key with --secret`;
+    yield { code: 'SecretExposed', message };
+  }
+  for (const [, ref] of flakeRefs(spec)) {
+    if (!hasPassword(ref)) continue;
+    const message = `everybody who sees the VM can read the password in ${withoutSecrets(ref)}: give it to Nix on the hosts instead`;
+    yield { code: 'SecretExposed', message };
+  }
+}
+
+/** Pools that no host has. Such a host may still join, so this is no error. */
+function missingPools(state: ClusterState, { volumes }: InlineSource): Note[] {
+  const asked = new Set(volumes.flatMap(({ pool }) => pool ?? []));
+  if (asked.size === 0) return [];
+  const known = new Set([...state.hosts()].flatMap(poolNames));
+  return [...asked]
+    .filter((pool) => !known.has(pool))
+    .map((pool) => ({
+      code: 'PoolMissing',
+      message: `no host has a pool ${pool}, so the VM cannot start yet: "n3xctl volume pool list" lists the pools`,
+    }));
+}
+
+/** Interfaces that get an address of a network, but no connection to its other VMs. */
+function unconnected(state: ClusterState, { interfaces }: InlineSource): Note[] {
+  const messages = new Set<string>();
+  for (const one of interfaces) {
+    if (one.type === 'user' || one.network === undefined) continue;
+    const { network } = one;
+    const hasLink = state.table('network').get(network)?.spec.link !== undefined;
+    const isPlainTap = one.type === 'tap' && one.routed !== true;
+    if (isPlainTap && !hasLink) {
+      messages.add(
+        `network ${network} has no --vxlan or --vlan, so n3x does not connect the VM to it: bridge or route its tap yourself`,
+      );
+    } else if (!isPlainTap && hasLink) {
+      const what = one.type === 'tap' ? 'a routed tap' : `an interface of type ${one.type}`;
+      messages.add(`${what} does not reach the other VMs of network ${network}: use --net network=${network} for that`);
+    }
+  }
+  return [...messages].map((message) => ({ code: 'NotConnected', message }));
+}
+
+/** The limits of a VM with this spec. `before` is its spec so far. */
+export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): Note[] {
+  const { source } = spec;
+  const notes = hypervisorNotes(spec, state.hosts());
+  if (source.kind === 'inline') notes.push(...unconnected(state, source), ...missingPools(state, source));
+  if (portClaims(spec).length > 0 && parseAddress(state.cluster?.settings.address ?? '')?.family !== 'ipv4') {
+    const message = 'the cluster has no IPv4 address for its ports yet: run "n3xctl cluster set address=ADDRESS"';
+    notes.push({ code: 'NoClusterAddress', message });
+  }
+  notes.push(...exposedSecrets(spec));
+  if (spec.secrets !== undefined && source.kind === 'flake') {
+    const message = "the guest gets its secrets only if its flake imports n3x's nixosModules.guest-secrets";
+    notes.push({ code: 'SecretsNeedModule', message });
+  }
+  if (spec.maxLossSeconds !== undefined && before?.maxLossSeconds === undefined) {
+    const message = 'with --max-loss, a VM runs under a lease: it is frozen while the cluster has no quorum';
+    notes.push({ code: 'RunsUnderLease', message });
+  }
+  notes.push(...maxLossNotes(state, spec));
+  if ((spec.hostLossGraceSeconds ?? 0) > 0 && !isFenced(spec)) {
+    const message = '--host-loss-grace has no effect, because the VM stays with its host: it needs --failover restart';
+    notes.push({ code: 'GraceUnused', message });
+  }
+  return notes;
+}

@@ -1,0 +1,141 @@
+/** What a change of a VM or a set does to its guests. */
+import { assert } from '../base/assert.ts';
+import { inForce } from '../machine/in-force.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { buildCauses, specChanges } from '../machine/vm/spec-changes.ts';
+import { isMachineVolume } from '../model/boot-limits.ts';
+import { usedDevices } from '../model/device-uses.ts';
+import { haveSameKeys, keysOf, keysWithout, setsKeysAtBoot } from '../model/guest-keys.ts';
+import type { Note } from '../model/note.ts';
+import { keysText } from '../model/ssh-key.ts';
+import { bootOf, type Vm, type VmSpec, type Volume, vmFailover, vmVolumes } from '../model/vm.ts';
+import { memberName, templateRevision, type VmSet } from '../model/vm-set.ts';
+
+/** The spec of a VM, or the current template of a set. */
+export function specOf(object: Vm | VmSet): VmSpec {
+  if (object.kind === 'vm') return object.spec;
+  const revision = templateRevision(object, object.current);
+  assert(revision !== undefined, 'a set has its current template');
+  return revision.template;
+}
+
+function keysNote(state: ClusterState, vm: string, before: VmSpec, after: VmSpec): Note {
+  const removed = keysWithout(keysOf(before), keysOf(after));
+  const stay = removed.length === 0 ? 'keeps its keys' : `keeps its login for ${keysText(removed)}`;
+  const inside = `a guest that has booted ${stay}: change its authorized_keys from within`;
+  if (!setsKeysAtBoot(after))
+    return { code: 'KeysStay', message: `only Linux with cloud-init gets new keys at a start, so ${inside}` };
+  if (!inForce(state, 7)) return { code: 'KeysStay', message: `not all hosts are upgraded, so ${inside}` };
+  const message = `a guest whose qemu-guest-agent may run commands gets the keys immediately. Any other guest ${stay} until cloud-init runs at its next start: \`n3xctl vm show ${vm}\` says what the guest has confirmed`;
+  return { code: 'KeysDelayed', message };
+}
+
+/** The parts of a machine without which its system may not boot. */
+function hardwareOf({ source }: VmSpec): unknown {
+  if (source.kind !== 'inline' || source.boot === undefined) return undefined;
+  const { firmware, machine, nic, diskBus, order, tpm } = source.boot;
+  const buses = source.volumes.filter((one) => !isMachineVolume(one)).map(({ bus = diskBus }) => bus);
+  return [firmware, machine, nic, order, tpm, buses];
+}
+
+/** The changes that a guest with its own system gets late, in part, or never. */
+function* ofOwnSystem(state: ClusterState, { kind, name }: Vm | VmSet, before: VmSpec, after: VmSpec): Generator<Note> {
+  const old = bootOf(before.source);
+  const next = bootOf(after.source);
+  if (old === undefined || next === undefined) return;
+  const vm = kind === 'vm' ? name : memberName(name, 0);
+  if (!haveSameKeys(before, after)) yield keysNote(state, vm, before, after);
+  for (const { change } of specChanges(before, after)) if (typeof change === 'object') yield change;
+  if (old.firmware !== 'secure' && next.firmware === 'secure') {
+    const message = `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${vm} --volume n3x-efi\``;
+    yield { code: 'SecureBootKeysMissing', message };
+  }
+  if (old.firmware === 'secure' && next.firmware === 'uefi') {
+    const message =
+      "the keys of Secure Boot stay in the UEFI variables: if it is still on, turn it off in the firmware's menu";
+    yield { code: 'SecureBootKeysStay', message };
+  }
+  if (after.readiness.type === 'process' && !same(hardwareOf(before), hardwareOf(after))) {
+    const message = `n3x cannot tell whether the guest works with this hardware: look with \`n3xctl vm screen ${vm}\`, and go back with \`n3xctl vm rollback ${name}\``;
+    yield { code: 'HardwareUnchecked', message };
+  }
+}
+
+/** The user may have meant to add the new devices and folders. */
+function replacedDevices(name: string, before: VmSpec, after: VmSpec): Note[] {
+  const had = usedDevices(before);
+  const has = usedDevices(after);
+  const lost = had.filter((one) => !has.includes(one));
+  if (lost.length === 0 || has.every((one) => had.includes(one))) return [];
+  const message = `${name} loses ${lost.join(', ')}: repeat --device and --share for each one that it should have`;
+  return [{ code: 'DevicesReplaced', message }];
+}
+
+/** The new settings have another default, but the spec now names the previous one. */
+function keptFailover(before: Vm | VmSet, { failover, ...others }: VmSpec): Note[] {
+  const old = specOf(before);
+  if (before.kind === 'vm' && before.assignment === null) return [];
+  if (old.failover !== undefined || failover !== vmFailover(old) || failover === vmFailover(others)) return [];
+  const message = `${before.name} keeps --failover ${failover}, which cannot change while it has a host`;
+  return [{ code: 'FailoverKept', message }];
+}
+
+function failedBefore(before: Vm | VmSet, spec: VmSpec): Note[] {
+  const past = [...(before.revisions ?? [])].findLast((one) => same('spec' in one ? one.spec : one.template, spec));
+  if (past?.outcome !== 'failed' || buildCauses(specOf(before), spec).length === 0) return [];
+  return [{ code: 'FailedBefore', message: `this spec has failed before: ${past.message ?? 'it did not get ready'}` }];
+}
+
+/** What may surprise the user about a new spec. */
+export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
+  const old = specOf(before);
+  const next = specOf(after);
+  return [
+    ...ofOwnSystem(state, after, old, next),
+    ...replacedDevices(after.name, old, next),
+    ...keptFailover(before, next),
+    ...failedBefore(before, next),
+  ];
+}
+
+/** For plans and dry runs: when a new spec takes effect. Empty if only {@link changeNotes} can tell. */
+export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = false): Note[] {
+  const old = specOf(before);
+  const next = specOf(after);
+  const causes = [...buildCauses(old, next), ...(rebuild ? ['--rebuild'] : [])];
+  if (causes.length === 0) {
+    const isImmediate = !same(old, next) && specChanges(old, next).every(({ change }) => change === 'immediate');
+    return isImmediate ? [{ code: 'NoRestart', message: 'takes effect without a restart' }] : [];
+  }
+  const hasGuests = before.kind === 'vm' ? before.assignment !== null : before.replicas > 0;
+  if (!hasGuests || before.power === 'stopped' || after.power === 'stopped')
+    return [{ code: 'AtNextStart', message: 'takes effect at the next start' }];
+  const pace = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
+  return [{ code: 'GuestRestarts', message: `rebuilds and restarts${pace}, because of ${causes.join(' and ')}` }];
+}
+
+/** How a guest comes to use a larger volume. */
+export function growthNote(fsType: Volume['fsType']): Note {
+  const message =
+    fsType === 'none'
+      ? 'cloud-init grows a root file system at the next boot; grow other partitions in the guest'
+      : 'a guest without --flake grows its file system at its next start';
+  return { code: 'GuestMustGrow', message };
+}
+
+/** A {@link growthNote} for each file system whose volumes have grown. */
+export function grownVolumeNotes(before: Vm | VmSet, after: Vm | VmSet): Note[] {
+  if (before.kind !== 'vm' || after.kind !== 'vm') return [];
+  const grown = vmVolumes(after).filter(({ uid, sizeMib }) =>
+    vmVolumes(before).some((old) => old.uid === uid && old.sizeMib < sizeMib),
+  );
+  return [...new Set(grown.map(({ fsType }) => fsType))].map(growthNote);
+}
+
+/** A note if an earlier spec, from a rollback or a backup, has keys that were removed since. */
+export function returningKeyNotes(name: string, present: VmSpec | undefined, earlier: VmSpec): string[] {
+  const back = present === undefined ? [] : keysWithout(keysOf(earlier), keysOf(present));
+  if (back.length === 0) return [];
+  return [`the ssh login for ${keysText(back)} comes back: to end it, run \`n3xctl vm update ${name} --ssh-key FILE\``];
+}
