@@ -22,6 +22,7 @@ t.test('what cloud-init skips is refused with its cause', async (t) => {
     [config('a: !secret'), /begins with !/],
     [config('a: {{ name }}'), /begins with \{/],
     [config('a: [wget, /b?c]'), /with \? in quotes/],
+    [config('a: [::1]'), /begins with : in quotes/],
     [config('a: [test, b, =, c]'), /single =/],
     [config('a: "\u001b[1m"'), /control character/],
     [`\ufeff${config('a: b')}`, /byte order mark/],

@@ -44,6 +44,8 @@ const FATAL: ReadonlySet<string> = new Set([
 /** PyYAML takes `[-]`, lets quotes and brackets go on at any indentation, and needs no space before a comment there. */
 function mayBeLenient(text: string): boolean {
   if (/[\s,[]-[,\]}]/.test(text)) return true;
+  // It also ends an anchor at a colon, and takes the header of a block scalar in a line of its own.
+  if (/\s&\w+:|^ *[|>][-+]?$/m.test(text)) return true;
   const tokens = [...new Lexer().lex(text)];
   const last = new Map([...']}"\''].map((mark) => [mark, tokens.findLastIndex((one) => one.includes(mark))]));
   return tokens.some((token, at) => {
@@ -95,6 +97,8 @@ function keyFlaw({ items }: YAMLMap): Placed | undefined {
   for (const { key } of items) {
     if (isCollection(key)) return certain(key.range?.[0] ?? 0, 'put text that begins with { or [ in quotes');
     if (!isScalar(key)) continue;
+    if (key.type === 'PLAIN' && key.source === '')
+      return { isCertain: false, offset: key.range?.[0] ?? 0, text: 'this colon has no key' };
     if (seen.has(key.value))
       return {
         isCertain: false,
@@ -111,7 +115,7 @@ function nodeFlaw(node: Node, anchors: Set<string>, isKey: boolean, isInBrackets
   const offset = node.range?.[0] ?? 0;
   // PyYAML ends the name of an alias at a colon.
   if (isAlias(node))
-    return anchors.has(node.source.replace(/:$/, ''))
+    return anchors.has(isKey ? node.source.replace(/:$/, '') : node.source)
       ? undefined
       : certain(offset, 'put text that begins with * in quotes');
   if (node.anchor !== undefined) {
@@ -122,6 +126,8 @@ function nodeFlaw(node: Node, anchors: Set<string>, isKey: boolean, isInBrackets
   if (isMap(node)) return keyFlaw(node);
   const plain = isScalar(node) && node.type === 'PLAIN' && node.tag === undefined ? (node.source ?? '') : '';
   if (plain === '=' && !isKey) return certain(offset, 'put a single = in quotes');
+  if (isInBrackets && plain.startsWith(':'))
+    return certain(offset, 'within brackets, put text that begins with : in quotes');
   return isInBrackets && plain.indexOf('?') > 0
     ? certain(offset, 'within brackets, put text with ? in quotes')
     : undefined;

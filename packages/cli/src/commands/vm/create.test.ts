@@ -331,11 +331,20 @@ t.test('--disk is a volume at /, and the answer says which files last', async (t
   t.match((await run('--disk', '20G', '--volume', 'data:1G:/data')).stdout, ', all its files last,');
   const volumes = [{ name: 'root', sizeMib: 20_480, mountPoint: '/' }, { name: 'data' }];
   t.match(api.requests.at(-1)?.body, { spec: { source: { volumes } } });
-  t.match((await run('--volume', 'root:1M:/')).stderr, /with less than 256M the guest may not boot/);
   const sent = api.requests.length;
   t.match(await run('--disk', '20'), { code: 2, stderr: /--disk: "20" is too small.*did you mean 20G/ });
   t.match(await run('--disk', 'big'), { code: 2, stderr: /--disk: / });
   t.match(await run('--disk', '1G', '--volume', 'os:1G:/'), { code: 2, stderr: /cannot go with --volume os/ });
   t.match(await runCli(['vm', 'create', 'web', '--disk', '1G', '--flake', 'github:me/vms']), { code: 2 });
   t.equal(api.requests.length, sent);
+});
+
+t.test('the notes of n3xd are shown, and --quiet leaves the warnings', async (t) => {
+  const api = await ApiDouble.start(t);
+  const said = { notes: ['a hint', 'a warning'], noteCodes: ['NoLogin', 'NoDisk'] };
+  api.on('createVm', () => ({ vm: makeVm(), changed: true, index: 1, ...said }));
+  const run = (...flags: string[]) => runCli(['vm', 'create', 'web', ...flags, '--socket', api.socket]);
+  t.equal((await run()).stderr, 'note: a hint\nnote: a warning\n');
+  t.equal((await run('--quiet')).stderr, 'note: a warning\n');
+  t.has(JSON.parse((await run('-o', 'json')).stdout), said);
 });

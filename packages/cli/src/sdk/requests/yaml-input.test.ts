@@ -20,7 +20,7 @@ t.test('a wrong or endless text gets its line', async (t) => {
   const chain = `a0: &a0 x\n${lines(200, (at) => `a${at + 1}: &a${at + 1} [*a${at}]`)}`;
   for (const [text, message] of [
     ['a: 1\nb: {c: 1, "c": 2}', /line 2: this key appears twice/],
-    ['a: 1\nb: &b [*b]', /line 2: the alias \*b has no anchor/],
+    ['a: 1\nb: &b [*b]', /line 2: .* no anchor &b/],
     ['a: 1\n---\nb: 2', /a second document/],
     [doubling, /aliases repeat too much/],
     [chain, /nested too deeply/],

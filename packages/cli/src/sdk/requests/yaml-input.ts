@@ -81,7 +81,12 @@ class Expansion {
 
   #anchored(alias: Node, name: string, depth: number): Expanded {
     const found = this.#anchors.get(name);
-    if (found === undefined) throw errorAt(alias, 'BAD_ALIAS', `the alias *${name} has no anchor before it`);
+    if (found === undefined)
+      throw errorAt(
+        alias,
+        'BAD_ALIAS',
+        `a value that begins with * is an alias, and no anchor &${name} comes before it`,
+      );
     if (depth + found.height > DEPTH_MAX) throw errorAt(alias, 'RESOURCE_EXHAUSTION', TOO_DEEP);
     this.#added += found.size;
     if (this.#added > EXPANSION_MAX) throw errorAt(alias, 'RESOURCE_EXHAUSTION', 'its aliases repeat too much');
@@ -108,7 +113,11 @@ export function readYaml(text: string, options: Parameters<typeof parseAllDocume
   }
   const expansion = new Expansion();
   for (const document of documents) {
-    const error = document.errors.find(({ code }) => code === 'TAB_AS_INDENT') ?? document.errors[0];
+    // yq writes the key << with its tag.
+    const errors = document.errors.filter(
+      ({ code, pos }) => code !== 'NON_STRING_KEY' || !text.startsWith('!!merge <<', pos[0]),
+    );
+    const error = errors.find(({ code }) => code === 'TAB_AS_INDENT') ?? errors[0];
     if (error?.code === 'RESOURCE_EXHAUSTION') throw new YAMLParseError(error.pos, error.code, TOO_DEEP);
     if (error !== undefined) throw error;
     expansion.run(document);
