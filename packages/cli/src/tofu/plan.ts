@@ -51,6 +51,20 @@ async function replacingOf(type: ResourceType, task: Task, config: Values): Prom
   return [];
 }
 
+/** Rejects settings that n3xd tolerates in a stored VM or set but refuses in a new one, such as broken user-data. */
+async function checkAsNew(type: ResourceType, task: Task, config: Values): Promise<void> {
+  if (type.kind !== 'vm' && type.kind !== 'vmset') return;
+  const likely = settingsIn(type, assumed(config, task.state));
+  if (likely === undefined) return;
+  const unused = { ...likely, name: 'tofu-replacement' };
+  await type.preview?.({ ...task, id: fullName(unused), state: {} }, unused).catch((error: unknown) => {
+    if (!(error instanceof N3xError)) throw error;
+    // A policy may allow the caller only the real name.
+    if (error.code !== ERROR_CODES.forbidden)
+      throw new N3xError(error.code, `${task.id} is not replaced: ${error.message}`, { cause: error });
+  });
+}
+
 /** Rejects unless the old object of a replacement may go. */
 async function checkReplacement(type: ResourceType, task: Task, config: Values): Promise<void> {
   // tofu gives a deletion only the old state.
@@ -59,6 +73,7 @@ async function checkReplacement(type: ResourceType, task: Task, config: Values):
     throw new N3xError(ERROR_CODES.refused, `this replacement would still delete the data of ${task.id}: ${wayOut}`);
   }
   await checkNeeds(type, task, config);
+  await checkAsNew(type, task, config);
   await type.checkDelete?.(task);
 }
 

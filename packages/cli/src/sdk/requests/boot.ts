@@ -1,5 +1,11 @@
 /** The flags of a VM that boots its own system, and the defaults that follow from them. */
-import { BOOT_DEVICES, isMachineVolume, PASSWORD_HASH, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
+import {
+  BOOT_DEVICES,
+  isMachineVolume,
+  PASSWORD_HASH,
+  ROOT_VOLUME,
+  SYSTEM_TIMEOUTS,
+} from '@n3x/core/model/boot-limits';
 import { storedMib } from '@n3x/core/model/image-names';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseChoice } from './choices.ts';
@@ -62,7 +68,8 @@ export function withBoot(fields: Fields, flags: DiskFlags): Fields {
   const ready = image?.includes('/') ? {} : ({ readiness: { type: 'process' } } as const);
   return {
     ...fields,
-    spec: { ...windows?.spec, ...ready, ...spec },
+    // An older n3xd would fill in the short timeouts of microVMs.
+    spec: { ...SYSTEM_TIMEOUTS, ...windows?.spec, ...ready, ...spec },
     source: { ...source, volumes, boot: { cloudInit, ...windows?.boot, ...boot } },
     // It reboots within its process. So the process ends only when the guest is switched off.
     restart: { policy: 'on-failure', ...restart },
