@@ -147,6 +147,12 @@ export class Call<Id extends OperationId = OperationId> {
     }
   }
 
+  /** Like {@link command}, for a route that answers only whether something has changed, and at which index. */
+  async change(command: Command): Promise<{ changed: boolean; index: number }> {
+    const { changed, index } = await this.command(command);
+    return { changed, index };
+  }
+
   /**
    * The state including the change at `index`, which another member may have made before this host has seen it. If
    * waiting for it fails, the error says that the change may have taken effect.

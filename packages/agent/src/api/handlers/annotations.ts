@@ -18,8 +18,7 @@ function answer(call: ReadCall, index: number, object: Annotated): RouteResult<'
 async function annotate(call: ChangeCall, kind: 'vm' | 'host' | 'project'): Promise<RouteResult<'annotateVm'>> {
   const { name } = call.params;
   const { set } = call.body;
-  const { changed, index } = await call.command({ type: 'annotate', kind, name, set, ...condition(call) });
-  return { changed, index };
+  return await call.change({ type: 'annotate', kind, name, set, ...condition(call) });
 }
 
 /** `GET /v1/vms/:name/annotations` */

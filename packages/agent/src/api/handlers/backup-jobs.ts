@@ -111,8 +111,7 @@ async function cancelBackupJob(call: Call<'cancelBackupJob'>): Promise<RouteResu
   const { name, vm, target } = findJob(await call.stateFor('linearizable'), call.params.name);
   // Work on a whole repository is for all projects.
   if (vm === undefined) call.caller.require({ action: 'backuptarget.verify', name: target, project: undefined });
-  const { changed, index } = await call.command({ type: 'backupCancel', job: name });
-  return { changed, index };
+  return await call.change({ type: 'backupCancel', job: name });
 }
 
 /** Handlers for backups and their jobs, by operation id. */

@@ -36,9 +36,8 @@ async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResu
 }
 
 /** `DELETE /v1/backup-targets/:name` */
-async function removeBackupTarget(call: Call<'removeBackupTarget'>): Promise<RouteResult<'removeBackupTarget'>> {
-  const { changed, index } = await call.command({ type: 'backupTargetRemove', ...call.params });
-  return { changed, index };
+function removeBackupTarget(call: Call<'removeBackupTarget'>): Promise<RouteResult<'removeBackupTarget'>> {
+  return call.change({ type: 'backupTargetRemove', ...call.params });
 }
 
 /** `GET /v1/backup-schedules` */
@@ -86,9 +85,8 @@ async function putSchedule(
 }
 
 /** `DELETE /v1/backup-schedules/:name` */
-async function removeBackupSchedule(call: Call<'removeBackupSchedule'>): Promise<RouteResult<'removeBackupSchedule'>> {
-  const { changed, index } = await call.command({ type: 'backupScheduleRemove', ...call.params });
-  return { changed, index };
+function removeBackupSchedule(call: Call<'removeBackupSchedule'>): Promise<RouteResult<'removeBackupSchedule'>> {
+  return call.change({ type: 'backupScheduleRemove', ...call.params });
 }
 
 /** Handlers for targets and schedules, by operation id. */

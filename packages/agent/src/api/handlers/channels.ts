@@ -23,20 +23,17 @@ async function createChannel(call: Call<'createChannel'>): Promise<RouteResult<'
   const isKnown = (await call.stateFor('linearizable')).table('channel').get(name) !== undefined;
   const problem = isKnown ? undefined : await whyCannotSend(settings);
   if (problem !== undefined) throw new N3xError('N3X_REFUSED', `on host ${call.backend.local().name}, ${problem}`);
-  const { changed, index } = await call.command({ type: 'channelCreate', name, settings });
-  return { changed, index };
+  return await call.change({ type: 'channelCreate', name, settings });
 }
 
 /** `DELETE /v1/channels/:name` */
-async function deleteChannel(call: Call<'deleteChannel'>): Promise<RouteResult<'deleteChannel'>> {
-  const { changed, index } = await call.command({ type: 'channelDelete', ...call.params });
-  return { changed, index };
+function deleteChannel(call: Call<'deleteChannel'>): Promise<RouteResult<'deleteChannel'>> {
+  return call.change({ type: 'channelDelete', ...call.params });
 }
 
 /** `POST /v1/channels/:name/test` */
-async function testChannel(call: Call<'testChannel'>): Promise<RouteResult<'testChannel'>> {
-  const { changed, index } = await call.command({ type: 'channelTest', ...call.params });
-  return { changed, index };
+function testChannel(call: Call<'testChannel'>): Promise<RouteResult<'testChannel'>> {
+  return call.change({ type: 'channelTest', ...call.params });
 }
 
 /** Handlers for warnings and channels, by operation id. */

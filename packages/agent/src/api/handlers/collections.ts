@@ -128,8 +128,7 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   // A retry would get another plan, because its first attempt has changed the state. The log has the first result.
   if (state.request(call.options().requestId) !== undefined) {
     const request = requestDigest(name, call.body);
-    const { changed, index } = await call.command({ type: 'collectionApply', name, request, base: 0, items: [] });
-    return { changed, index };
+    return await call.change({ type: 'collectionApply', name, request, base: 0, items: [] });
   }
   const { view, command, writes } = await planFor(call, state, refusals);
   if ((call.body.plan ?? view.id) !== view.id) throw new N3xError('N3X_CONFLICT', outdatedPlanText(name));
@@ -148,8 +147,7 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
     call.caller.permit(command);
     await withRepository(call, step, (restic) => restic.openOrCreate());
   }
-  const { changed, index } = await call.command(command);
-  return { changed, index };
+  return await call.change(command);
 }
 
 /** `GET /v1/export` */

@@ -82,20 +82,18 @@ async function mapDevice(call: Call<'mapDevice'>): Promise<RouteResult<'mapDevic
 }
 
 /** `POST /v1/devices/:name/grants` */
-async function setDevice(call: Call<'setDevice'>): Promise<RouteResult<'setDevice'>> {
-  const { changed, index } = await call.command({
+function setDevice(call: Call<'setDevice'>): Promise<RouteResult<'setDevice'>> {
+  return call.change({
     type: 'deviceGrant',
     ...call.params,
     add: call.body.grant,
     remove: call.body.revoke,
   });
-  return { changed, index };
 }
 
 /** `DELETE /v1/devices/:name` */
-async function deleteDevice(call: Call<'deleteDevice'>): Promise<RouteResult<'deleteDevice'>> {
-  const { changed, index } = await call.command({ type: 'deviceDelete', ...call.params, ...call.query });
-  return { changed, index };
+function deleteDevice(call: Call<'deleteDevice'>): Promise<RouteResult<'deleteDevice'>> {
+  return call.change({ type: 'deviceDelete', ...call.params, ...call.query });
 }
 
 /** Handlers for devices, by operation id. */

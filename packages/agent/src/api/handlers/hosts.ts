@@ -33,14 +33,13 @@ async function getHost(call: Call<'getHost'>): Promise<RouteResult<'getHost'>> {
 /** `POST /v1/hosts/:name/settings` */
 async function setHost(call: Call<'setHost'>): Promise<RouteResult<'setHost'>> {
   const { role, labels, cordoned } = call.body;
-  const { changed, index } = await call.command({
+  return await call.change({
     type: 'hostSet',
     name: call.params.name,
     ...(role === undefined ? {} : { role }),
     ...(labels === undefined ? {} : { labels }),
     ...(cordoned === undefined ? {} : { cordoned }),
   });
-  return { changed, index };
 }
 
 /** Time in ms between two checks whether a host has left, and time reserved for the answer. */

@@ -66,9 +66,8 @@ async function createImage(call: Call<'createImage'>): Promise<RouteResult<'crea
 }
 
 /** `DELETE /v1/images/:name` */
-async function deleteImage(call: Call<'deleteImage'>): Promise<RouteResult<'deleteImage'>> {
-  const { changed, index } = await call.command({ type: 'imageDelete', ...call.params, ...call.query });
-  return { changed, index };
+function deleteImage(call: Call<'deleteImage'>): Promise<RouteResult<'deleteImage'>> {
+  return call.change({ type: 'imageDelete', ...call.params, ...call.query });
 }
 
 /** `GET /v1/images/:name/upload` */

@@ -113,9 +113,8 @@ async function login(call: Call<'login'>): Promise<RouteResult<'login'>> {
 }
 
 /** `POST /v1/logout` */
-async function logout(call: Call<'logout'>): Promise<RouteResult<'logout'>> {
-  const { changed, index } = await call.command({ type: 'keyRevoke', id: bearer(call) });
-  return { changed, index };
+function logout(call: Call<'logout'>): Promise<RouteResult<'logout'>> {
+  return call.change({ type: 'keyRevoke', id: bearer(call) });
 }
 
 /** `GET /v1/keys` */
@@ -175,8 +174,7 @@ async function revokeKey(call: Call<'revokeKey'>): Promise<RouteResult<'revokeKe
   // An id needs no key here, so that a repeated request gets its first answer.
   const id = key?.id ?? keyIdSchema.safeParse(name).data;
   if (id === undefined) throw unknownObject(state, 'key', name);
-  const { changed, index } = await call.command({ type: 'keyRevoke', id });
-  return { changed, index };
+  return await call.change({ type: 'keyRevoke', id });
 }
 
 /** Handlers for keys, by operation id. */

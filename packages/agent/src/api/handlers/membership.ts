@@ -60,8 +60,7 @@ async function refuseAddress(call: Call<'setCluster'>, address: string): Promise
 /** `POST /v1/cluster/settings` */
 async function setCluster(call: Call<'setCluster'>): Promise<RouteResult<'setCluster'>> {
   if (call.body.address) await refuseAddress(call, call.body.address);
-  const { changed, index } = await call.command({ type: 'clusterSet', settings: call.body });
-  return { changed, index };
+  return await call.change({ type: 'clusterSet', settings: call.body });
 }
 
 /** `GET /v1/tokens` */
@@ -80,9 +79,8 @@ async function createToken(call: Call<'createToken'>): Promise<RouteResult<'crea
 }
 
 /** `DELETE /v1/tokens/:id` */
-async function revokeToken(call: Call<'revokeToken'>): Promise<RouteResult<'revokeToken'>> {
-  const { changed, index } = await call.command({ type: 'tokenRevoke', id: call.params.id });
-  return { changed, index };
+function revokeToken(call: Call<'revokeToken'>): Promise<RouteResult<'revokeToken'>> {
+  return call.change({ type: 'tokenRevoke', id: call.params.id });
 }
 
 /** Handlers for members and tokens, by operation id. */

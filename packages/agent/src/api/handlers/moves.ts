@@ -17,7 +17,7 @@ import { knownHost, knownVm, unknownObject } from '../calls/unknown-object.ts';
 /** `POST /v1/hosts/:name/drain` */
 async function drainHost(call: Call<'drainHost'>): Promise<RouteResult<'drainHost'>> {
   const { mode, parallel, deadlineSeconds, hostIsOff } = call.body;
-  const { changed, index } = await call.command({
+  return await call.change({
     type: 'hostDrain',
     name: call.params.name,
     mode,
@@ -25,13 +25,11 @@ async function drainHost(call: Call<'drainHost'>): Promise<RouteResult<'drainHos
     ...(deadlineSeconds === undefined ? {} : { deadlineMs: Date.now() + deadlineSeconds * 1000 }),
     ...(hostIsOff === true ? { isOff: true } : {}),
   });
-  return { changed, index };
 }
 
 /** `POST /v1/hosts/:name/undrain` */
-async function undrainHost(call: Call<'undrainHost'>): Promise<RouteResult<'undrainHost'>> {
-  const { changed, index } = await call.command({ type: 'hostUndrain', name: call.params.name });
-  return { changed, index };
+function undrainHost(call: Call<'undrainHost'>): Promise<RouteResult<'undrainHost'>> {
+  return call.change({ type: 'hostUndrain', name: call.params.name });
 }
 
 /** `GET /v1/hosts/:name/drain` */

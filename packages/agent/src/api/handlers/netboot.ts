@@ -135,20 +135,18 @@ async function startDiscovery(call: Call<'startDiscovery'>): Promise<RouteResult
   const flake = flakeFor(state, call.body.flake);
   if (server.name !== self || netboot === undefined) return (await pass(call, server)) as RouteResult<'startDiscovery'>;
   const { flake: locked, name } = await netboot.builds.lock(flake, [call.body.installer], call.signal).catch(ofNix);
-  const { changed, index } = await call.command({
+  return await call.change({
     type: 'discoveryStart',
     name,
     flake,
     locked,
     forMs: call.body.forMs,
   });
-  return { changed, index };
 }
 
 /** `DELETE /v1/discovery` */
-async function stopDiscovery(call: Call<'stopDiscovery'>): Promise<RouteResult<'stopDiscovery'>> {
-  const { changed, index } = await call.command({ type: 'discoveryStop' });
-  return { changed, index };
+function stopDiscovery(call: Call<'stopDiscovery'>): Promise<RouteResult<'stopDiscovery'>> {
+  return call.change({ type: 'discoveryStop' });
 }
 
 /** `PUT /v1/installs/:name` */

@@ -89,9 +89,8 @@ async function setNetwork(call: Call<'setNetwork'>): Promise<RouteResult<'setNet
 }
 
 /** `DELETE /v1/networks/:name` */
-async function deleteNetwork(call: Call<'deleteNetwork'>): Promise<RouteResult<'deleteNetwork'>> {
-  const { changed, index } = await call.command({ type: 'networkDelete', name: call.params.name });
-  return { changed, index };
+function deleteNetwork(call: Call<'deleteNetwork'>): Promise<RouteResult<'deleteNetwork'>> {
+  return call.change({ type: 'networkDelete', name: call.params.name });
 }
 
 /** `POST /v1/vms/:name/shape` */
@@ -112,21 +111,18 @@ async function listLinkProfiles(call: Call<'listLinkProfiles'>): Promise<RouteRe
 }
 
 /** `POST /v1/link-profiles` */
-async function createLinkProfile(call: Call<'createLinkProfile'>): Promise<RouteResult<'createLinkProfile'>> {
-  const { changed, index } = await call.command({ type: 'linkProfileCreate', ...call.body });
-  return { changed, index };
+function createLinkProfile(call: Call<'createLinkProfile'>): Promise<RouteResult<'createLinkProfile'>> {
+  return call.change({ type: 'linkProfileCreate', ...call.body });
 }
 
 /** `DELETE /v1/link-profiles/:name` */
-async function deleteLinkProfile(call: Call<'deleteLinkProfile'>): Promise<RouteResult<'deleteLinkProfile'>> {
-  const { changed, index } = await call.command({ type: 'linkProfileDelete', name: call.params.name });
-  return { changed, index };
+function deleteLinkProfile(call: Call<'deleteLinkProfile'>): Promise<RouteResult<'deleteLinkProfile'>> {
+  return call.change({ type: 'linkProfileDelete', name: call.params.name });
 }
 
 /** `POST /v1/hosts/:name/shape` */
-async function shapeHost(call: Call<'shapeHost'>): Promise<RouteResult<'shapeHost'>> {
-  const { changed, index } = await call.command({ type: 'hostShape', name: call.params.name, ...call.body });
-  return { changed, index };
+function shapeHost(call: Call<'shapeHost'>): Promise<RouteResult<'shapeHost'>> {
+  return call.change({ type: 'hostShape', name: call.params.name, ...call.body });
 }
 
 async function change(

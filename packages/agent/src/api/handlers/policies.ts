@@ -117,9 +117,8 @@ async function setPolicy(call: Call<'setPolicy'>): Promise<RouteResult<'setPolic
 }
 
 /** `DELETE /v1/policies/:name` */
-async function deletePolicy(call: Call<'deletePolicy'>): Promise<RouteResult<'deletePolicy'>> {
-  const { changed, index } = await call.command({ type: 'policyDelete', name: call.params.name });
-  return { changed, index };
+function deletePolicy(call: Call<'deletePolicy'>): Promise<RouteResult<'deletePolicy'>> {
+  return call.change({ type: 'policyDelete', name: call.params.name });
 }
 
 /** Handlers for roles and policies, by operation id. */

@@ -10,14 +10,12 @@ async function setPowerMethod(call: Call<'setPowerMethod'>): Promise<RouteResult
     const because = 'A BMC can test guesses of its password';
     call.caller.require({ action: 'secret.reveal', name: method.secret, project: projectOf(method.secret), because });
   }
-  const { changed, index } = await call.command({ type: 'hostPowerMethod', name: call.params.name, method });
-  return { changed, index };
+  return await call.change({ type: 'hostPowerMethod', name: call.params.name, method });
 }
 
 /** `DELETE /v1/hosts/:name/power-method` */
-async function deletePowerMethod(call: Call<'deletePowerMethod'>): Promise<RouteResult<'deletePowerMethod'>> {
-  const { changed, index } = await call.command({ type: 'hostPowerMethod', name: call.params.name, method: null });
-  return { changed, index };
+function deletePowerMethod(call: Call<'deletePowerMethod'>): Promise<RouteResult<'deletePowerMethod'>> {
+  return call.change({ type: 'hostPowerMethod', name: call.params.name, method: null });
 }
 
 const load = () => import('./power-switch.ts');

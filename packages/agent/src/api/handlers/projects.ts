@@ -72,8 +72,7 @@ async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setPro
 /** `DELETE /v1/projects/:name` */
 async function deleteProject(call: Call<'deleteProject'>): Promise<RouteResult<'deleteProject'>> {
   const { name } = call.params;
-  const { changed, index } = await call.command({ type: 'projectDelete', name, ...condition(call) });
-  return { changed, index };
+  return await call.change({ type: 'projectDelete', name, ...condition(call) });
 }
 
 /** Handlers for projects, by operation id. */

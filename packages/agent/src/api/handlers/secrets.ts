@@ -158,14 +158,12 @@ async function revealSecret(call: Call<'revealSecret'>): Promise<RouteResult<'re
 async function deleteSecret(call: Call<'deleteSecret'>): Promise<RouteResult<'deleteSecret'>> {
   const { name } = call.params;
   const baseIndex = checkedBase(call, (await call.stateFor('linearizable')).table('secret').get(name));
-  const { changed, index } = await call.command({ type: 'secretDelete', name, draft: { baseIndex } });
-  return { changed, index };
+  return await call.change({ type: 'secretDelete', name, draft: { baseIndex } });
 }
 
 /** `PUT /v1/secrets/:name/hosts` */
-async function deliverSecret(call: Call<'deliverSecret'>): Promise<RouteResult<'deliverSecret'>> {
-  const { changed, index } = await call.command({ type: 'secretDeliver', ...call.params, ...call.body });
-  return { changed, index };
+function deliverSecret(call: Call<'deliverSecret'>): Promise<RouteResult<'deliverSecret'>> {
+  return call.change({ type: 'secretDeliver', ...call.params, ...call.body });
 }
 
 /** `POST /v1/recovery-key/draw` */

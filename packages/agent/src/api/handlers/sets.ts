@@ -59,13 +59,12 @@ async function createSet(call: Call<'createSet'>): Promise<RouteResult<'createSe
 }
 
 /** `DELETE /v1/sets/:name` */
-async function deleteSet(call: Call<'deleteSet'>): Promise<RouteResult<'deleteSet'>> {
-  const { changed, index } = await call.command({
+function deleteSet(call: Call<'deleteSet'>): Promise<RouteResult<'deleteSet'>> {
+  return call.change({
     type: 'vmSetDelete',
     name: call.params.name,
     ...(call.query.keepVolumes === 'true' ? { keepVolumes: true } : {}),
   });
-  return { changed, index };
 }
 
 function run(call: RunCall, action: 'start' | 'stop' | 'restart'): Promise<RouteResult<'startSet'>> {

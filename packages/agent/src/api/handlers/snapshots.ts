@@ -87,8 +87,7 @@ async function getSnapshot(call: Call<'getSnapshot'>): Promise<RouteResult<'getS
 async function deleteSnapshot(call: Call<'deleteSnapshot'>): Promise<RouteResult<'deleteSnapshot'>> {
   const { ref } = call.params;
   const id = isId(ref) ? ref : findSnapshot(await call.stateFor('linearizable'), call.caller, ref, {}).id;
-  const { changed, index } = await call.command({ type: 'snapshotDelete', id });
-  return { changed, index };
+  return await call.change({ type: 'snapshotDelete', id });
 }
 
 type CreateCall = Call<'snapshotVolume'> | Call<'snapshotVm'>;

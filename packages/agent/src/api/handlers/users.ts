@@ -57,9 +57,8 @@ async function setUser(call: Call<'setUser'>): Promise<RouteResult<'setUser'>> {
 }
 
 /** `DELETE /v1/users/:name` */
-async function deleteUser(call: Call<'deleteUser'>): Promise<RouteResult<'deleteUser'>> {
-  const { changed, index } = await call.command({ type: 'userDelete', name: call.params.name });
-  return { changed, index };
+function deleteUser(call: Call<'deleteUser'>): Promise<RouteResult<'deleteUser'>> {
+  return call.change({ type: 'userDelete', name: call.params.name });
 }
 
 /** `POST /v1/users/:name/grant` */

@@ -58,8 +58,7 @@ async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>
 async function deleteVm(call: Call<'deleteVm'>): Promise<RouteResult<'deleteVm'>> {
   const keepVolumes = call.query.keepVolumes === 'true' ? { keepVolumes: true } : {};
   const name = call.params.name;
-  const { changed, index } = await call.command({ type: 'vmDelete', name, ...keepVolumes, ...condition(call) });
-  return { changed, index };
+  return await call.change({ type: 'vmDelete', name, ...keepVolumes, ...condition(call) });
 }
 
 /** `POST /v1/vms/:name/start` */

@@ -80,8 +80,7 @@ export async function uidOf(call: Pick<Call, 'stateFor' | 'caller'>, ref: string
 /** `DELETE /v1/volumes/:ref` */
 async function deleteVolume(call: Call<'deleteVolume'>): Promise<RouteResult<'deleteVolume'>> {
   const uid = await uidOf(call, call.params.ref);
-  const { changed, index } = await call.command({ type: 'volumeDelete', uid });
-  return { changed, index };
+  return await call.change({ type: 'volumeDelete', uid });
 }
 
 /** The volume after a change. */
