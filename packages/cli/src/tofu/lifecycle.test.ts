@@ -198,6 +198,18 @@ t.test('a fixed attribute replaces if it changes or is unknown, and never for it
   ]);
 });
 
+t.test('a VM is not replaced if n3xd refuses its settings for a new VM', async (t) => {
+  const { api, task } = await setUp(t);
+  const facts = { fields: [], drift: false, restarts: false, placements: [] };
+  const refusal = { action: 'refuse' as const, notes: ['broken user-data'], noteCodes: ['InvalidSettings'] };
+  const objects = [{ kind: 'vm' as const, name: 'tofu-replacement', ...facts, ...refusal }];
+  api.on('planCollection', () => ({ collection: 'tofu', id: '0'.repeat(14), index: 1, objects }));
+  await t.rejects(plan(VM, task(vm()), { ...vm(), name: 'new' }), {
+    code: 'N3X_INVALID',
+    message: /^it is not replaced: .*broken user-data$/,
+  });
+});
+
 t.test('data is deleted only with delete_data', async (t) => {
   const { api, task } = await setUp(t);
   const spec = { source: { kind: 'flake', ref: 'github:a/b', attribute: 'c' } } as const;
