@@ -127,3 +127,8 @@ t.test('what is no fault is refused by its line, in one line', async (t) => {
   }
   t.equal(parseTime('1h'), undefined);
 });
+
+t.test('a jump takes no duration, and `for` is not its host', async (t) => {
+  t.throws(() => parseSchedule('at 1s jump for 1s'), { code: 'N3X_INVALID' });
+  t.throws(() => parseSchedule('at 1s jump n1 5s for 1s'), { code: 'N3X_INVALID' });
+});

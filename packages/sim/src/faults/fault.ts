@@ -219,9 +219,11 @@ function parseLinkFault(type: 'cut' | 'mend' | 'flap' | 'slow-link', all: readon
   }
 }
 
-function parseClockFault(type: 'drift' | 'jump', [name, amount = '', ...rest]: readonly string[]): Fault | undefined {
+function parseClockFault(type: 'drift' | 'jump', all: readonly string[]): Fault | undefined {
+  const [words, forMs] = takeTime(all, 'for');
+  const [name, amount = ''] = words;
   const host = target(name);
-  if (host === undefined || rest.length > 0) return undefined;
+  if (host === undefined || words.length !== 2 || forMs !== undefined) return undefined;
   if (type === 'jump') {
     const byMs = parseTime(amount);
     return byMs === undefined ? undefined : { type, host, byMs };
