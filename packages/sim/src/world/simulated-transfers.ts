@@ -143,8 +143,8 @@ export class SimulatedTransfers {
     if (vm.process === undefined || host.loop === undefined) return refusal('HostError', 'its QEMU has ended');
     const source = this.#begin(host, vm, move, 'sender');
     const world = this.#world();
-    let at: number = 0;
-    let target: Receiver | undefined = undefined;
+    let at = 0;
+    let target: Receiver | undefined;
     this.#repeat(source, (isSilent) => {
       const other = world.hostById(targetId)?.driver.vms.get(vm.name);
       if (at === 0) target = other && this.#receivers.get(other);

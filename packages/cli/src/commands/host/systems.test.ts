@@ -6,11 +6,13 @@ import { EPOCH_MS, makeHost } from '../../testing/objects.ts';
 import { systemPath } from '../../testing/rollouts.ts';
 import { runCli } from '../../testing/run-cli.ts';
 
-const [OLD, NEW] = ['1', '2'].map((version) => ({
+const systemOf = (version: string) => ({
   path: systemPath('n1', version),
   version: `25.11.${version}`,
   kernel: `6.12.${version}`,
-})) as [{ path: string; version: string; kernel: string }, { path: string; version: string; kernel: string }];
+});
+const OLD = systemOf('1');
+const NEW = systemOf('2');
 
 async function start(test: Parameters<typeof ApiDouble.start>[0]) {
   const api = await ApiDouble.start(test);
