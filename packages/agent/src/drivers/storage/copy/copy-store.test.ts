@@ -163,7 +163,7 @@ t.test('an accepted copy is the volume, in place of an older one', async (t) => 
   t.match(await here.store.find(VOLUME), { epoch: 7, stamp: { move: 40, name: 'data', sizeMib: 1 } });
   t.same(await readdir(here.pool), ['v5-0']);
   t.same((await readdir(here.path('v5-0'))).sort(), [STAMP_FILE, IMAGE_FILE].sort());
-  t.same(here.owned, ['/.v5-0.copy/volume.img', '/.v5-0.copy']);
+  t.same(here.owned, ['/.v5-0.copy/volume.img'], 'root keeps the directory');
   await here.store.stamp({ ...VOLUME, writer: 0 }, 12);
   await here.store.accept(VOLUME, 40);
   t.match(await here.store.find(VOLUME), { epoch: 12, stamp: { move: 40 } }, 'and stays as its VM has left it');
