@@ -103,14 +103,7 @@ const userData = (text: string) => ['--user-data', text, web({ boot: { userData:
 const CHANGES: (readonly [string, string, Declared, ...(NoteCode | `N3X_${string}`)[]])[] = [
   ['--priority', '-5', web({ spec: { priority: -5 } }), 'NoRestart'],
   ['--ssh-key', OTHER_KEY, web({ source: { sshKeys: [`${OTHER_KEY}\n`] } }), 'KeysDelayed'],
-  [
-    '--firmware',
-    'secure',
-    web({ boot: { firmware: 'secure' } }),
-    'GuestRestarts',
-    'SecureBootKeysMissing',
-    'HardwareUnchecked',
-  ],
+  ['--nic', 'e1000', web({ boot: { nic: 'e1000' } }), 'GuestRestarts', 'HardwareUnchecked'],
   [...userData('#cloud-config\nruncmd: [a]\nruncmd: [b]\n'), 'UserDataFirstBoot'],
   [...userData('#cloud-config\npackages:\n\t- nginx\n'), 'N3X_INVALID'],
   [...userData('#cloud-config packages: [nginx]\n'), 'N3X_INVALID'],
@@ -135,7 +128,7 @@ await t.test('changes of a running VM', { timeout }, async (t) => {
   t.equal(state.vm('web')?.status.phase, 'running');
   const me = await person(t, browser, socket, directory);
   await show(me.page, '/vms/web');
-  const { index } = state;
+  const before = state.vm('web');
   for (const [flag, value, declared, ...codes] of CHANGES) {
     await t.test(`${flag} gets ${codes.join(', ')}`, { timeout }, async (t) => {
       // The page has no field for user-data.
@@ -152,12 +145,12 @@ await t.test('changes of a running VM', { timeout }, async (t) => {
       t.strictSame(codesOf(said).slice(0, codes.length), codes);
       allAgree(t, said, {
         file: await by.file(isWrong ? 'apply' : 'diff', declared),
-        tofu: await by.tofu(isWrong ? 'apply' : 'plan', declared),
+        tofu: await by.tofu(codes.includes('N3X_INVALID') ? 'apply' : 'plan', declared),
         ...(!isFile && { page: await edit(t, me, flag, value) }),
       });
     });
   }
-  t.equal(state.index, index, 'nothing has changed');
+  t.strictSame(state.vm('web'), before, 'nothing has changed');
   t.strictSame(me.errors, []);
 });
 

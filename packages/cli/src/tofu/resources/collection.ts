@@ -102,14 +102,14 @@ export async function declare(task: Task, object: Declaration, isNew: boolean): 
 
 /** What {@link declare} would do to an existing object. Rejects for settings that can never work. */
 export async function preview({ cluster }: Task, object: Declaration): Promise<Preview> {
-  const { action, notes, noteCodes } = partOf(
+  const { action, notes, noteCodes, errorCode } = partOf(
     await cluster.context.call('planCollection', requestFor([object])),
     object,
   );
   // Neither another resource nor a replacement can mend these, and a replacement would delete the object first.
   if (noteCodes?.includes('InvalidSettings'))
     throw new N3xError(ERROR_CODES.invalid, `${object.kind} ${object.name}: ${notes[0]}`);
-  return { isRefused: action === 'refuse', notes, noteCodes };
+  return { isRefused: action === 'refuse', notes, noteCodes: errorCode === undefined ? noteCodes : [errorCode] };
 }
 
 function withoutKind<T extends { kind: unknown }>({ kind: _kind, ...settings }: T): Omit<T, 'kind'> {
