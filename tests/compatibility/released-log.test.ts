@@ -46,6 +46,7 @@ function replay(t: Test, { format, applied }: typeof RELEASED, recording: Record
   }
   t.equal(compared, hashes.size, 'every recorded state was compared');
   t.equal(state.cluster?.commandFormat, format);
+  t.equal(ClusterState.fromRecords(state.index, state.records()).hash(), state.hash(), 'a restart keeps the hash');
 }
 
 for (const build of [RELEASED, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6]) {

@@ -1,5 +1,5 @@
 /** A build that words everything differently has the same hashes as this one, and as the released builds. */
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { applyConfState, applyProposal } from '@n3x/core/machine/apply';
@@ -64,8 +64,9 @@ function* echoes(state: ClusterState, twin: ClusterState): Generator<Command> {
   }
 }
 
-t.test('the logs of the latest release give its hashes', async (t) => {
-  for (const file of globSync(join(import.meta.dirname, 'e5356626/log/*'))) {
+t.test('logs of the latest release give its hashes', async (t) => {
+  for (const name of ['backups', 'copies-1-released', 'images', 'installs', 'live', 'sets', 'upkeep']) {
+    const file = join(import.meta.dirname, `e5356626/log/${name}.json.gz`);
     const recording = JSON.parse(gunzipSync(readFileSync(file)).toString()) as Recording;
     const records = recording.records.map(([key, bytes]) => [key, Buffer.from(bytes, 'base64')] as const);
     const state = ClusterState.fromRecords(recording.index, records);
@@ -78,7 +79,7 @@ t.test('the logs of the latest release give its hashes', async (t) => {
         else reworded.applyEmpty(state, index);
       }
     }
-    t.same([state.index, state.hash()], recording.hashes.at(-1), file);
+    t.same([state.index, state.hash()], recording.hashes.at(-1), name);
   }
 });
 
@@ -123,6 +124,5 @@ t.test('so do the commands that need a prepared cluster', async (t) => {
   for (const histories of [arbitraryBackupHistory, arbitraryDataHistory, arbitraryMirrorHistory]) {
     for (const play of fc.sample<() => unknown>(histories, 4)) play();
   }
-  t.comment([...worded].sort().join(' '));
   t.ok(worded.has('backup.message'));
 });

@@ -321,3 +321,13 @@ t.test('a recovered cluster waits for no host of an earlier outage', async (t) =
   renew(cluster.state, options(cluster.state));
   t.equal(marked(), 0);
 });
+
+t.test('no host of the new cluster counts as differing', async (t) => {
+  const cluster = lab();
+  const { state } = cluster;
+  const differing = () => [...state.hosts()].filter(({ divergence }) => divergence).length;
+  cluster.apply({ type: 'hostStatesCompared', index: 1, witnessIds: [], differingIds: [1, 2], agreeingIds: [] });
+  t.equal(differing(), 2);
+  renew(state, options(state));
+  t.equal(differing(), 0);
+});

@@ -43,6 +43,10 @@ class ValueHash {
       case 'boolean':
         this.#word(value ? TAG.true : TAG.false);
         return;
+      // A list can have it, and the store keeps it. An assertion would end all daemons together.
+      case 'undefined':
+        this.#word(TAG.null);
+        return;
       case 'object':
         if (value === null) this.#word(TAG.null);
         else if (Array.isArray(value)) this.#list(value, skipped);
