@@ -95,7 +95,7 @@ export class ChangeRecorder implements AuditPort, StoragePort {
     return this.batches.now();
   }
 
-  /** Holds back the applied state and compactions, for which nobody waits. Entries and votes pass immediately. */
+  /** Holds back the applied state and compactions, for which Raft does not wait. Entries and votes pass immediately. */
   write(write: StorageWrite): void {
     const { store } = this.#parts;
     if (write.applied === undefined && write.compact === undefined) {
@@ -104,8 +104,8 @@ export class ChangeRecorder implements AuditPort, StoragePort {
       store.write(write);
       return;
     }
-    assert(!write.sync && write.entries === undefined, 'the applied state is written on its own');
     const { hardState, ...held } = write;
+    assert(write.entries === undefined && !(write.sync && hardState), 'the applied state is written on its own');
     if (hardState !== undefined) store.write({ token: write.token, sync: false, hardState });
     this.#held.add(held);
     // The cluster goes on if the lines cannot be written. A crash then leaves a gap, which the next start records.

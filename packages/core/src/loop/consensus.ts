@@ -204,6 +204,8 @@ export class Consensus {
   replaceRecords(changes: readonly RecordChange[]): void {
     // The waiting changes are of the former state.
     this.#appliedWrites.clear();
+    // The audit log would pass the commit index on first, and its completion would have the same token.
+    if (this.#commitToWrite !== undefined) this.#write({ sync: false });
     this.#replacing = this.#write({ applied: { meta: this.#applied, changes, replacesAll: true }, sync: true });
   }
 
@@ -303,8 +305,9 @@ export class Consensus {
       this.#ports.journal.fatal('storage.failed', { reason: outcome.reason, message: outcome.message });
       return;
     }
-    if (token === this.#replacing) this.#replacing = undefined;
     const write = this.#writes.get(token);
+    // A later snapshot may have taken the place of that write.
+    if (token === this.#replacing || write?.snapshot) this.#replacing = undefined;
     if (write === undefined) return;
     this.#writes.delete(token);
     const { append, snapshot, after } = write;
