@@ -37,8 +37,7 @@ export class LogReader {
     operation: 'getVmLogs' | 'getRolloutLog',
     request: Pick<StreamOptions, 'params' | 'query'>,
   ): Promise<AsyncIterable<Buffer>> {
-    const query = { ...request.query, follow: this.follows };
-    const { body } = await this.context.client.stream(operation, { ...request, query, signal: this.signal });
+    const { body } = await this.context.client.stream(operation, { ...request, signal: this.signal });
     if (this.#lostAtMs !== undefined) this.context.note('n3xctl: connected again');
     this.#lostAtMs = undefined;
     return body;

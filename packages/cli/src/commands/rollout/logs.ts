@@ -51,7 +51,7 @@ async function printLog(reader: LogReader, name: string, host: string, lines: nu
       // After a loss, the whole log shows what happened meanwhile.
       const body = await reader.open('getRolloutLog', {
         params: { name, host },
-        query: { lines: wasOpened ? LINES_MAX : lines },
+        query: { lines: wasOpened ? LINES_MAX : lines, follow: reader.follows },
       });
       wasOpened = true;
       return await reader.print(filterLines(body, isNew));

@@ -76,7 +76,8 @@ class VmLog {
   async #read(): Promise<void> {
     const reader = this.#reader;
     const name = this.#name;
-    const body = await reader.open('getVmLogs', { params: { name }, query: { kind: this.#kind, lines: this.#lines } });
+    const query = { kind: this.#kind, follow: reader.follows, lines: this.#lines };
+    const body = await reader.open('getVmLogs', { params: { name }, query });
     this.#isWaiting = false;
     this.#isKnown = true;
     // A reconnect asks only for new lines. So some may be missing, but none is shown twice.
