@@ -46,7 +46,7 @@ export function webUrl(text: string, from?: URL): URL {
 
 /** In a login, a % that begins no valid escape stands for itself. */
 function withLiteralPercents(text: string): string {
-  return text.replace(/(?:%[0-9a-f]{2})+|%/gi, (escapes) => {
+  return text.replace(/%[0-7][0-9a-f]|(?:%[89a-f][0-9a-f])+|%/gi, (escapes) => {
     const isValid = escapes !== '%' && isUtf8(Buffer.from(escapes.replaceAll('%', ''), 'hex'));
     return isValid ? escapes : escapes.replaceAll('%', '%25');
   });
