@@ -19,7 +19,7 @@ const asUser = (script: string) =>
 const movable = () =>
   asUser('for one in current booted n3x.json ../web ../.volumes; do if mv $one $one-moved; then echo $one; fi; done');
 const mainPid = () => sh('systemctl show --value -p MainPID microvm@web');
-await createVm(lab, 'web');
+await createVm(lab, 'web', { args: ['--failover', 'stay'] });
 
 await t.test('the user moves none of them, also after a restart of the unit by hand', async (t) => {
   t.equal(await movable(), '');
