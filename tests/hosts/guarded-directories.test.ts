@@ -45,6 +45,8 @@ await t.test('a refused log keeps the VM neither from shutting down nor from sta
   await sh(
     'install -m 600 /dev/null /srv/private; echo secret >/srv/private; n3xctl vm update web --stop-timeout 60s --wait',
   );
+  // The restart above has left root's record under this name.
+  await sh(`rm -f ${WEB}/killed.json`);
   await asUser('ln -sf /srv/private console.log; touch toplevel; mkfifo switch; mkdir killed.json');
   t.match(await host.ctl(['vm', 'logs', 'web']), { stdout: /^$/, stderr: /console.log is not a regular file/ });
   await sh('n3xctl vm stop web --wait');
