@@ -1,5 +1,5 @@
 /** Recovery reports as text, for an operator who may have to decide at night. */
-import type { Assessment, Discarded } from '@n3x/core/recovery/compare';
+import { type Assessment, type Discarded, stateDiffers } from '@n3x/core/recovery/compare';
 import type { RecoveryReport, ReportEntry } from '@n3x/core/recovery/report';
 
 /** Entries shown per list. */
@@ -95,6 +95,8 @@ function whyText({ ranking, best }: Assessment): string {
   if (a.index !== b.index) {
     return `${best.host.name} knows most: both logs end in term ${a.term}, its own at index ${a.index}, the log of ${second.host.name} at ${b.index}.\n`;
   }
+  if (stateDiffers(second) && !stateDiffers(best))
+    return `${second.host.name} has the same log as ${best.host.name}, but its state was found to differ.\n`;
   return `${best.host.name} and ${second.host.name} know the same, so you can recover on either.\n`;
 }
 

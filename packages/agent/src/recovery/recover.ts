@@ -1,7 +1,7 @@
 /** `n3xd recover`: turns one survivor's log into a new cluster, step by step, while n3xd is stopped. */
 import { randomBytes } from 'node:crypto';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type Assessment, assess } from '@n3x/core/recovery/compare';
+import { type Assessment, assess, moreAdvanced } from '@n3x/core/recovery/compare';
 import { renew } from '@n3x/core/recovery/renew';
 import { replayLog } from '@n3x/core/recovery/replay';
 import type { RecoveryReport } from '@n3x/core/recovery/report';
@@ -59,9 +59,12 @@ export async function recover(options: RecoverOptions, console: Console): Promis
 
 function refuseIfNotBest({ best }: Assessment, { membership, report }: StoppedMember): void {
   if (best.host.id === membership.hostId) return;
+  const why = moreAdvanced(best.last, report.last)
+    ? 'knows more than this one'
+    : 'knows as much, and its state is sound';
   throw new N3xError(
     ERROR_CODES.refused,
-    `nothing was changed: host ${best.host.name} knows more than this one. Recover there instead: run "n3xd recover inspect --output ${report.host.name}.json" here, then "n3xd recover ${report.host.name}.json" on ${best.host.name}`,
+    `nothing was changed: host ${best.host.name} ${why}. Recover there instead: run "n3xd recover inspect --output ${report.host.name}.json" here, then "n3xd recover ${report.host.name}.json" on ${best.host.name}`,
   );
 }
 

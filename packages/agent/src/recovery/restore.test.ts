@@ -11,8 +11,7 @@ import { labState, makeMember, OLD_ID, scratch, testConsole } from './test-membe
 
 const AGREED = { yes: true, clusterId: OLD_ID.slice(0, 8) } as const;
 
-async function backupIn(path: string, changes: Partial<BackupHeader> = {}): Promise<string> {
-  const { state } = labState();
+async function backupIn(path: string, changes: Partial<BackupHeader> = {}, { state } = labState()): Promise<string> {
   const header: BackupHeader = {
     format: 1,
     n3xVersion: '0.1.0',
@@ -101,4 +100,14 @@ t.test('each refusal is one line and changes nothing', async (t) => {
   );
   await restore({ config: config(path, 'n1'), file: again, ...AGREED }, testConsole());
   await refused(go(again), 'N3X_ALREADY_MEMBER', /nothing was changed/);
+});
+
+t.test('a backup from a host whose state differed gets a warning', async (t) => {
+  const path = await scratch(t);
+  const lab = labState();
+  for (const host of [...lab.state.hosts()].filter(({ name }) => name === 'n2'))
+    lab.state.put({ ...host, divergence: { index: 1, sinceMs: 0, witnessIds: [1] } });
+  const console = testConsole();
+  await restore({ config: config(path, 'n9'), file: await backupIn(path, {}, lab), ...AGREED }, console);
+  t.match(console.printed(), /Warning: the state of n2 differed/);
 });

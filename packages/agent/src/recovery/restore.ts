@@ -124,6 +124,11 @@ function restoreText(
       : `The other hosts (${others.join(', ')}) and their VMs show as lost until they join again.`,
     'Restore only if the old cluster is permanently gone. Otherwise both clusters run the same VMs.',
   ];
+  if (state.hostByName(header.madeOn)?.divergence !== undefined) {
+    lines.push(
+      `Warning: the state of ${header.madeOn} differed from another host's. Prefer a backup from another host or time.`,
+    );
+  }
   if (held.size > 0) {
     lines.push(`Not started, because their files are not on this host: VM ${[...held.keys()].join(', ')}`);
   }

@@ -25,3 +25,9 @@ t.test('what is amiss with the voters is said, with a way out', async (t) => {
     /^3 hosts should vote, but only 1 do: others/,
   );
 });
+
+t.test('two hosts whose states differ are not told to join a third', async (t) => {
+  const { state } = new MembershipLab([auto, auto], conf([1], [2])).cluster;
+  for (const host of [...state.hosts()]) state.put({ ...host, divergence: { index: 1, sinceMs: 0, witnessIds: [] } });
+  t.match(votersNote(state), /join no host until they agree/);
+});

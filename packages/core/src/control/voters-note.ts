@@ -1,5 +1,6 @@
 /** Explains why the cluster has fewer live voters than it wants, and what an operator can do about it. */
 import { firstFew } from '../base/first-few.ts';
+import { isOutvoted } from '../machine/host/divergence.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
 
@@ -38,6 +39,9 @@ export function votersNote(state: ClusterState): string | undefined {
     if (here.length > 0) return `${what}: ${hostNames(here)} can take over after ${settings.replaceAfterSeconds} s`;
     return `${what}, and no other host may vote: bring ${silent.length === 1 ? 'it' : 'them'} back, or join another${letAgent}`;
   }
+  // A new host would copy a state that may be wrong.
+  if (hosts.some((host) => host.divergence !== undefined && !isOutvoted(host)))
+    return 'the states of the hosts differ: join no host until they agree';
   const total = voters.length + spare.length;
   if (total < settings.voters) {
     const odd =

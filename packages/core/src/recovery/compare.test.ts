@@ -285,3 +285,15 @@ t.test('choosing by the length of the log alone is found out', async (t) => {
   );
   t.equal(details.failed, true);
 });
+
+t.test('a survivor whose state differs is chosen only if it knows more, and then with a warning', async (t) => {
+  const differing = (log: number[]): RecoveryReport => {
+    const plain = report(1, log, 2);
+    return { ...plain, hosts: plain.hosts.map((host) => (host.id === 1 ? { ...host, differs: true } : host)) };
+  };
+  const equal = assess([differing([1, 2]), report(2, [1, 2], 2)], 1);
+  t.same([equal.best.host.id, equal.warnings], [2, []]);
+  const ahead = assess([differing([1, 2, 2]), report(2, [1, 2], 2)], 1);
+  t.equal(ahead.best.host.id, 1);
+  t.match(ahead.warnings.join(), /^the state of n1 differed/);
+});

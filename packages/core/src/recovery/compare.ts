@@ -82,6 +82,11 @@ export function isQuorum(conf: ConfState, nodes: ReadonlySet<NodeId>): boolean {
   return conf.voters.length > 0 && half(conf.voters) && half(conf.votersOutgoing);
 }
 
+/** Whether the last comparison found that the state of this survivor differs from another host's. */
+export function stateDiffers({ host, hosts }: RecoveryReport): boolean {
+  return hosts.some(({ id, differs }) => id === host.id && differs === true);
+}
+
 function checkReports(reports: readonly RecoveryReport[]): void {
   const [first, ...others] = reports;
   if (first === undefined) throw new N3xError(ERROR_CODES.invalid, 'there are no reports to compare');
@@ -100,9 +105,9 @@ function checkReports(reports: readonly RecoveryReport[]): void {
 }
 
 /**
- * Compares reports of one cluster. `here` is the host that runs the comparison; it wins among equally advanced ones.
- * Throws `N3X_CONFLICT` when the reports do not belong together, and `N3X_REFUSED` when none of them has a state to
- * continue from.
+ * Compares reports of one cluster. `here` is the host that runs the comparison; it wins among equally advanced ones,
+ * unless its state differs. Throws `N3X_CONFLICT` when the reports do not belong together, and `N3X_REFUSED` when none
+ * of them has a state to continue from.
  */
 export function assess(reports: readonly RecoveryReport[], here?: NodeId): Assessment {
   checkReports(reports);
@@ -110,8 +115,9 @@ export function assess(reports: readonly RecoveryReport[], here?: NodeId): Asses
   const ranking = [...reports].sort((a, b) => {
     if (moreAdvanced(a.last, b.last)) return -1;
     if (moreAdvanced(b.last, a.last)) return 1;
+    const sound = Number(stateDiffers(a)) - Number(stateDiffers(b));
     const first = Number(b.host.id === here) - Number(a.host.id === here);
-    return first || Number(votes(b)) - Number(votes(a)) || a.host.id - b.host.id;
+    return sound || first || Number(votes(b)) - Number(votes(a)) || a.host.id - b.host.id;
   });
   const [best] = ranking;
   assert(best !== undefined, 'there is at least one report');
@@ -158,6 +164,11 @@ function warningsOf(best: RecoveryReport, reports: readonly RecoveryReport[]): s
   const warnings: string[] = [];
   if (!best.hosts.some((host) => host.id === best.host.id)) {
     warnings.push(`host ${best.host.name} had already been removed from the cluster`);
+  }
+  if (stateDiffers(best)) {
+    warnings.push(
+      `the state of ${best.host.name} differed from another host's, and becomes the cluster's: check its VMs and volumes afterwards`,
+    );
   }
   for (const report of reports) {
     // Impossible, unless a store was reset to an older version or a report was edited.

@@ -68,6 +68,8 @@ export const recoveryReportSchema = z.strictObject({
         reachable: z.boolean(),
         reachableSinceMs: z.number(),
         vms: z.int().min(0),
+        /** Set if a comparison has found that its state differs. */
+        differs: z.literal(true).optional(),
       }),
     )
     .max(4_096),

@@ -55,6 +55,7 @@ export function survey(stored: StoredState, of: SurveyedHost): RecoveryReport {
       reachable: host.reachable,
       reachableSinceMs: host.reachableSinceMs,
       vms: state.indexes.onHost(host.id).size,
+      ...(host.divergence && { differs: true as const }),
     })),
     counts: { hosts: state.hostCount, vms: state.vmCount, records: stored.records.size },
     tail,

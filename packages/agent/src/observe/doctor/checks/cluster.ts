@@ -97,10 +97,11 @@ const quorum = ofMember((member) => {
   }
   if (spare > 0) return [ok(`${up} of ${voters.length} voters are up, and ${spare} may fail`)];
   if (state.hostCount === 1 || cluster.settings.voters === 1) return [ok('the only voter is up')];
+  const differing = voters.find(({ divergence }) => divergence !== undefined);
   return [
     warn(
       `the next failure of a voter stops the cluster; ${votersNote(state) ?? 'join more hosts'}`,
-      revive ?? ADD_HOST,
+      revive ?? (differing === undefined ? ADD_HOST : divergenceAdvice(differing).remedy),
     ),
   ];
 });
