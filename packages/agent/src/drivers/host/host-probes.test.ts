@@ -12,9 +12,10 @@ t.setTimeout(300_000);
 delete process.env['N3X_KVM'];
 
 /** Programs with one of the `silent` arguments time out. The others are real, with the emulator in place of KVM. */
-async function busyHost(t: Test, silent: Set<string>) {
+async function busyHost(t: Test, silent: Set<string>, missing = new Set<string>()) {
   const run: Exec = async ([program, ...rest], options) => {
     if (rest.some((word) => silent.has(word))) return SILENCE;
+    if (rest.some((word) => missing.has(word))) return { ...SILENCE, code: 127, signal: null, timedOut: false };
     if (!rest.includes('-kernel'))
       return await exec([program, ...rest.map((word) => (word === 'kvm' ? 'tcg' : word))], options);
     options.onOutput?.(Buffer.from('Linux version'), 'stdout');
@@ -47,6 +48,15 @@ t.test('VMs wait for KVM a few times, and it is found later too', async (t) => {
   await eventually(async () => host.facts.doubt === undefined);
   t.ok(host.probes.kvm && host.facts.features.includes('kvm'));
   t.not(host.facts.processor?.id, 'emulated');
+});
+
+t.test('KVM is tested once there is a QEMU to test it with', async (t) => {
+  const silent = new Set<string>();
+  const host = await busyHost(t, silent, new Set(['-kernel']));
+  t.ok(host.probes.kvm);
+  silent.add('-kernel');
+  await eventually(async () => host.facts.doubt !== undefined);
+  t.notOk(host.probes.kvm);
 });
 
 t.test('no other probe takes silence for an answer', async (t) => {
