@@ -77,7 +77,7 @@ t.test('known values are checked beside unknown ones, with the names of tofu', a
   });
   t.throws(() => check(vm({ ref: 'github:a/b' })), { code: 'N3X_INVALID', message: /ref: does not go with/ });
   t.throws(() => check(vm({ boot: { passwordHash: 'plain' } })), {
-    message: /password_hash: has a wrong form or length$/,
+    message: /password_hash: [^(]*openssl passwd -6[^(]*$/,
   });
   t.throws(() => check(vm({}, { memoryMib: '100.1' })), { message: /must be a whole number \(got 100.1\)/ });
   t.same(check({ ...vm({ sshKeys: [] }), protected: false }), check(vm()));

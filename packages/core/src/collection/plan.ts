@@ -23,6 +23,7 @@ import { recordHash } from '../machine/state/record-hash.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { no, type Verdict } from '../machine/verdict.ts';
+import { bootProblem } from '../model/boot-rules.ts';
 import { DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
 import { shownSource } from '../model/image.ts';
 import { type Note, type NoteCode, noteLists } from '../model/note.ts';
@@ -107,6 +108,12 @@ function workOf(state: ClusterState, declared: Declaration, steps: Work['steps']
   return volumes.length === 0 ? { steps } : { steps, volumes };
 }
 
+function neverBoots(declared: Declaration): boolean {
+  if (declared.kind !== 'vm' && declared.kind !== 'vmset') return false;
+  const { source } = declared.kind === 'vm' ? declared.spec : declared.template;
+  return source.kind === 'inline' && bootProblem(source) !== undefined;
+}
+
 function ownerText({ collection }: Declarable): string {
   return collection === undefined ? 'was made by hand' : `belongs to collection ${collection.name}`;
 }
@@ -167,6 +174,7 @@ class Trial {
       isForeign && !take ? `it ${ownerText(before)}: add --take to manage it with these files` : undefined;
     const refusal = this.#try(declared, work, notMine === undefined, notMine);
     const after = findDeclarable(this.state, declared);
+    if (refusal?.code === ERROR_CODES.invalid && neverBoots(declared)) return refuse(refusal, work, 'InvalidSettings');
     if (refusal !== undefined || after === undefined) return refuse(refusal ?? 'it cannot be created', work);
     if (notMine !== undefined)
       return outcome(declared, 'none', { notes: [{ code: 'NotInCollection', message: notMine }] });
@@ -250,7 +258,9 @@ function* planOn(
   // Other objects may have made room: a quota can fall only after its VMs have shrunk.
   outcomes.push(...(yield* mapInSteps(later, (one) => trial.declare(one, request.take))));
   const wayOut = request.prune ? 'apply again to delete it' : '--prune deletes it';
-  const kept = left.map((one) => notPruned(one, `no file names it: ${wayOut}`));
+  const kept = left.map((one) =>
+    notPruned(one, `no file names it: ${'protected' in one ? 'it is protected, so --prune keeps it' : wayOut}`),
+  );
   const objects = [...outcomes, ...kept].map(({ planned }) => planned).sort(byKindAndName);
   yield* mapInSteps(outcomes, ({ planned, before }) => addConsequences(trial.state, planned, before));
   yield* addPlacements(trial.state, objects);

@@ -67,7 +67,7 @@ function* problems(source: InlineSource): Generator<string> {
     yield 'Nix builds nothing for a VM with its own system: leave out --module, --nixpkgs and --microvm';
   yield* ofDevices(source, boot);
   if (!boot.cloudInit && (boot.userData !== undefined || sshKeys !== undefined))
-    yield 'user-data and ssh keys reach the guest through cloud-init: use --cloud-init on, or leave them out';
+    yield 'user-data and ssh keys reach the guest through cloud-init: use --cloud-init on, or remove them with --user-data none --no-ssh';
   if (!boot.cloudInit && boot.passwordHash !== undefined)
     yield 'a password reaches the guest through cloud-init: use --cloud-init on, or leave it out';
   if (boot.userData !== undefined && !USER_DATA_START.test(boot.userData))

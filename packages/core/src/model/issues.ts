@@ -53,6 +53,8 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
   ];
   // The user may have written the password itself.
   if (steps.at(-1) === 'passwordHash') return one(issue.message);
+  if (steps.at(-1) === 'protected' && value === false)
+    return one('only `n3xctl vm unprotect` ends a protection: run that, and leave this field out');
   switch (issue.code) {
     case 'unrecognized_keys':
       return issue.keys.slice(0, MAX_ISSUES).map((key) => {

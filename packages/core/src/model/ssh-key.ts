@@ -24,6 +24,11 @@ export function parseSshKey(line: string): string | undefined {
   return SSH_KEY.test(key) ? key : undefined;
 }
 
+/** Whether a key begins anywhere in a text. */
+export function containsSshKey(text: string): boolean {
+  return new RegExp(`(?:${TYPES})[ \\t]+[A-Za-z0-9+/]{32}`).test(text);
+}
+
 /** The keys in a text, one per line, without duplicates. Other lines are ignored. */
 export function sshKeysIn(text: string): string[] {
   const keys = new Map<string | undefined, string>();

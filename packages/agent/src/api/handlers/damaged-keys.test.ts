@@ -18,7 +18,9 @@ for (const kind of ['ed25519', 'ecdsa', 'rsa -b 1024']) {
     const key = (await readFile(`${file}.pub`, 'utf8')).trim();
     const cut = Array.from({ length: key.length - 60 }, (_, at) => key.slice(0, 60 + at));
     const withGap = key.slice(0, 50) + key.slice(54);
-    const taken = [key, withGap, ...cut].filter((one) => damagedKeys(specWith(one), undefined).length === 0);
+    const taken = [key, withGap, `${key} a@pc${key} b@pc`, ...cut].filter(
+      (one) => damagedKeys(specWith(one), undefined).length === 0,
+    );
     t.same(taken, [key]);
     t.same(damagedKeys(specWith(withGap), specWith(withGap)), [], 'a VM that has it can still be changed');
   });

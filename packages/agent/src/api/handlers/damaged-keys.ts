@@ -1,6 +1,7 @@
-/** Finds ssh keys that have lost a part, as in a paste. sshd would skip them, and their owner would be locked out. */
+/** Finds ssh keys that have lost a part or their line break. sshd would skip them, and lock their owner out. */
 import { keysOf, keysWithout } from '@n3x/core/model/guest-keys';
 import type { Issue } from '@n3x/core/model/issues';
+import { containsSshKey } from '@n3x/core/model/ssh-key';
 import type { VmSpec } from '@n3x/core/model/vm';
 
 const LENGTH_BYTES = 4;
@@ -27,12 +28,17 @@ function isWhole(key: string): boolean {
 
 /** The damaged keys of a spec, unless the VM has had them `before`. */
 export function damagedKeys(spec: VmSpec, before: VmSpec | undefined): Issue[] {
-  const added = keysWithout(keysOf(spec), before === undefined ? [] : keysOf(before));
-  return added
-    .filter((key) => !isWhole(key))
-    .map((key) => ({
-      path: '',
-      steps: [],
-      message: `the ssh key that ends in "${key.slice(-24)}" is cut off or damaged: copy the whole line of its .pub file`,
-    }));
+  const had = before === undefined ? [] : keysOf(before);
+  const cutOff = keysWithout(keysOf(spec), had).filter((key) => !isWhole(key));
+  // `cat` joins two lines if the first file has no final newline.
+  const joined = keysOf(spec).filter((key) => !had.includes(key) && containsSshKey(key.slice(key.indexOf(' '))));
+  const issue = (key: string, problem: string): Issue => ({
+    path: '',
+    steps: [],
+    message: `the ssh key that ends in "${key.slice(-24)}" ${problem}`,
+  });
+  return [
+    ...cutOff.map((key) => issue(key, 'is cut off or damaged: copy the whole line of its .pub file')),
+    ...joined.map((key) => issue(key, 'is in one line with another key: give each key its own line')),
+  ];
 }

@@ -66,6 +66,11 @@ t.test('ordinary user-data has no flaw', async (t) => {
   }
 });
 
+t.test('valid YAML that cloud-init cannot use gets a note', async (t) => {
+  t.match(userDataFlaw(config('runcmd:\n- echo a: b')), { isCertain: false, text: /^line 3: put a command/ });
+  t.match(userDataFlaw('## template: jinja\npackages: [x]'), { isCertain: false, text: /second line/ });
+});
+
 t.test('a thread that hangs or fails gives a note, and the next text gets a new one', async (t) => {
   const directory = await scratch(t);
   const checkWith = async (name: string, work: string, limitMs?: number) => {

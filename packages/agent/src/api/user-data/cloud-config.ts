@@ -133,6 +133,13 @@ function nodeFlaw(node: Node, anchors: Set<string>, isKey: boolean, isInBrackets
     : undefined;
 }
 
+/** YAML reads `- echo a: b` as a map, and cloud-init then runs none of the list's commands. */
+function commandFlaw(document: Document): Placed | undefined {
+  const lists = ['runcmd', 'bootcmd'].map((key) => document.get(key)).filter(isSeq);
+  const map = lists.flatMap(({ items }) => items).find(isMap);
+  return map && { isCertain: false, offset: map.range?.[0] ?? 0, text: 'put a command with a colon in quotes' };
+}
+
 function contentFlaw(document: Document, root: 'map' | 'list'): Placed | undefined {
   const { contents } = document;
   if (contents === null || (isScalar(contents) && contents.value === null)) return undefined;
@@ -149,7 +156,7 @@ function contentFlaw(document: Document, root: 'map' | 'list'): Placed | undefin
       if (flaw !== undefined) flaws.push(flaw);
     },
   });
-  return flaws.find(({ isCertain }) => isCertain) ?? flaws[0];
+  return flaws.find(({ isCertain }) => isCertain) ?? flaws[0] ?? commandFlaw(document);
 }
 
 /** The first flaw of YAML whose top must be a `root`, with its line. */

@@ -60,6 +60,8 @@ export function userDataFlaw(userData: string): Flaw | undefined {
     return { isCertain: !isTemplate, text: `remove the spaces and empty lines before ${format}` };
   const rest = head.slice(format.length).trim();
   if (isTemplate && rest !== '') return { isCertain: true, text: `its first line goes on after jinja: ${FOLDED}` };
+  if (isTemplate && /^.*\n\s*[^\s#{]/.test(trimmed))
+    return { isCertain: false, text: 'the second line of a template must be #cloud-config, or #! for a script' };
   const isOneLine = !/[\r\n]/.test(trimmed);
   if (format !== '#cloud-config') {
     const isFolded = format !== '#include' && !trimmed.includes('\n') && /\s|\\n/.test(trimmed);

@@ -113,6 +113,10 @@ t.test('who may log in', async (t) => {
   t.match(await wrong('team'), { code: 2, stderr: /--ssh-key.*at most 32/ });
   writeFileSync(join(directory, 'team'), '---- BEGIN SSH2 PUBLIC KEY ----\n');
   t.match(await wrong('team'), { code: 2, stderr: /ssh-keygen -i -f/ });
+  writeFileSync(join(directory, 'team'), 'PuTTY-User-Key-File-3: ssh-ed25519\n');
+  t.match(await wrong('team'), { code: 2, stderr: /puttygen -L/ });
+  writeFileSync(join(directory, 'team'), `no-pty ${KEY}\n`);
+  t.match(await wrong('team'), { code: 2, stderr: /team:1 is not a plain public key/ });
   t.match(await wrong('/dev/zero'), { code: 2, stderr: /larger than 1 MiB/ });
   t.match(await wrong('.ssh'), { code: 2, stderr: /--ssh-key: cannot read/ });
 });

@@ -48,6 +48,8 @@ async function showDryRun(
   const { changed, fields = [], notes = [] } = answer;
   const head = `${'vm' in answer ? 'vm' : 'set'} ${name}: ${changed ? 'would change' : 'unchanged'}\n`;
   const lines = [...fields.flatMap(fieldLines), ...notes].map((line) => `    ${printable(line)}\n`);
+  if (changed && answer.fields === undefined)
+    context.warn(['this n3xd is too old to tell what would change, and whether the guest restarts: upgrade it']);
   await context.show(answer, { names: [name], text: () => `${head}${lines.join('')}nothing was changed\n` });
 }
 

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeLoosely } from '@n3x/core/base/text-file';
-import { parseSshKey, SSH_KEYS_MAX, sshKeysIn } from '@n3x/core/model/ssh-key';
+import { containsSshKey, parseSshKey, SSH_KEYS_MAX, sshKeysIn } from '@n3x/core/model/ssh-key';
 import { UsageError } from '../errors/usage-error.ts';
 import type { PathBase } from './flake-reference.ts';
 import { readSmallFile } from './small-file.ts';
@@ -36,7 +36,11 @@ function keyText(value: string, base: PathBase): string {
   if (text.includes('BEGIN SSH2 PUBLIC KEY')) {
     throw new UsageError(`--ssh-key: ${path} has the format of PuTTY: give the output of \`ssh-keygen -i -f ${path}\``);
   }
-  if (sshKeysIn(text).length === 0) throw new UsageError(`--ssh-key: ${path} contains no ssh public key`);
+  if (text.startsWith('PuTTY-User-Key-File'))
+    throw new UsageError(`--ssh-key: ${path} is a private key of PuTTY: give the output of \`puttygen -L ${path}\``);
+  // A key with options gets the message about its line.
+  if (!text.split('\n').some((line) => !line.trimStart().startsWith('#') && containsSshKey(line)))
+    throw new UsageError(`--ssh-key: ${path} contains no ssh public key`);
   const lines = text.split('\n').map((line) => line.trim());
   const wrong = lines.findIndex((line) => line !== '' && !line.startsWith('#') && parseSshKey(line) === undefined);
   if (wrong >= 0) {

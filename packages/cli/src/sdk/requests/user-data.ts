@@ -16,6 +16,8 @@ export function readUserData(flag: string, file: string, { cwd }: PathBase): str
   }
   if (bytes.length > USER_DATA_MAX)
     throw new UsageError(`${flag}: ${file} is larger than 64 KiB: let it #include the rest`);
+  if (bytes[0] === 0x1f && bytes[1] === 0x8b)
+    throw new UsageError(`${flag}: ${file} is packed: run gunzip on it first`);
   const text = textOf(`${flag}: ${file}`, bytes);
   if (text.trim() === '') throw new UsageError(`${flag}: ${file} is empty`);
   return text;

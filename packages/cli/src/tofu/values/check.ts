@@ -30,7 +30,9 @@ export function checked<T>(schema: z.ZodType<T>, shape: Shape, values: unknown):
   const steps = stepsAlong(shape, issue.steps);
   const place = steps.map((step) => (typeof step === 'object' ? `.${step.name}` : `[${JSON.stringify(step)}]`));
   let { message } = issue;
-  const isSensitive = steps.some((step) => typeof step === 'object' && step.isSensitive);
+  // The message about a password never has the value.
+  const isSensitive =
+    issue.steps.at(-1) !== 'passwordHash' && steps.some((step) => typeof step === 'object' && step.isSensitive);
   const value = valueAt(input, issue.steps);
   if (isSensitive || (typeof value === 'string' && PRIVATE_URL.test(value))) message = 'has a wrong form or length';
   if (issue.unknownField) message = 'does not go with the kind or type of its block: leave it out';
