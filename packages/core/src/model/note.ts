@@ -21,6 +21,14 @@ export const NOTE_LEVELS = {
   FailedBefore: 'warning',
   GuestMustGrow: 'effect',
   TooFewReplicas: 'warning',
+  SettingsRolledBack: 'warning',
+
+  BackupsEnd: 'warning',
+  RulesEnd: 'warning',
+  ReplicasEnd: 'warning',
+  FailoverEnds: 'warning',
+  DataDisposable: 'warning',
+  KeysReturn: 'warning',
 
   NoDisk: 'warning',
   NoLogin: 'hint',

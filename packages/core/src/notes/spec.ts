@@ -6,7 +6,7 @@ import { flakeRefs } from '../model/flake-refs.ts';
 import { parseAddress } from '../model/ip.ts';
 import type { Note } from '../model/note.ts';
 import { poolNames } from '../model/pool.ts';
-import { type InlineSource, isFenced, type VmSpec } from '../model/vm.ts';
+import { bootOf, type InlineSource, isFenced, type VmSpec } from '../model/vm.ts';
 import { hypervisorNotes } from './hypervisor.ts';
 import { maxLossNotes } from './max-loss.ts';
 
@@ -17,6 +17,10 @@ function* exposedSecrets(spec: VmSpec): Generator<Note> {
   for (const module of spec.source.kind === 'inline' ? spec.source.modules : []) {
     if (module.kind !== 'text' || !PRIVATE_KEY.test(module.text)) continue;
     const message = `module ${module.name} contains a private key, and every user of the host can read it in the Nix store: pass a new key with --secret`;
+    yield { code: 'SecretExposed', message };
+  }
+  if (PRIVATE_KEY.test(bootOf(spec.source)?.userData ?? '')) {
+    const message = 'the user-data contains a private key, and everybody who sees the VM can read it';
     yield { code: 'SecretExposed', message };
   }
   for (const [, ref] of flakeRefs(spec)) {
@@ -75,6 +79,9 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
   }
   if (spec.maxLossSeconds !== undefined && before?.maxLossSeconds === undefined) {
     const message = 'with --max-loss, a VM runs under a lease: it is frozen while the cluster has no quorum';
+    notes.push({ code: 'RunsUnderLease', message });
+  } else if (before !== undefined && !isFenced(before) && isFenced(spec)) {
+    const message = 'with --failover restart, a VM runs under a lease: it is frozen while the cluster has no quorum';
     notes.push({ code: 'RunsUnderLease', message });
   }
   notes.push(...maxLossNotes(state, spec));

@@ -1,5 +1,6 @@
 /** What a change of a VM or a set does to its guests. */
 import { assert } from '../base/assert.ts';
+import { firstFew } from '../base/first-few.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -10,7 +11,11 @@ import { haveSameKeys, keysOf, keysWithout, setsKeysAtBoot } from '../model/gues
 import type { Note } from '../model/note.ts';
 import { keysText } from '../model/ssh-key.ts';
 import { bootOf, type Vm, type VmSpec, type Volume, vmFailover, vmVolumes } from '../model/vm.ts';
-import { memberName, templateRevision, type VmSet } from '../model/vm-set.ts';
+import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/vm-set.ts';
+import { endedProtections } from './protections.ts';
+
+/** Most fields that the note of a restart names. */
+const CAUSES_NAMED = 4;
 
 /** The spec of a VM, or the current template of a set. */
 export function specOf(object: Vm | VmSet): VmSpec {
@@ -31,6 +36,14 @@ function keysNote(state: ClusterState, vm: string, before: VmSpec, after: VmSpec
   return { code: 'KeysDelayed', message };
 }
 
+/** For a VM whose keys n3x no longer sets. A guest may not have lost the keys that earlier updates have removed. */
+function unremovedKeys(vm: Vm | undefined, before: VmSpec): Note[] {
+  const removed = keysWithout(vm?.keyChange?.removed ?? [], keysOf(before));
+  if (removed.length === 0) return [];
+  const message = `n3x no longer removes ssh keys from this guest, so the login for ${keysText(removed)} may still work: check its authorized_keys`;
+  return [{ code: 'KeysStay', message }];
+}
+
 /** The parts of a machine without which its system may not boot. */
 function hardwareOf({ source }: VmSpec): unknown {
   if (source.kind !== 'inline' || source.boot === undefined) return undefined;
@@ -46,6 +59,7 @@ function* ofOwnSystem(state: ClusterState, { kind, name }: Vm | VmSet, before: V
   if (old === undefined || next === undefined) return;
   const vm = kind === 'vm' ? name : memberName(name, 0);
   if (!haveSameKeys(before, after)) yield keysNote(state, vm, before, after);
+  if (setsKeysAtBoot(before) && !setsKeysAtBoot(after)) yield* unremovedKeys(state.vm(vm), before);
   for (const { change } of specChanges(before, after)) if (typeof change === 'object') yield change;
   if (old.firmware !== 'secure' && next.firmware === 'secure') {
     const message = `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${vm} --volume n3x-efi\``;
@@ -87,12 +101,24 @@ function failedBefore(before: Vm | VmSet, spec: VmSpec): Note[] {
   return [{ code: 'FailedBefore', message: `this spec has failed before: ${past.message ?? 'it did not get ready'}` }];
 }
 
+/** The members of a set get its template one by one, so the first stands for all. */
+function protectionNotes(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
+  const { name } = after;
+  if (after.kind === 'vm') return before.kind === 'vm' ? endedProtections(state, name, before, after) : [];
+  const places = Array.from({ length: after.replicas }, (_, ordinal) => state.vm(memberName(name, ordinal)));
+  const member = places.find((vm) => isMember(after, vm));
+  if (member === undefined) return [];
+  const withTemplateOf = (set: Vm | VmSet): Vm => ({ ...member, spec: memberSpec(name, specOf(set)) });
+  return endedProtections(state, name, withTemplateOf(before), withTemplateOf(after));
+}
+
 /** What may surprise the user about a new spec. */
 export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
   const old = specOf(before);
   const next = specOf(after);
   return [
     ...ofOwnSystem(state, after, old, next),
+    ...protectionNotes(state, before, after),
     ...replacedDevices(after.name, old, next),
     ...keptFailover(before, next),
     ...failedBefore(before, next),
@@ -103,8 +129,8 @@ export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm |
 export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = false): Note[] {
   const old = specOf(before);
   const next = specOf(after);
-  const causes = [...buildCauses(old, next), ...(rebuild ? ['--rebuild'] : [])];
-  if (causes.length === 0) {
+  const causes = buildCauses(old, next);
+  if (causes.length === 0 && !rebuild) {
     const isImmediate = !same(old, next) && specChanges(old, next).every(({ change }) => change === 'immediate');
     return isImmediate ? [{ code: 'NoRestart', message: 'takes effect without a restart' }] : [];
   }
@@ -112,7 +138,8 @@ export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = fal
   if (!hasGuests || before.power === 'stopped' || after.power === 'stopped')
     return [{ code: 'AtNextStart', message: 'takes effect at the next start' }];
   const pace = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
-  return [{ code: 'GuestRestarts', message: `rebuilds and restarts${pace}, because of ${causes.join(' and ')}` }];
+  const why = causes.length === 0 ? 'if the new build differs' : `because of ${firstFew(causes, CAUSES_NAMED)}`;
+  return [{ code: 'GuestRestarts', message: `rebuilds and restarts${pace}, ${why}` }];
 }
 
 /** How a guest comes to use a larger volume. */
@@ -134,8 +161,22 @@ export function grownVolumeNotes(before: Vm | VmSet, after: Vm | VmSet): Note[] 
 }
 
 /** A note if an earlier spec, from a rollback or a backup, has keys that were removed since. */
-export function returningKeyNotes(name: string, present: VmSpec | undefined, earlier: VmSpec): string[] {
+export function returningKeyNotes(name: string, present: VmSpec | undefined, earlier: VmSpec): Note[] {
   const back = present === undefined ? [] : keysWithout(keysOf(earlier), keysOf(present));
   if (back.length === 0) return [];
-  return [`the ssh login for ${keysText(back)} comes back: to end it, run \`n3xctl vm update ${name} --ssh-key FILE\``];
+  const message = `the ssh login for ${keysText(back)} comes back: to end it, run \`n3xctl vm update ${name} --ssh-key FILE\``;
+  return [{ code: 'KeysReturn', message }];
+}
+
+/** What else changes when a VM or a set goes back to an earlier build. `state` has the change. */
+export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefined): Note[] {
+  const after = before && state.table(before.kind).get(before.name);
+  if (before === undefined || after === undefined) return [];
+  const old = specOf(before);
+  const next = specOf(after);
+  const notes = [...returningKeyNotes(after.name, old, next), ...protectionNotes(state, before, after)];
+  const settings = specChanges(old, next).filter(({ change }) => change === 'immediate');
+  if (settings.length === 0) return notes;
+  const message = `these settings go back too: ${settings.map(({ path }) => path.join('.')).join(', ')}`;
+  return [{ code: 'SettingsRolledBack', message }, ...notes];
 }

@@ -2,8 +2,9 @@
 
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
+import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm';
-import { returningKeyNotes } from '@n3x/core/notes/vm-change';
+import { rollbackNotes } from '@n3x/core/notes/vm-change';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition, stateBefore, updateReport } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
@@ -41,8 +42,7 @@ async function rollbackVm(call: Call<'rollbackVm'>): Promise<RouteResult<'rollba
     ...(to === undefined ? {} : { to }),
   });
   const answer = await changedVm(call, call.params.name, { changed, index });
-  const notes = returningKeyNotes(call.params.name, vm?.spec, answer.vm.spec);
-  return notes.length === 0 ? answer : { ...answer, notes };
+  return { ...answer, ...noteFields(rollbackNotes(call.stateNow(), vm)) };
 }
 
 /** What tells the builds of a VM apart. */

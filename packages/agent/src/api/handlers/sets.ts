@@ -6,7 +6,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { noteFields } from '@n3x/core/model/note';
 import { newVmNotes } from '@n3x/core/notes/new-vm';
 import { specNotes } from '@n3x/core/notes/spec';
-import { returningKeyNotes, specOf } from '@n3x/core/notes/vm-change';
+import { rollbackNotes, specOf } from '@n3x/core/notes/vm-change';
 import { setView } from '../../views/set-view.ts';
 import type { Call } from '../calls/call.ts';
 import { stateBefore, updateReport } from '../calls/change.ts';
@@ -123,8 +123,7 @@ async function rollbackSet(call: Call<'rollbackSet'>): Promise<RouteResult<'roll
     ...condition(call),
     ...(to === undefined ? {} : { to }),
   });
-  const notes = returningKeyNotes(name, before && specOf(before), answer.set.template);
-  return notes.length === 0 ? answer : { ...answer, notes };
+  return { ...answer, ...noteFields(rollbackNotes(call.stateNow(), before)) };
 }
 
 /** Handlers for sets, by operation id. */

@@ -8,10 +8,11 @@ import type { Command } from '@n3x/core/machine/command';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { covers, newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { noteFields } from '@n3x/core/model/note';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
-import { returningKeyNotes } from '@n3x/core/notes/vm-change';
+import { rollbackNotes } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
 import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
 import { vmView } from '../../views/views.ts';
@@ -166,8 +167,7 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const snapshot = ref === undefined ? newestOfAll(own, vm) : pick(own, ref, { vm: name });
   const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
   const { answer } = await replaceVolumes(call, vm, snapshot, command);
-  const notes = returningKeyNotes(name, vm.spec, answer.vm.spec);
-  return notes.length === 0 ? answer : { ...answer, notes };
+  return { ...answer, ...noteFields(rollbackNotes(call.stateNow(), vm)) };
 }
 
 function noReplica({ name, volumes, replication }: Vm): N3xError {

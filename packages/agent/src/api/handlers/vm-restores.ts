@@ -127,7 +127,7 @@ async function create(
     ...setNotes(wanted),
     ...(after === 'test' || !call.caller.sees('vm', manifest.name)
       ? []
-      : returningKeyNotes(name, state.vm(manifest.name)?.spec, spec)),
+      : returningKeyNotes(name, state.vm(manifest.name)?.spec, spec).map(({ message }) => message)),
     ...(after === 'test' ? [] : protectionNotes(name, manifest)),
     ...specNotes(state, spec).map(({ message }) => message),
   ];

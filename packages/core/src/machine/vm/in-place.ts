@@ -114,7 +114,7 @@ function sizeProblem(state: ClusterState, { name, volumes }: Existing, change: V
   if (actual === undefined || !inForce(state, 5)) return fixedFieldProblem(name, change, 'sizeMib');
   // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
   if (volume.sizeMib === actual.sizeMib || (isRollback && volume.sizeMib < actual.sizeMib)) return undefined;
-  if (!actual.created && bootsOwnSystem)
+  if (!actual.created && bootsOwnSystem && volume.sizeMib > actual.sizeMib)
     return `volume ${volume.name} of ${name} does not exist yet: create the VM anew, or start it before the volume grows`;
   const grow = `grow it first, \`n3xctl volume grow ${actual.uid} ${formatSizeMib(volume.sizeMib)}\``;
   const wayOut = volume.sizeMib > actual.sizeMib ? grow : 'volumes never shrink';

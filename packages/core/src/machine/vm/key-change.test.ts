@@ -61,7 +61,7 @@ t.test('neither a rollback nor a clone brings a removed key back', async (t) => 
   t.strictSame(keysOf(cluster.db.spec), [key('new')]);
   t.match(cluster.apply({ type: 'vmClone', name: 'db', to: 'copy', uid: 'copy', power: 'stopped' }), { ok: true });
   t.strictSame(cluster.state.vm('copy')?.keyChange, { generation: 1, restarts: 0, removed: [key('old')] });
-  t.match(returningKeyNotes('db', cluster.db.spec, specWith(['old'])).join(), /login for old comes back/);
+  t.match(returningKeyNotes('db', cluster.db.spec, specWith(['old']))[0]?.message, /login for old comes back/);
 });
 
 t.test('no note promises what a booted guest may not get', async (t) => {
@@ -76,4 +76,14 @@ t.test('no note promises what a booted guest may not get', async (t) => {
   }
   const [windows] = changeNotes(state, db, { ...db, spec: specWith(['new'], { os: 'windows' }) });
   t.match(windows?.message, /keeps its login for old: change its authorized_keys from within/);
+});
+
+t.test('without cloud-init, a key that an earlier update has removed may stay', async (t) => {
+  const cluster = new Keyed();
+  cluster.give([], { userData: '#cloud-config' });
+  const before = cluster.db;
+  cluster.give([], { cloudInit: false });
+  const [keys, userData] = changeNotes(cluster.state, before, cluster.db);
+  t.match(keys, { code: 'KeysStay', message: /login for old may still work/ });
+  t.match(userData?.message, /keeps what its user-data has set up/);
 });

@@ -15,10 +15,10 @@ export function specChanges(before: VmSpec, after: VmSpec): SpecChange[] {
   return changed.map((field) => ({ path: field.path, change: field.changeIn(after) }));
 }
 
-/** The fields at the top of a spec, such as `source`, whose change needs a new build. */
+/** The fields of a spec, such as `source.forwards`, whose change needs a new build. */
 export function buildCauses(before: VmSpec, after: VmSpec): string[] {
   const built = specChanges(before, after).filter(({ change }) => change === 'build' || change === 'start');
-  return [...new Set(built.flatMap(({ path }) => path.slice(0, 1)))];
+  return [...new Set(built.map(({ path }) => path.join('.')))];
 }
 
 /** Whether a change of the spec needs a new build. */

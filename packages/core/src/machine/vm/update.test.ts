@@ -94,13 +94,15 @@ t.test('what does not fit where it is', (t) => {
   const cluster = new Judged();
   cluster.put('a', { vcpu: 4, labels: { app: 'a' } });
   cluster.put('b', { vcpu: 4, labels: { app: 'b' } });
-  const here = (what: string) =>
-    refused(`VM a cannot be changed so where it is, on n1: it ${what}. Make room there, or move it first`);
+  const here = (what: string) => refused(`VM a would no longer fit its host: n1 ${what}`);
   t.match(
     cluster.update('a', { vcpu: 6, labels: { app: 'a' } }),
     refused('has 4 vcpu free of 8. To fit, free 2 vcpu on n1, or raise overcommit.vcpu'),
   );
-  t.match(cluster.update('a', { vcpu: 4, memoryMib: 20_480 }), here('has 15.5G of memory free of 16G'));
+  t.match(
+    cluster.update('a', { vcpu: 4, memoryMib: 20_480 }),
+    here('has 15.5G of memory free of 16G. To fit, ask for 4G of memory less'),
+  );
   t.match(
     cluster.update('a', { vcpu: 4, placement: { apart: ['app=b'] } }),
     here('has a VM with app=b, which it keeps apart from'),
@@ -110,7 +112,7 @@ t.test('what does not fit where it is', (t) => {
   });
   t.match(
     cluster.update('a', { vcpu: 4, placement: { requireLabels: { disk: 'ssd' } } }),
-    here('lacks the label disk=ssd'),
+    here('lacks the label disk=ssd. To fit, give n1 the label disk=ssd'),
   );
   cluster.apply({ type: 'hostSet', name: 'n1', cordoned: true });
   t.match(cluster.update('a', { vcpu: 2, labels: { app: 'a' } }), { ok: true }, 'who is there already may stay');

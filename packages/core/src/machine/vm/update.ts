@@ -13,7 +13,7 @@ import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { withSeen } from '../network/bridged.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
-import { explainMisfit, isHeldByStopped, remedy } from '../placement/fit-text.ts';
+import { explainMisfit, remedy } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import { same } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
@@ -66,14 +66,14 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
   const ofDevice = against.find((one) => one.rule === 'device' || one.rule === 'claim');
   if (ofDevice !== undefined) return deviceMisfitRefusal(state, after, host.name, ofDevice);
   const reasons = against.map(explainMisfit).join(' and ');
-  const short = against.filter((one) => one.rule === 'vcpu' || isHeldByStopped(one));
-  const remedies = short.map((one) => remedy(one, host.name)).join(' and ');
-  const wayOut = short.length === 0 ? 'Make room there, or move it first' : `To fit, ${remedies}`;
-  return no(
-    ERROR_CODES.refused,
-    `VM ${after.name} cannot be changed so where it is, on ${host.name}: it ${reasons}. ${wayOut}`,
-    { name: after.name, host: host.name, rules: against.map(({ rule }) => rule) },
-  );
+  const remedies = against.map((one) => remedy(one, host.name)).join(' and ');
+  const isPinned = against.some(({ rule }) => rule === 'pinned');
+  const wayOut = isPinned ? `Move it first, with \`n3xctl vm migrate ${after.name}\`` : `To fit, ${remedies}`;
+  return no(ERROR_CODES.refused, `VM ${after.name} would no longer fit its host: ${host.name} ${reasons}. ${wayOut}`, {
+    name: after.name,
+    host: host.name,
+    rules: against.map(({ rule }) => rule),
+  });
 }
 
 /**

@@ -45,6 +45,14 @@ function changeOfSize({ source }: VmSpec): Change {
   return source.kind === 'inline' ? 'build' : 'immediate';
 }
 
+function changeOfUserData({ source }: VmSpec): Change {
+  const message =
+    bootOf(source)?.userData === undefined
+      ? 'a guest that has booted keeps what its user-data has set up'
+      : 'a guest that has booted runs the new bootcmd and boot hooks from its next start on, but runcmd, users, packages and write_files only count at the first boot';
+  return { code: 'UserDataFirstBoot', message };
+}
+
 function networkObstacle(interfaces: readonly Interface[]): SpecObstacle | undefined {
   if (interfaces.some(({ type }) => type === 'user')) return 'userNetwork';
   return interfaces.some((one) => one.type === 'tap' && one.routed === true) ? 'routedTap' : undefined;
@@ -99,15 +107,7 @@ const BOOT: Rows<Boot> = {
   order: BUILT,
   cdroms: { ...BUILT, change: 'immediate' },
   cloudInit: BUILT,
-  userData: {
-    ...BUILT,
-    change: {
-      code: 'UserDataFirstBoot',
-      message:
-        'a guest that has booted runs the new bootcmd and boot hooks from its next start on, but runcmd, users, packages and write_files only count at the first boot',
-    },
-    isPrivate: true,
-  },
+  userData: { ...BUILT, change: changeOfUserData, isPrivate: true },
   passwordHash: {
     ...BUILT,
     change: {

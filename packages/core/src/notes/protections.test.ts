@@ -1,0 +1,78 @@
+import t from 'tap';
+import { sampleSpec } from '../machine/sample.ts';
+import { DataCluster } from '../machine/snapshot/test-cluster.ts';
+import { networkSpecSchema } from '../model/network.ts';
+import type { VmSpec } from '../model/vm.ts';
+import { notesOn } from './notes.ts';
+
+const PROD = { tier: 'prod' };
+
+function scheduled(spec: object): DataCluster {
+  const cluster = new DataCluster({ labels: PROD, ...spec });
+  cluster.run({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  const settings = { target: 'vault', select: PROD, at: ['02:30'], timeZone: 'UTC', keep: { days: 7 } };
+  cluster.run({ type: 'backupScheduleAdd', name: 'nightly', settings });
+  return cluster;
+}
+
+/** The codes for an update of `db`. An undefined value removes its field. */
+function codesOf(cluster: DataCluster, changes: Partial<VmSpec>): string[] {
+  cluster.stop();
+  const before = cluster.db;
+  const spec = JSON.parse(JSON.stringify({ ...before.spec, ...changes }));
+  cluster.run({ type: 'vmUpdate', name: 'db', spec, rebuild: false });
+  return notesOn(cluster.state, before, cluster.db)
+    .map(({ code }) => code)
+    .filter((code) => code !== 'NotMounted');
+}
+
+t.test('an update names each protection that it ends, and no other', async (t) => {
+  const limited = { failover: 'restart', maxLossSeconds: 900 };
+  for (const [spec, changes, codes] of [
+    [{}, { labels: { owner: 'shop' } }, ['BackupsEnd']],
+    [{}, { labels: { ...PROD, owner: 'shop' } }, []],
+    [limited, { maxLossSeconds: undefined }, ['ReplicasEnd', 'FailoverEnds']],
+    [limited, { maxLossSeconds: 600 }, []],
+    [{ failover: 'restart' }, { failover: 'stay' }, ['FailoverEnds']],
+    [{}, { failover: 'restart' }, ['RunsUnderLease']],
+    [{ failover: 'stay' }, { disposable: true }, ['DataDisposable']],
+  ] as const) {
+    t.same(codesOf(scheduled(spec), changes), codes, JSON.stringify(changes));
+  }
+});
+
+t.test('a set gets the notes of its members', async (t) => {
+  const cluster = scheduled({});
+  const template = sampleSpec({ labels: PROD });
+  cluster.run({
+    type: 'vmSetCreate',
+    name: 'kv',
+    uid: 'kv',
+    template,
+    replicas: 2,
+    maxUnavailable: 1,
+    onFailure: 'pause',
+  });
+  cluster.run({ type: 'vmSetStep', name: 'kv', uid: 'kv', step: { type: 'create', ordinal: 1 } });
+  const before = cluster.state.table('vmset').get('kv');
+  cluster.run({ type: 'vmSetUpdate', name: 'kv', template: sampleSpec(), rebuild: false });
+  const after = cluster.state.table('vmset').get('kv');
+  t.same(after && notesOn(cluster.state, before, after), [
+    { code: 'BackupsEnd', message: 'schedule nightly no longer backs up kv: for that, it needs tier=prod' },
+  ]);
+});
+
+t.test('a VM that leaves its last rule for the outside has no limit any more', async (t) => {
+  const cluster = new DataCluster();
+  const rules = [{ from: { labels: PROD }, to: {}, outside: 'none' }];
+  cluster.run({
+    type: 'networkCreate',
+    name: 'lan',
+    spec: networkSpecSchema.parse({ ipv4: { subnet: '10.7.0.0/24' }, link: { vxlan: 7 }, rules }),
+  });
+  const source = { kind: 'inline' as const, interfaces: [{ type: 'tap' as const, network: 'lan' }] };
+  cluster.create('web', { source, labels: PROD });
+  const web = cluster.state.vm('web');
+  const [note] = web ? notesOn(cluster.state, web, { ...web, spec: sampleSpec({ source }) }) : [];
+  t.match(note, { code: 'RulesEnd', message: /label:tier=prod do not apply to web, so nothing limits/ });
+});
