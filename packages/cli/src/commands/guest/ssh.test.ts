@@ -99,7 +99,8 @@ t.test('who may log in', async (t) => {
   const wrong = (key: string) =>
     runCli(['vm', 'create', 'web', '--ssh-key', key, '--socket', api.socket], { env, cwd: directory });
   t.match(await wrong('.ssh/id_ed25519'), { code: 2, stderr: /is a private key: give .*id_ed25519\.pub\n$/ });
-  t.match(await wrong('bin/ssh-add'), { code: 2, stderr: /^n3xctl: --ssh-key: .*ssh-add .*\n$/ });
+  writeFileSync(join(directory, 'note'), 'buy milk\n');
+  t.match(await wrong('note'), { code: 2, stderr: /^n3xctl: --ssh-key: .*note contains no ssh public key\n$/ });
   t.match(await wrong('ssh-ed25519 AAAA me@x'), {
     code: 2,
     stderr: /^n3xctl: --ssh-key: .*: ssh-ed25519 AAAA me@x\n/,
