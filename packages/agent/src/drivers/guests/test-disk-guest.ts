@@ -43,7 +43,7 @@ export async function diskGuest(images: readonly string[], wrapper: readonly str
   const guest = { name: 'db', pid, hypervisor: 'qemu', note };
   while (!(await readFile(`/proc/${pid}/cmdline`, 'utf8')).includes(directory)) await sleep(5);
   await withControl(guest, async () => undefined);
-  const watch = await Qmp.open({ path: join(directory, 'watch'), pid: process.pid }, WAIT_MS);
+  const watch = await Qmp.open({ path: join(directory, 'watch'), pid }, WAIT_MS);
   // Tests also use commands and fields that n3x does not. Such requests must take turns here.
   let last: Promise<unknown> = Promise.resolve();
   const ask = (command: string, given?: object): Promise<unknown> => {
