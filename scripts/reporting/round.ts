@@ -89,7 +89,8 @@ export class Round {
       signal: this.#stop.signal,
       onFile,
     });
-    await runQueue([...jobs('light'), ...(beside === undefined ? jobs('heavy') : [])]);
+    // The light files are shorter, so they fill the time in which the last heavy ones end.
+    await runQueue([...(beside === undefined ? jobs('heavy') : []), ...jobs('light')]);
     await beside;
   }
 
