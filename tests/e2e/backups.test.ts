@@ -51,8 +51,30 @@ t.test('a fresh cluster restores it, and the guest finds its data', async (t) =>
   t.ok((volume?.usedBytes ?? Number.POSITIVE_INFINITY) < 32 * 1_048_576, 'the image is sparse');
   t.match(await ctl(second, `vm import ${file}`), {
     code: 4,
-    stderr: /VM db exists, and n3x never restores over a VM/,
+    stderr: /VM db exists: choose another name with --as, or delete it first/,
   });
+});
+
+t.test('a restore in place takes a running, protected VM back, and keeps its newer data', async (t) => {
+  await ok(second, 'vm restart db --wait');
+  await ok(second, 'vm protect db');
+  const lastBoot = async () => (await consoleOf(second, 'db')).match(/boot \d+ of this volume/g)?.at(-1);
+  t.equal(await lastBoot(), 'boot 3 of this volume');
+  const before = await second.vm('db');
+  const old = before.volumes?.[0]?.uid;
+  t.match(await ctl(second, 'backup restore db'), { code: 4, stderr: /replace its data with --in-place/ });
+  t.match(await ctl(second, 'backup restore db --in-place --as x'), { code: 2, stderr: /leave out --as/ });
+  t.match(
+    await ok(second, 'backup restore db --in-place'),
+    new RegExp(`^vm db: restored .* starts; .* stay as ${old}`),
+  );
+  t.equal(await lastBoot(), 'boot 2 of this volume');
+  const after = await second.vm('db');
+  t.strictSame([after.uid, after.allocation, after.spec], [before.uid, before.allocation, before.spec]);
+  t.match(await ctl(second, `volume delete ${old} --yes`), { code: 7, stderr: /db is protected/ });
+  await ok(second, 'vm unprotect db');
+  await ok(second, `volume delete ${old} --yes`);
+  t.match(await ok(second, 'backup restore --all'), /1 VM: 1 already there/);
 });
 
 t.test('a cancelled test has left no VM when the wait ends', async (t) => {

@@ -5,6 +5,13 @@ import { holds } from './holds.ts';
 t.setTimeout(30 * 60_000);
 
 t.test('backups are made, restored and expired, while hosts, targets and clocks fail', async (t) => {
-  const least = { backupsMade: 40, backupsFailed: 5, backupsExpired: 10, backupsRestored: 1, prunesFailed: 1 };
+  const least = {
+    backupsMade: 40,
+    backupsFailed: 5,
+    backupsExpired: 10,
+    backupsRestored: 1,
+    restoredInPlace: 1,
+    prunesFailed: 1,
+  };
   holds(t, 'backups', ['default', 'calm', 'crashing'], least, 30_000);
 });

@@ -71,7 +71,8 @@ export function jobSubject({ type, vm, creates, target, backup }: JobView): stri
 
 /** The line for a job that was accepted, or that went well. */
 export function jobLine(job: JobView): string {
-  const { type, vm, creates, host, target } = job;
+  const { type, vm, host, target } = job;
+  const restored = job.creates ?? job.replaces;
   const id = job.backup?.slice(0, 8);
   const message = printable(job.message ?? '');
   if (job.state !== 'done') return `job ${job.name}: ${jobSubject(job)} ${progressText(job)}\n`;
@@ -79,7 +80,7 @@ export function jobLine(job: JobView): string {
   if (type !== 'restore' && type !== 'import')
     return `${id === undefined ? `backup target ${target}` : `backup ${id} of ${vm}`}: ${message}\n`;
   const how = id === undefined ? 'imported' : `restored from backup ${id}`;
-  return `vm ${creates?.name}: ${how} on ${host}, ${creates?.start === true ? 'and starts' : 'and stays stopped'}; ${message}\n`;
+  return `vm ${restored?.name}: ${how} on ${host}, ${restored?.start === true ? 'and starts' : 'and stays stopped'}; ${message}\n`;
 }
 
 /** The table of jobs. */

@@ -28,7 +28,7 @@ export interface Restored {
 export function restoreSummary(items: readonly Restored[], paint: Paint, nowMs: number): string {
   const jobOf = ({ result, job }: Restored) => (result === 'failed' ? undefined : job);
   const leftOut = (one: Restored) => jobOf(one)?.creates?.leftOut?.map(({ rule }) => rule) ?? [];
-  const stays = (one: Restored) => jobOf(one)?.creates?.start === false;
+  const stays = (one: Restored) => (jobOf(one)?.creates ?? jobOf(one)?.replaces)?.start === false;
   const resultOf = (one: Restored) =>
     one.result === 'failed' ? paint('bad', WORDS.failed) : `${WORDS[one.result]}${stays(one) ? ', stopped' : ''}`;
   const columns: Column<Restored>[] = [

@@ -9,7 +9,7 @@ import { VOLUMES_MAX, vmSpecSchema } from './vm.ts';
 import { backupIdSchema } from './vm-backups.ts';
 import { hardwareRevisionSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
-import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema } from './volume.ts';
+import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
 
 const savedFields = {
   name: vmNameSchema,
@@ -30,6 +30,14 @@ const savedFields = {
     .optional(),
 };
 
+/** What a backup says about one of its volumes. */
+export const savedVolumeFields = {
+  name: nameSchema,
+  sizeMib: volumeSizeSchema,
+  fsType: fileSystemSchema,
+  madeAs: nameSchema.optional(),
+};
+
 /** `vm.json`: everything but the data that a new cluster needs to create the VM again. */
 export const manifestSchema = z.object({
   format: z.literal(1),
@@ -39,16 +47,7 @@ export const manifestSchema = z.object({
   atMs: z.number(),
   consistency: consistencySchema,
   /** In the order of the spec. */
-  volumes: z
-    .array(
-      z.object({
-        name: nameSchema,
-        sizeMib: volumeSizeSchema,
-        fsType: fileSystemSchema,
-        madeAs: nameSchema.optional(),
-      }),
-    )
-    .max(VOLUMES_MAX),
+  volumes: z.array(z.object(savedVolumeFields)).max(VOLUMES_MAX),
 });
 /** `vm.json`. */
 export type Manifest = z.infer<typeof manifestSchema>;
@@ -65,6 +64,21 @@ export const leftOutSchema = z
   .max(LEFT_OUT_RULES.length);
 /** One thing that a restore has left out. */
 export type LeftOut = z.infer<typeof leftOutSchema>[number];
+
+const replacesSchema = z.strictObject({
+  name: vmNameSchema,
+  uid: z.string(),
+  /** Whether the VM starts once it has its data. */
+  start: z.boolean(),
+  /** The moment of the backup's data, in ms since 1970. */
+  atMs: z.number(),
+  /** The volumes that the job fills, with the names that they have in the backup. */
+  volumes: z.array(z.strictObject({ uid: volumeUidSchema, name: nameSchema })).max(VOLUMES_MAX),
+  /** Set once the job has stopped the VM. */
+  hasStopped: z.literal(true).optional(),
+});
+/** The existing VM whose data a restore replaces. */
+export type Replaces = z.infer<typeof replacesSchema>;
 
 /** A backup job. It is named like a VM of its project: `j` and the Raft index that created it. */
 export const backupJobSchema = z.strictObject({
@@ -94,6 +108,8 @@ export const backupJobSchema = z.strictObject({
   creates: z
     .strictObject({ name: vmNameSchema, uid: z.string(), start: z.boolean(), leftOut: leftOutSchema.optional() })
     .optional(),
+  /** In place of `creates`: the existing VM whose data it replaces. */
+  replaces: replacesSchema.optional(),
   /** How often its host has begun it. A restart of n3xd begins it again. */
   starts: z.int().min(0),
   /** Bytes of volumes that it has read or written. */

@@ -262,7 +262,7 @@ export const vmSchema = z.strictObject({
   standbyHosts: standbyHostsSchema.optional(),
   /** Absent until a backup was tried. */
   backups: vmBackupsSchema.optional(),
-  /** The backup that it was created from. */
+  /** The backup that it was created from, or last restored from. */
   restoredFrom: backupIdSchema.optional(),
   /** The name that its source had. Its first build keeps the `pins` of that VM. */
   clonedFrom: z.strictObject({ name: vmNameSchema, pins: z.array(pinSchema).max(PINS_MAX).optional() }).optional(),

@@ -84,6 +84,8 @@ const fields = {
   writer: z.int().min(0),
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().min(0).optional(),
+  /** Set while its host finds no image of it in a pool that works. */
+  missing: z.literal(true).optional(),
   /** See {@link lineOf}. Absent when that is its uid. */
   line: volumeUidSchema.optional(),
   /** Set until its host has reported the image of a restored volume. It counts as created, but no VM starts with it. */
@@ -144,12 +146,13 @@ export const storedVolumeSchema = z.strictObject({
   moving: volumeMoveSchema.optional(),
   /** Why its last move failed. Cleared when it moves again. */
   moveFailure: moveFailureSchema.optional(),
-  /** Set when a failover or a restore replaced it with a snapshot. It has what was written after that snapshot. */
+  /** Set when a failover or a restore replaced it with older data. It has what was written after that. */
   replaced: z
     .strictObject({
       by: z.enum(['failover', 'restore']),
-      snapshot: snapshotIdSchema,
-      /** Wall clock of that snapshot. */
+      /** Absent for a backup. */
+      snapshot: snapshotIdSchema.optional(),
+      /** Wall clock of that data. */
       afterMs: z.number(),
     })
     .optional(),
@@ -200,9 +203,10 @@ export function tooSmall({
 }
 
 /** The volume with a new name. Its file system keeps the label that it was created with. */
-export function renamed(volume: VmVolume, name: string): VmVolume {
-  const { madeAs = volume.name, ...rest } = volume;
-  return { ...rest, name, ...(madeAs === name ? {} : { madeAs }) };
+export function renamed<T extends VmVolume>(volume: T, name: string): T {
+  const next: T = { ...volume, name, madeAs: volume.madeAs ?? volume.name };
+  if (next.madeAs === name) delete next.madeAs;
+  return next;
 }
 
 /**

@@ -73,6 +73,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   for (const { divergence, ...host } of [...state.hosts()]) if (divergence !== undefined) tx.put(host);
   const own = putSuccessor(tx, cluster, options);
   const lost = loseOthers(tx, own);
+  if (options.successor.type === 'new') forgetVolumeReports(tx, own);
   holdBack(tx, own, options.holdBack ?? new Map());
   if (options.secrets !== undefined) putRescued(tx, own, options.secrets);
   // Tokens name the old cluster, and by now anybody could have one.
@@ -145,6 +146,13 @@ function perhapsRestarting(tx: Transaction, { restarting }: Host): Restarting | 
   if (limits === undefined) return restarting;
   const waitMs = Math.max(limits.waitMs, restarting?.waitMs ?? 0);
   return { index: tx.index, sinceMs: tx.atMs, holdMs: limits.holdMs, waitMs };
+}
+
+/** A new machine may lack the volumes of the host that it replaces. They count as unseen until it reports them. */
+function forgetVolumeReports(tx: Transaction, own: Host): void {
+  for (const vm of [...tx.state.vmsOnHost(own.id)]) {
+    if (vm.volumes !== undefined) tx.put({ ...vm, volumes: vm.volumes.map(({ usedBytes: _, ...volume }) => volume) });
+  }
 }
 
 function holdBack(tx: Transaction, own: Host, reasons: ReadonlyMap<string, string>): void {

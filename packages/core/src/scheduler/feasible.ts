@@ -1,4 +1,6 @@
 /** Explains why a VM fits on no host: what excludes each host, and what would make the VM fit. */
+
+import { restoreAdvice } from '../machine/backup/record.ts';
 import { type Misfit, misfits } from '../machine/placement/fit.ts';
 import { explainMisfit, remedy } from '../machine/placement/fit-text.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
@@ -104,7 +106,7 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
     vm.replication === undefined
       ? 'give up its data: n3xctl vm recreate-volumes'
       : 'continue from its replica: n3xctl vm failover';
-  const anew = hasData ? `. To ${without} ${vm.name}` : '';
+  const anew = hasData ? `. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
   const remedy = `${wayOut(closest)}${anew}`;
   const room = MESSAGE_MAX - BETWEEN.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
   let message = needs(vm, rules);

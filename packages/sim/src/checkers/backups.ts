@@ -8,10 +8,17 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import type { Vm } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
-import { type ObservedHost, type SnapshotEvent, Violation, type WorldObserver } from '../world/observer.ts';
+import {
+  type ObservedHost,
+  type SnapshotEvent,
+  Violation,
+  type VolumeEvent,
+  type WorldObserver,
+} from '../world/observer.ts';
 import type { Kept, Repository } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 import type { RepositoryObserver } from '../world/simulated-backups.ts';
+import { checkRestoredInPlace } from './restores.ts';
 
 export const BACKUP_THERE = rule('S7 backup-there', {
   summary: 'the last good backup of a VM is whole in its target, with the data of its snapshot',
@@ -62,12 +69,22 @@ interface Asked {
 
 /** Watches the repositories and the log. */
 export class BackupRules implements WorldObserver, RepositoryObserver {
-  readonly counts = { backupsMade: 0, backupsFailed: 0, backupsExpired: 0, backupsRestored: 0, prunesFailed: 0 };
+  readonly counts = {
+    backupsMade: 0,
+    backupsFailed: 0,
+    backupsExpired: 0,
+    backupsRestored: 0,
+    restoredInPlace: 0,
+    prunesFailed: 0,
+  };
   readonly #state: () => ClusterState | undefined;
   readonly #repository: (name: string) => Repository;
   readonly #lives = new Map<string, Life>();
   readonly #asked = new Map<string, Asked>();
   readonly #taken = new Map<string, ReadonlyMap<string, number>>();
+  readonly #filled = new Map<string, number>();
+  /** The running guests, as `HOST/UID`. */
+  readonly #running = new Set<string>();
   /** All whole backups that this cluster has ever stored. */
   readonly #made: Kept[] = [];
   /** By the type of a job, the backups that users have named for one. */
@@ -80,6 +97,19 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
 
   snapshot(_host: ObservedHost, event: SnapshotEvent): void {
     if (event.type === 'taken') this.#taken.set(event.id, event.contents);
+  }
+
+  volume(_host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
+    if (event === 'filled') this.#filled.set(uid, content);
+  }
+
+  vm(host: ObservedHost, uid: string, runs: boolean): void {
+    if (runs) this.#running.add(`${host.name}/${uid}`);
+    else this.#running.delete(`${host.name}/${uid}`);
+  }
+
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    this.vm(host, uid, !isFrozen);
   }
 
   /** The log index of the job that has stored a backup. */
@@ -104,6 +134,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
         this.#lives.set(name, Object.assign(next, { least: Math.min(next.least, last || 1), most: last + days }));
       }
       if (object?.kind === 'backup') this.#job(state, object);
+      if (object?.kind === 'backup' && !isActive(object)) this.#checkInPlace(state, object, changes);
       if (object?.kind === 'vm') this.#checkGood(object);
     }
   }
@@ -138,6 +169,20 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (created?.volumes?.some(({ origin }) => origin?.type === 'outside') === true)
       throw new Violation(BACKUP_TOLD, `job ${name} is ${job.state}, but VM ${created.name} still waits for its data`);
     if (type === 'restore' && isDone) this.counts.backupsRestored += 1;
+  }
+
+  #checkInPlace(state: ClusterState, job: BackupJob, changes: readonly ObjectChange[]): void {
+    const { replaces } = job;
+    if (replaces === undefined) return;
+    const before = changes.find(({ kind, name }) => kind === 'vm' && name === replaces.name)?.before;
+    checkRestoredInPlace(job, replaces, {
+      state,
+      before: before?.kind === 'vm' ? before : undefined,
+      saved: this.#made.find(({ id }) => id === job.backup)?.contents ?? [],
+      filled: this.#filled,
+      runs: this.#running.has(`${job.host}/${replaces.uid}`),
+    });
+    if (job.state === 'done') this.counts.restoredInPlace += 1;
   }
 
   /** At the end of a run, a later expiry has mostly removed such data too. */

@@ -70,8 +70,24 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: "base: state.table('snapshot').get(state.vm(manifest.name)?.backups?.good[0]?.base ?? '') };",
   }),
   bug('restore-ends-early', 'a restore ends before the log knows its volumes', BACKUPS, {
-    find: "if (volumes.some(({ origin }) => origin?.type === 'outside'))\n    return { type: 'wait'",
-    replace: "if (false)\n    return { type: 'wait'",
+    find: "if (volumes.some(({ origin }) => origin?.type === 'outside')) return UNREPORTED;",
+    replace: '',
+  }),
+  bug('exchange-before-stop', 'a restore in place takes the volumes of a guest that still runs', BACKUPS, {
+    find: "=== undefined ? 'exchange' : 'stopping';",
+    replace: "=== undefined ? 'exchange' : 'exchange';",
+  }),
+  bug('exchange-before-fill', 'a restore in place gives a VM volumes without data', BACKUPS, {
+    find: "if (volumes.some(({ origin }) => origin !== undefined)) return 'fill';",
+    replace: '',
+  }),
+  bug('exchange-drops-old-data', 'a restore in place does not keep the old volumes', BACKUPS, {
+    find: 'storeReplaced(tx, vm.name, withData,',
+    replace: 'storeReplaced(tx, vm.name, [],',
+  }),
+  bug('failed-exchange-leaves-volumes', 'the new volumes of a failed restore in place stay', BACKUPS, {
+    find: 'if (!ok) for (const { uid } of replaces.volumes)',
+    replace: 'if (false) for (const { uid } of replaces.volumes)',
   }),
   bug('failed-restore-stays', 'the VM of a failed restore waits for its data for ever', BACKUPS, {
     find: 'if (vm !== undefined && !isWhole) takeBack(tx, vm);',

@@ -74,7 +74,7 @@ export const PROJECT_MUTATIONS: readonly Mutation[] = [
     'replaced-volume-beyond-quota',
     'a restore forgets that the replaced volume stays',
     { budget: 40, ...TIGHT },
-    { find: '{ adds: { diskMib } }', replace: '{}' },
+    { find: 'snapshot.vm, failed, { adds: { diskMib } }', replace: 'snapshot.vm, failed, {}' },
   ),
   bug(
     'snapshot-beyond-quota',

@@ -26,8 +26,8 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
     'the old host deletes its volumes after a failover',
     { budget: 40, ...REPLICAS },
     {
-      find: '    if (origin === undefined) {\n      const why',
-      replace: "    if (origin === undefined && by.by === 'restore') {\n      const why",
+      find: '    if (origin === undefined) {\n      tx.put<StoredVolume>',
+      replace: "    if (origin === undefined && why.by === 'restore') {\n      tx.put<StoredVolume>",
     },
   ),
   bug(

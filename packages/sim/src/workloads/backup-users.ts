@@ -62,6 +62,23 @@ const restore: Wish = (view) => {
   return create(view, view.repository.snapshots.get(newest.id)?.volumes ?? [], newest);
 };
 
+const restoreInPlace: Wish = (view) => {
+  const backup = view.repository.snapshots.get(view.pick(own(view))?.id ?? '');
+  const vm = view.state.vm(backup?.vm ?? '');
+  if (backup === undefined || vm === undefined) return undefined;
+  const on = vm.assignment?.hostId ?? anyHost(view);
+  const volumes = backup.volumes.map(({ name, sizeMib, fsType }) => ({ name, sizeMib, fsType }));
+  return {
+    type: 'backupRestoreInPlace',
+    name: vm.name,
+    on,
+    of: named(backup),
+    atMs: backup.atMs,
+    volumes,
+    start: true,
+  };
+};
+
 const fromFile: Wish = (view) => create(view, [{ name: 'data', sizeMib: 64, fsType: 'ext4' }], undefined);
 
 const verify: Wish = (view) => {
@@ -86,7 +103,22 @@ const reschedule: Wish = ({ schedule: name, pick, random }) =>
     ? { type: 'backupScheduleRemove', name }
     : { type: 'backupScheduleSet', name, changes: { keep: pick(KEEPS) ?? {} } };
 
-const WISHES = [save, save, restore, restore, restore, fromFile, verify, remove, remove, cancel, cancel, reschedule];
+const WISHES = [
+  save,
+  save,
+  restore,
+  restore,
+  restore,
+  restoreInPlace,
+  restoreInPlace,
+  fromFile,
+  verify,
+  remove,
+  remove,
+  cancel,
+  cancel,
+  reschedule,
+];
 
 /** The next request. A missing target or schedule comes first. */
 export function nextRequest(view: View): Command | undefined {

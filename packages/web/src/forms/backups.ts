@@ -42,13 +42,14 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
   const own = nameInProject(vm);
   const backup = id.slice(0, 8);
   const exists = vms.value.data?.some(({ name }) => name === vm);
-  const named = ({ name = 'NAME' }: Values) => vm.slice(0, -own.length) + name;
+  const named = ({ name = 'NAME', inPlace }: Values) => (inPlace ? vm : vm.slice(0, -own.length) + name);
   return {
     title: `Restore ${vm}`,
     submit: 'Restore',
-    intro: `This creates a VM from the backup of ${new Date(atMs).toLocaleString()}. It changes no existing VM.`,
-    fields: () => [
-      { ...NAME, initial: exists ? `${own}-restored` : own },
+    intro: `This restores the backup of ${new Date(atMs).toLocaleString()}. It deletes no data.`,
+    fields: ({ inPlace }) => [
+      ...(exists ? [{ name: 'inPlace', label: `Replace the data of ${vm}`, type: 'check' } as const] : []),
+      ...(inPlace ? [] : [{ ...NAME, initial: exists ? `${own}-restored` : own }]),
       hostField('to'),
       { name: 'start', label: 'Start it afterwards', type: 'check', initial: 'true' },
     ],
@@ -56,13 +57,15 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
       const { to } = values;
       const as = named(values) === vm ? undefined : named(values);
       const start = values.start ? undefined : false;
-      const body = { backup, project: 'default', target, as, host: to, start };
+      const inPlace = checked(values.inPlace);
+      const body = { backup, project: 'default', target, as, inPlace, host: to, start };
+      const effect = inPlace ? 'is stopped, gets the data, and keeps its old volumes' : 'comes back';
       return [
         step(
-          lineOf('backup restore', [backup], { target, as, to, start }),
+          lineOf('backup restore', [backup], { target, as, inPlace, to, start }),
           'restoreBackup',
           () => ({ ...PATIENT, body }),
-          ({ job }) => ({ effects: [`${job.creates?.name} comes back on ${job.host}.`] }),
+          ({ job }) => ({ effects: [`${named(values)} ${effect} on ${job.host}.`] }),
         ),
       ];
     },

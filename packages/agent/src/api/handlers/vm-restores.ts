@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { vmVolumeNeed } from '@n3x/core/access/data-needs';
 import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ARCHIVE_MEDIA_TYPE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
@@ -16,6 +17,7 @@ import {
   testSpec,
 } from '@n3x/core/machine/backup/draft';
 import { identityNotes } from '@n3x/core/machine/backup/identity-notes';
+import { inPlaceHost, inPlaceNotes } from '@n3x/core/machine/backup/in-place-plan';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
@@ -46,11 +48,16 @@ const SETTLE_MS = 20_000;
 const POLL_MS = 250;
 
 /** Plans a restore. Throws `N3X_REFUSED`. */
-async function planFor(call: RestoreCall, wanted: VmSpec, choices: RestoreChoices): Promise<RestorePlan> {
+async function planFor(
+  call: RestoreCall,
+  wanted: VmSpec,
+  choices: RestoreChoices,
+  isOwnBackup: boolean,
+): Promise<RestorePlan> {
   const endMs = performance.now() + Math.min(SETTLE_MS, call.timeoutMs / 3);
   for (;;) {
     const state = call.stateNow();
-    if (state.vm(choices.name) !== undefined) throw new N3xError('N3X_CONFLICT', takenText(choices.name));
+    if (state.vm(choices.name) !== undefined) throw new N3xError('N3X_CONFLICT', takenText(choices.name, isOwnBackup));
     const plan = planRestore(state, wanted, choices, Date.now());
     if (plan.ok) return plan;
     if (plan.isBrief !== true || performance.now() > endMs) throw new N3xError('N3X_REFUSED', plan.message);
@@ -61,7 +68,9 @@ async function planFor(call: RestoreCall, wanted: VmSpec, choices: RestoreChoice
 function setNotes({ labels }: VmSpec): string[] {
   const set = labels[SET_LABEL];
   if (set === undefined) return [];
-  return [`the VM was a member of the set ${set}, and comes back as a single VM: no update of a set reaches it`];
+  return [
+    `the VM was a member of the set ${set}, and comes back as a single VM: no update of a set reaches it. A restore with --in-place gives a member its data`,
+  ];
 }
 
 /** Replicas and scheduled snapshots take room, and need rights of their own. So the user turns them on again. */
@@ -99,7 +108,7 @@ async function create(
   }
   // A backup is of a VM that n3x has accepted before. A file may come from anywhere.
   checkSpec(wanted, of && wanted);
-  const { spec, host, dataOnly, mayStart, leftOut } = await planFor(call, wanted, choices);
+  const { spec, host, dataOnly, mayStart, leftOut } = await planFor(call, wanted, choices, of?.vm === name);
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
   const { volumes, stateVersion } = manifest;
@@ -150,11 +159,46 @@ async function getBackupManifest(call: Call<'getBackupManifest'>): Promise<Route
   return await manifestOf(call, await findBackup(call, 'backup.restore', call.query));
 }
 
+async function restoreInPlace(
+  call: Call<'restoreBackup'>,
+  backup: Stored,
+  manifest: Manifest,
+): Promise<RouteResult<'restoreBackup'>> {
+  const { name, atMs, volumes } = manifest;
+  const { start, host: asked } = call.body;
+  for (const action of ['vm.stop', ...(start ? ['vm.start'] : [])])
+    call.caller.require({ action, name, project: projectOf(name) });
+  for (const volume of volumes) call.caller.require(vmVolumeNeed('volume.restore', name, volume.name));
+  const state = await call.stateFor('linearizable');
+  const vm = state.vm(name);
+  if (vm === undefined)
+    throw new N3xError('N3X_NOT_FOUND', `VM ${name} does not exist: leave out --in-place to create it from the backup`);
+  const host = asked === undefined ? inPlaceHost(state, vm, manifest) : state.hostByName(asked);
+  if (host === undefined)
+    throw new N3xError('N3X_NOT_FOUND', `host ${asked} does not exist: \`n3xctl host list\` shows the hosts for --to`);
+  const command = {
+    type: 'backupRestoreInPlace',
+    name,
+    on: host.id,
+    of: storedAs(backup),
+    atMs,
+    volumes,
+    start,
+  } as const;
+  return await startJob(call, command, [...inPlaceNotes(state, vm, manifest, host)]);
+}
+
 /** `POST /v1/backups/restore` */
 async function restoreBackup(call: Call<'restoreBackup'>): Promise<RouteResult<'restoreBackup'>> {
-  const { as, host, pool, start, strict } = call.body;
+  const { as, host, pool, start, strict, inPlace } = call.body;
+  if (inPlace && (as !== undefined || pool !== undefined || strict))
+    throw new N3xError(
+      'N3X_INVALID',
+      'with --in-place, a VM keeps its name and settings: leave out --as, --pool and --strict',
+    );
   const backup = await findBackup(call, 'backup.restore', call.body);
   const manifest = await manifestOf(call, backup);
+  if (inPlace) return await restoreInPlace(call, backup, manifest);
   const choices = { name: as ?? backup.vm, host, pool, strict };
   const rest = { of: storedAs(backup), after: start ? 'start' : 'stay' } as const;
   return await create(call, manifest, restoredSpec(manifest, choices), choices, rest);

@@ -13,6 +13,7 @@ export interface Flags extends ImportFlags {
   readonly yes?: true;
   readonly allProjects?: true;
   readonly all?: true;
+  readonly inPlace?: true;
   readonly cluster?: readonly string[];
 }
 

@@ -4,7 +4,7 @@ import { manifestSchema } from '@n3x/core/model/backup-job';
 import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
 import t, { type Test } from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
-import { makeVm } from '../../testing/objects.ts';
+import { makeHost, makeVm } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';
 
 const DAY_MS = 86_400_000;
@@ -199,4 +199,45 @@ t.test('a second VM with the same name is not left out in silence', async (t) =>
   const renamed = of('renamed', 3);
   const lab = await spare(t, [of('new', 1), of('new', 2), renamed, of('renamed', 4), of('long gone', 30)]);
   t.same((await lab.run()).stderr.match(/restore \w+ --as/g), [`restore ${renamed.id.slice(0, 8)} --as`]);
+});
+
+t.test('only a VM whose volumes a host has seen is already there, and only lost data is replaced', async (t) => {
+  const on = (hostId: number, more: object = { usedBytes: 1 }) => ({
+    uid: 'v1-0',
+    name: 'data',
+    sizeMib: 1,
+    fsType: 'ext4' as const,
+    pool: 'default',
+    created: true,
+    writer: 1,
+    place: { hostId, host: `n${hostId}`, since: 1 },
+    ...more,
+  });
+  const gone = on(1, { missing: true });
+  const volumes = {
+    away: [on(2)],
+    half: [on(1), gone],
+    removed: [on(3)],
+    there: [on(1)],
+    unseen: [on(1, {})],
+    wiped: [gone],
+  };
+  const lab = await spare(
+    t,
+    Object.keys(volumes).map((vm) => ({ ...backup(vm, 1), vmUid: vm })),
+  );
+  for (const [name, own] of Object.entries(volumes)) lab.vms.push(makeVm({ name, uid: name, volumes: own }));
+  lab.api.on('listHosts', () => ({
+    ...INDEX,
+    items: [makeHost({ id: 1 }), makeHost({ id: 2, name: 'n2', reachable: false })],
+  }));
+  t.match(await lab.run(), {
+    code: 4,
+    stdout: /6 VMs: 2 restored, 1 already there, 3 failed/,
+    stderr: /away: .*host delete n2.*\n.*half: only data .*\n.*unseen: no host has reported/,
+  });
+  t.same(
+    lab.asked.map(({ vm }) => vm),
+    ['removed', 'wiped'],
+  );
 });

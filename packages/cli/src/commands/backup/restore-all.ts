@@ -11,6 +11,7 @@ import { parseDuration } from '../../sdk/requests/duration.ts';
 import { concernsOneVm } from '../../verbs/several.ts';
 import { type Flags, newVmOf } from './flags.ts';
 import { repositoryLimits, waitForJob } from './jobs.ts';
+import { dataOf, hostsOf } from './present-data.ts';
 import { type Coming, inRestoreOrder, lastOfEach, namesakes, ofClusters } from './restore-choice.ts';
 
 /** Most jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
@@ -19,6 +20,8 @@ const JOBS_MAX = 64;
 /** One run. */
 class Run {
   readonly results = new Map<string, Restored>();
+  /** The backups of the VMs that do not exist. */
+  readonly missing: BackupView[] = [];
   readonly #context: Context;
   readonly #flags: Flags;
   readonly #waiting: (() => Promise<void>)[] = [];
@@ -59,6 +62,14 @@ class Run {
     while (this.#waiting.length > left) await this.#waiting.shift()?.();
   }
 
+  /** A VM that exists has its addresses and its place, so it need not wait for its turn. */
+  async plan(backup: BackupView, vm: VmView | undefined): Promise<void> {
+    const { dryRun, to, start = true } = this.#flags;
+    this.note(backup, 'planned');
+    if (vm === undefined) this.missing.push(backup);
+    else if (!dryRun) await this.begin(backup, { inPlace: true, start, ...(to && vm.assignment === null && { to }) });
+  }
+
   /** Restores VMs that do not exist. */
   async restore(backups: readonly BackupView[]): Promise<void> {
     const context = this.#context;
@@ -78,28 +89,22 @@ class Run {
       });
     }
     for (const { backup } of inRestoreOrder(coming)) {
-      await this.waitUntil(JOBS_MAX - 1);
-      await this.attempt(backup, async () => {
-        const body = { backup: backup.id, target: backup.target, ...newVmOf(this.#flags) };
-        const { job, notes } = await context.call('restoreBackup', { ...repositoryLimits(context), body });
-        context.warn(notes.map((text) => `${backup.vm}: ${text}`));
-        this.note(backup, 'restoring', { notes });
-        this.follow(backup, job);
-      });
+      await this.begin(backup, this.#flags);
     }
   }
-}
 
-/** Whether a VM has the data of these backups: it was restored from one, or they were made of it. */
-function hasDataOf({ restoredFrom, backups }: VmView, all: readonly BackupView[]): boolean {
-  return all.some(({ id }) => id === restoredFrom || backups?.good.some((one) => one.id === id) === true);
-}
-
-function takenError({ name, deleting }: VmView): N3xError {
-  const message = deleting
-    ? `VM ${name} is being deleted: repeat this when it is gone`
-    : `VM ${name} exists, but is not from these backups: delete it, or restore the backup with --as`;
-  return new N3xError(ERROR_CODES.conflict, message);
+  /** Starts the job for one VM. */
+  async begin(backup: BackupView, flags: Flags): Promise<void> {
+    const context = this.#context;
+    await this.waitUntil(JOBS_MAX - 1);
+    await this.attempt(backup, async () => {
+      const body = { backup: backup.id, target: backup.target, inPlace: flags.inPlace, ...newVmOf(flags) };
+      const { job, notes } = await context.call('restoreBackup', { ...repositoryLimits(context), body });
+      context.warn(notes.map((text) => `${backup.vm}: ${text}`));
+      this.note(backup, 'restoring', { notes });
+      this.follow(backup, job);
+    });
+  }
 }
 
 /** The backups of the chosen cluster. Throws when there are none, or when a newer one may be missing. */
@@ -156,24 +161,18 @@ export async function restoreAll(context: Context, flags: Flags): Promise<void> 
   const jobs = (await context.call('listBackupJobs')).items.filter(({ endedAtMs }) => endedAtMs === undefined);
   const vms = new Map((await context.call('listVms')).items.map((vm) => [vm.name, vm]));
   const run = new Run(context, flags);
-  const missing: BackupView[] = [];
+  const hasVolumes = [...vms.values()].some(({ volumes }) => volumes !== undefined);
+  const hosts = hasVolumes ? await hostsOf(context) : [];
+  const { missing } = run;
   for (const { backup, isOld } of chosen) {
     const vm = vms.get(backup.vm);
-    const job = vm && jobs.find(({ creates }) => creates?.uid === vm.uid);
-    const isBack =
-      vm?.deleting === false &&
-      hasDataOf(
-        vm,
-        all.filter((one) => one.vm === vm.name),
-      );
-    if (isBack && job !== undefined && !flags.dryRun) run.follow(backup, job);
-    else if (isBack) run.note(backup, 'exists');
-    else if (isOld) run.note(backup, 'old');
-    else if (vm !== undefined) await run.attempt(backup, () => Promise.reject(takenError(vm)));
-    else {
-      run.note(backup, 'planned');
-      missing.push(backup);
-    }
+    const job = vm && jobs.find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
+    const data = vm && dataOf(vm, all, hosts, job);
+    if (data === 'there' && job !== undefined && !flags.dryRun) run.follow(backup, job);
+    else if (data === 'there') run.note(backup, 'exists');
+    else if (isOld && data !== 'lost') run.note(backup, 'old');
+    else if (data instanceof N3xError) await run.attempt(backup, () => Promise.reject(data));
+    else await run.plan(backup, vm);
   }
   if (!flags.dryRun && missing.length > 0) await run.restore(missing);
   await run.waitUntil(0);

@@ -15,7 +15,9 @@ const JOB = { until: 'the job has ended', waits: true } as const;
 const FULL_COPY = 'A pool without instant snapshots, as on ext4, needs room for a full copy of the data.';
 const NEW_VM = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
 addresses and host ports. If no host can keep one of its settings, it comes back without that, and a note says how to
-put it back. An existing VM is never changed.`;
+put it back.`;
+const IN_PLACE = `--in-place gives the existing VM the data instead. It runs until the data is there, and then restarts. It keeps its
+settings, addresses and rules, and its old volumes stay until you delete them.`;
 const FOREIGN_VM = `From another manager:
 Shut the original down first. The VM keeps its disks, MACs and firmware, and stays stopped without --start. The options
 from --from on are for these files. See "n3xctl manual import".`;
@@ -117,19 +119,21 @@ function addReading(add: AddVerb): void {
   created(
     add({
       name: 'restore',
-      description: 'create a VM from a backup, also from one of another cluster',
+      description: 'restore a VM from a backup, also from one of another cluster',
       destructive: true,
       work: JOB,
       examples: [
         'n3xctl backup restore web',
+        'n3xctl backup restore web --in-place',
         'n3xctl backup restore 3f9a01c2 --as web-old --to n2 --no-start',
         'n3xctl backup restore --all',
       ],
-      notes: `${NEW_VM}\n\n${ALL_VMS}`,
+      notes: `${NEW_VM}\n\n${IN_PLACE}\n\n${ALL_VMS}`,
       load: async () => (await import('./verbs.ts')).restore,
     }).argument('[backup]', BACKUP[1]),
   )
     .option(...TARGET)
+    .option('--in-place', 'replace the data of the existing VM')
     .option('--all', 'restore all VMs of a cluster')
     .addOption(repeated('--cluster <name>', 'with --all: name or id of the cluster, if there are several'))
     .option(

@@ -18,7 +18,12 @@ async function run(context: Context, flags: Flags, start: () => Promise<RouteRes
   const { job: started, notes } = await start();
   context.warn(notes);
   const job = flags.wait === false ? started : await waitForJob(context, started);
-  const made = job.type === 'backup' ? job.backup?.slice(0, 8) : job.type === 'restore' ? job.creates?.name : undefined;
+  const made =
+    job.type === 'backup'
+      ? job.backup?.slice(0, 8)
+      : job.type === 'restore'
+        ? (job.creates ?? job.replaces)?.name
+        : undefined;
   await context.show({ job, notes }, { names: [(job.state === 'done' && made) || job.name], text: () => jobLine(job) });
 }
 
@@ -53,13 +58,15 @@ export function restore(context: Context, args: readonly string[], flags: Flags)
   if (flags.all && (args.length > 0 || flags.as !== undefined)) {
     throw new UsageError('--all restores every VM under its own name, so it takes no backup and no --as');
   }
+  if (flags.all && flags.inPlace)
+    throw new UsageError('--all restores in place only where the data is lost: leave out --in-place, or name one VM');
   if (flags.all) return restoreAll(context, flags);
   if (args.length === 0) throw new UsageError('name a VM or a backup, or restore every VM with --all');
   if ((flags.cluster ?? flags.maxAge ?? flags.dryRun ?? flags.force) !== undefined) {
     throw new UsageError('--cluster, --max-age, --dry-run and --force go only with --all');
   }
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
-  const body = { ...chosen(context, args, flags), as, ...newVmOf(flags) };
+  const body = { ...chosen(context, args, flags), as, inPlace: flags.inPlace, ...newVmOf(flags) };
   return run(context, flags, () => context.call('restoreBackup', { ...repositoryLimits(context), body }));
 }
 

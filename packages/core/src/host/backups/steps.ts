@@ -1,10 +1,11 @@
 /** The steps of a running job. They follow from the state, and from what the driver has done for the job so far. */
 import { assert } from '../../base/assert.ts';
 import { type BackupCommand, VANISHED_MAX } from '../../machine/backup/commands.ts';
+import { exchangeOf } from '../../machine/backup/in-place.ts';
 import { expired, vanished } from '../../machine/backup/stored.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { BackupJob, Manifest } from '../../model/backup-job.ts';
+import type { BackupJob, Manifest, Replaces } from '../../model/backup-job.ts';
 import type { BackupTarget } from '../../model/backup-target.ts';
 import { poolAbilities } from '../../model/pool.ts';
 import { isPending, type Snapshot } from '../../model/snapshot.ts';
@@ -42,6 +43,8 @@ export interface Wait {
   /** A command that ends the wait. */
   readonly offer?: BackupCommand;
 }
+
+const UNREPORTED: Wait = { type: 'wait', what: 'the host has not reported the new volumes', limitMs: REPORT_MS };
 
 /** What a job does next. */
 export type Step = BackupAction | Wait | End;
@@ -155,9 +158,23 @@ function fillStep(begun: Begun): Step {
     if (job.backup === undefined) return { type: 'import', job: job.name, volumes };
     return { type: 'restore', job: job.name, target: targetOf(begun), backup: job.backup, volumes };
   }
-  if (volumes.some(({ origin }) => origin?.type === 'outside'))
-    return { type: 'wait', what: 'the host has not reported the new volumes', limitMs: REPORT_MS };
+  if (volumes.some(({ origin }) => origin?.type === 'outside')) return UNREPORTED;
   return job.type === 'test' ? testStep(begun, vm) : succeeded(`wrote ${sizeText(bytes)}`);
+}
+
+/** The log ends the job when it exchanges the volumes. */
+function inPlaceStep(begun: Begun, replaces: Replaces): Step {
+  const { state, job, results, bytes } = begun;
+  const exchange = exchangeOf(state, job, replaces);
+  if (typeof exchange === 'string') return failed(exchange);
+  const { vm, volumes, next } = exchange;
+  if (next === 'fill') {
+    if (results.length > 0) return UNREPORTED;
+    return { type: 'restore', job: job.name, target: targetOf(begun), backup: job.backup ?? '', volumes };
+  }
+  const limitMs = REPORT_MS + Math.ceil(vm.spec.stopTimeoutSeconds / 60) * 60_000;
+  const offer = { type: 'backupExchange', hostId: job.hostId, job: job.name, bytes } as const;
+  return { type: 'wait', what: `VM ${vm.name} has not stopped`, limitMs, ...(next !== 'stopping' && { offer }) };
 }
 
 function verifyStep(begun: Begun): Step {
@@ -214,7 +231,7 @@ export function nextStep(begun: Begun, last: BackupAction | undefined): Step {
     case 'restore':
     case 'import':
     case 'test':
-      return fillStep(begun);
+      return job.replaces === undefined ? fillStep(begun) : inPlaceStep(begun, job.replaces);
     case 'verify':
       return verifyStep(begun);
     case 'delete':

@@ -1,4 +1,6 @@
 /** The worker for the backup jobs that the log gives to a host. A restart of n3xd begins them again. */
+
+import { exchangeOf } from '../../machine/backup/in-place.ts';
 import { activeJobs } from '../../machine/backup/queue.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
@@ -167,6 +169,8 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
 
   /** Undefined while the driver works with a target. The driver ends an action whose target stays silent. */
   #step(state: ClusterState, job: BackupJob, task: Task): Step | undefined {
+    const exchange = job.replaces && exchangeOf(state, job, job.replaces);
+    if (typeof exchange === 'string') return failed(exchange);
     const vm = createdVm(state, job);
     const isOrphan = job.creates !== undefined && vm === undefined;
     if (task.token !== undefined && !isOrphan) {
@@ -176,7 +180,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       return undefined;
     }
     const snapshot = state.table('snapshot').get(job.snapshot ?? '');
-    const needed = snapshot?.parts ?? vm?.volumes ?? [];
+    const needed = snapshot?.parts ?? (exchange ?? vm)?.volumes ?? [];
     const isUnderWay = task.results.length > 0 || snapshot?.failure !== undefined;
     if (job.target !== undefined && !isUnderWay && this.#hasFailedPool(state, needed)) return IN_FAILED_POOL;
     const others = [...this.running.values()].filter(

@@ -10,6 +10,7 @@
  */
 
 import type { Command } from '../../machine/command.ts';
+import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { isArriving } from '../../model/live.ts';
@@ -184,9 +185,23 @@ function reportRemoved(
   steps.proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
 }
 
+/** Volumes that have gone from this host. Only those of resting VMs count: others may be newer than the last look. */
+function* newlyMissing(input: VolumeInput): Generator<Report> {
+  const { state, hostId, copies, failed = [] } = input;
+  if (!inForce(state, 7)) return;
+  for (const vm of state.vmsOnHost(hostId)) {
+    if (vm.status.phase !== 'stopped' && vm.status.phase !== 'failed') continue;
+    for (const { uid, pool, created, origin, mirror, missing } of vmVolumes(vm)) {
+      if (!created || (origin ?? mirror ?? missing) !== undefined || isOnDisk(input, uid) || copies.has(uid)) continue;
+      if (!failed.some((one) => one.pool === pool)) yield { uid, epoch: 0, usedBytes: 0, missing: true };
+    }
+  }
+}
+
 /** The reports about volumes on this host. */
-function usage({ state, hostId, observed, mayReport }: VolumeInput): VolumeProposal[] {
-  const reports: Report[] = [];
+function usage(input: VolumeInput): VolumeProposal[] {
+  const { state, hostId, observed, mayReport } = input;
+  const reports = [...newlyMissing(input)];
   for (const { uid, epoch, usedBytes } of observed.values()) {
     const { volume: known, vm } = volumeOf(state, uid) ?? {};
     if (known?.place === undefined || !known.created) continue;
@@ -194,7 +209,7 @@ function usage({ state, hostId, observed, mayReport }: VolumeInput): VolumePropo
     const isBack = known.place.host === state.host(hostId)?.name && state.host(known.place.hostId) === undefined;
     if (!isHere && !isBack) continue;
     const change = Math.abs(usedBytes - (known.usedBytes ?? 0));
-    const isNew = epoch > known.writer || known.usedBytes === undefined || isBack;
+    const isNew = epoch > known.writer || known.usedBytes === undefined || known.missing || isBack;
     // A restore may follow a stop, and needs to know how much data it keeps.
     const isFinal = vm?.status.phase === 'stopped' && change >= MIB;
     if (isNew || isFinal || (change > 0 && mayReport(uid, change, known.sizeMib)))

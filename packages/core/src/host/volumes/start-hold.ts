@@ -3,6 +3,8 @@
  * one. So a VM starts only after each volume was found, its creation is in the log, and it has the stamp of its last
  * writer.
  */
+
+import { restoreAdvice } from '../../machine/backup/record.ts';
 import { originProblem } from '../../machine/snapshot/find.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
@@ -107,7 +109,8 @@ function holdOf(
   if (grows && view.failure(volume.uid) === undefined) {
     return { phase: 'building', reason: 'GrowingVolumes', message: `enlarges its volume ${volume.name}` };
   }
-  return volumeProblem(vm.name, volume, found, place.host);
+  const problem = volumeProblem(vm.name, volume, found, place.host);
+  return problem && { ...problem, message: `${problem.message}${restoreAdvice(vm)}` };
 }
 
 /** Why the VM must not start with its current volumes; undefined when it may. */

@@ -187,7 +187,7 @@ t.test('a restore creates a waiting VM, or nothing', async (t) => {
     labels: ['was'],
     after: 'start' as const,
   };
-  t.match(said(lab.apply({ ...restore, name: 'db' })), /never restores over a VM/);
+  t.match(said(lab.apply({ ...restore, name: 'db' })), /^VM db exists: choose another name/);
   t.match(said(lab.apply({ ...restore, spec: spec(5000) })), /cannot go to n2/);
   t.equal(lab.state.vm('copy'), undefined);
   lab.run(restore);

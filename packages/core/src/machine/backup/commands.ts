@@ -1,6 +1,6 @@
 /** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
 import { z } from 'zod';
-import { leftOutSchema } from '../../model/backup-job.ts';
+import { leftOutSchema, savedVolumeFields } from '../../model/backup-job.ts';
 import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup-schedule.ts';
 import { targetSettingsSchema } from '../../model/backup-target.ts';
 import { bootIdentitySchema } from '../../model/boot.ts';
@@ -65,6 +65,18 @@ export const BACKUP_COMMANDS = [
     dataOnly: since(6, 'refuse', yes),
     leftOut: since(6, 'omit', leftOutSchema.optional()),
   }),
+  /** Gives an existing VM the data of a backup, which has these volumes as of `atMs`. */
+  z.strictObject({
+    type: z.literal('backupRestoreInPlace'),
+    name,
+    on: hostId,
+    of: stored,
+    atMs: z.number(),
+    volumes: z.array(z.strictObject(savedVolumeFields)).max(VOLUMES_MAX),
+    start: z.boolean(),
+  }),
+  /** The new volumes of a restore in place are whole. This stops the VM, or gives them to the stopped VM and ends the job. */
+  z.strictObject({ type: z.literal('backupExchange'), hostId, job, bytes }),
   z.strictObject({ type: z.literal('backupCancel'), job }),
   /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Void unless it is due. */
   z.strictObject({ type: z.literal('backupDue'), hostId, name, schedule: name, slotMs: z.number() }),

@@ -1,11 +1,13 @@
 /** Backup targets, schedules and jobs. */
 import { kind } from '../kind.ts';
 import { BACKUP_COMMANDS } from './commands.ts';
+import { applyRestoreInPlace } from './in-place.ts';
 import { checkBackups } from './invariants.ts';
 import {
   applyBackupBoot,
   applyBackupCancel,
   applyBackupEnd,
+  applyBackupExchange,
   applyBackupProgress,
   applyBackupStart,
   applyBackupSweep,
@@ -37,11 +39,13 @@ export const BACKUP = kind({
     backupVerify: { since: 5, needs: 'operate', apply: applyRepositoryJob },
     backupDelete: { since: 5, needs: 'write', apply: applyRepositoryJob },
     backupRestore: { since: 5, needs: 'write', apply: applyBackupRestore },
+    backupRestoreInPlace: { since: 7, needs: 'write', apply: applyRestoreInPlace },
     backupCancel: { since: 5, needs: 'write', apply: applyBackupCancel },
     backupDue: { since: 5, needs: 'host', apply: applyBackupDue },
     backupStart: { since: 5, needs: 'host', apply: applyBackupStart },
     backupProgress: { since: 5, needs: 'host', apply: applyBackupProgress },
     backupBoot: { since: 5, needs: 'host', apply: applyBackupBoot },
+    backupExchange: { since: 7, needs: 'host', apply: applyBackupExchange },
     backupEnd: { since: 5, needs: 'host', apply: applyBackupEnd },
     backupSweep: { since: 5, needs: 'server', apply: applyBackupSweep },
     backupTidy: { since: 6, needs: 'server', apply: applyBackupTidy },

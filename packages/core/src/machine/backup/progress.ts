@@ -12,6 +12,7 @@ import { withVolumes } from '../volume/volumes.ts';
 import { idleBases, needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
 import { abandonedJobs } from './due.ts';
+import { endInPlace, exchangeOf, exchangeVolumes } from './in-place.ts';
 import { addPrune, markUntidy, takeMark } from './prunes.ts';
 import { activeJobs, mayStart } from './queue.ts';
 import { noteFailure, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
@@ -70,6 +71,7 @@ function takeBack(tx: Transaction, vm: Vm): void {
 function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message }: Outcome): void {
   const vm = vmOf(tx, job);
   const source = job.backup === undefined ? 'a file' : `backup ${shortId(job.backup)}`;
+  if (job.replaces !== undefined) endInPlace(tx, job.replaces, ok);
   if (ok) {
     tx.event({ kind: 'vm', name }, 'Restored', `has its data from ${source}`);
     if (vm !== undefined && job.creates?.start === true) setPower(tx, vm, 'running');
@@ -185,10 +187,28 @@ export function applyBackupBoot(tx: Transaction, command: BackupCommand<'backupB
   return vm === undefined ? unchanged() : setPower(tx, vm, 'running');
 }
 
+/** `backupExchange`. */
+export function applyBackupExchange(tx: Transaction, command: BackupCommand<'backupExchange'>): Verdict {
+  const job = ownJob(tx, command);
+  if (job?.replaces === undefined) return unchanged();
+  const exchange = exchangeOf(tx.state, job, job.replaces);
+  if (typeof exchange === 'string') return unchanged();
+  if (exchange.next === 'stop') {
+    tx.put({ ...job, replaces: { ...job.replaces, hasStopped: true } });
+    return setPower(tx, exchange.vm, 'stopped');
+  }
+  if (exchange.next !== 'exchange') return unchanged();
+  const kept = exchangeVolumes(tx, job, job.replaces, exchange);
+  const message = kept.length === 0 ? 'it had no data before' : `its volumes from before stay as ${kept.join(', ')}`;
+  endJob(tx, { ...job, bytes: command.bytes }, { ok: true, message });
+  return done();
+}
+
 /** `backupEnd`. A prune follows a scheduled backup, and a backup that has left unused data. */
 export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEnd'>): Verdict {
   const job = ownJob(tx, command);
-  if (job === undefined) return unchanged();
+  // Only the exchange of the volumes completes a restore in place.
+  if (job === undefined || (command.ok && job.replaces !== undefined)) return unchanged();
   noteVanished(tx, job, command);
   endJob(tx, { ...job, bytes: command.bytes }, command);
   noteTargetProblems(tx, job, command);

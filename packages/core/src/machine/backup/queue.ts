@@ -43,7 +43,9 @@ export function queueRefusal(state: ClusterState, vm: string, host: Host | undef
 }
 
 type Asked = Pick<BackupJob, 'type'> &
-  Partial<Pick<BackupJob, 'target' | 'vm' | 'backup' | 'schedule' | 'saved' | 'snapshot' | 'full' | 'creates'>>;
+  Partial<
+    Pick<BackupJob, 'target' | 'vm' | 'backup' | 'schedule' | 'saved' | 'snapshot' | 'full' | 'creates' | 'replaces'>
+  >;
 
 /** Stores a new job, and forgets the oldest ended ones. One entry may create one job. */
 export function addJob(tx: Transaction, host: Host, asked: Asked): BackupJob {
@@ -64,4 +66,9 @@ export function addJob(tx: Transaction, host: Host, asked: Asked): BackupJob {
     modifiedIndex: tx.index,
     ...asked,
   });
+}
+
+/** The restore in place that fills a volume, until the job has ended. */
+export function jobFilling(state: ClusterState, uid: string): BackupJob | undefined {
+  return activeJobs(state).find(({ replaces }) => replaces?.volumes.some((one) => one.uid === uid));
 }

@@ -12,9 +12,10 @@ import { addJob, queueRefusal } from './queue.ts';
 import { placeVolumes, putRestored } from './restored-vm.ts';
 import { unknownTarget } from './unknown.ts';
 
-/** The text for a restore whose name is taken. */
-export function takenText(name: string): string {
-  return `VM ${name} exists, and n3x never restores over a VM: choose another name with --as, or delete it first`;
+/** The text for a restore whose name is taken. `isBackup`: the data is a backup of that VM. */
+export function takenText(name: string, isBackup: boolean): string {
+  const other = isBackup ? 'replace its data with --in-place' : 'delete it first';
+  return `VM ${name} exists: choose another name with --as, or ${other}`;
 }
 
 /** The VM with volumes that wait for their images. */
@@ -35,7 +36,7 @@ function waiting(vm: Vm, labels: readonly string[]): Vm {
 export function applyBackupRestore(tx: Transaction, command: BackupCommand<'backupRestore'>, entry: Entry): Verdict {
   const { name, uid, spec, of, after, leftOut } = command;
   const { state } = tx;
-  if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name), { name });
+  if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name, of?.vm === name), { name });
   if (of !== undefined && state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
   if (volumeSpecs(spec).some(({ from }) => from !== undefined)) {
     return no(ERROR_CODES.invalid, 'a restored VM gets new volumes, so its spec must not name existing ones');

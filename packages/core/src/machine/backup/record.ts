@@ -51,3 +51,9 @@ export function noteFailure(tx: Transaction, vm: Vm, target: string, why: string
   putBackups(tx, vm, withFailure(tx, vm, target, clip(why, 512)));
   tx.event({ kind: 'vm', name: vm.name }, 'BackupFailed', `the backup to ${target} failed: ${why}`, 'error');
 }
+
+/** For a VM whose data is gone: a sentence with the way to its backup. Empty if the cluster knows none. */
+export function restoreAdvice(vm: Vm): string {
+  const hasBackup = backupsOf(vm).good.length > 0 || vm.restoredFrom !== undefined;
+  return hasBackup ? `. To get its data from a backup: n3xctl backup restore ${vm.name} --in-place` : '';
+}

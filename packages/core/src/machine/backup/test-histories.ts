@@ -9,6 +9,7 @@ import { activeJobs } from './queue.ts';
 const target = 'vault';
 const of = { target, backup: 'a'.repeat(64), vm: 'db' };
 const spec = vmSpecSchema.parse({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 10 }] } });
+const SAVED = [{ name: 'data', sizeMib: 10, fsType: 'ext4' as const }];
 const ADD: Command = { type: 'backupTargetAdd', name: target, settings: { repository: '/srv/r', keyFile: '/key' } };
 
 /** Commands that may fit the state. `pick` varies them. */
@@ -34,6 +35,8 @@ function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
     { type: pick % 2 === 0 ? 'backupVerify' : 'backupDelete', on, of },
     { ...restore, of, after: 'test' },
     { ...restore, after: 'start' },
+    { type: 'backupRestoreInPlace', name: 'db', on: 1, of, atMs: 0, volumes: SAVED, start: true },
+    { type: 'backupExchange', hostId: 1, job: jobs.find(({ replaces }) => replaces)?.name ?? job, bytes: 0 },
     { type: 'backupCancel', job },
     { type: 'backupDue', hostId: 1, name: 'db', schedule: 'nightly', slotMs: wallMs },
     { type: 'backupStart', hostId, job },
@@ -60,6 +63,8 @@ export const arbitraryBackupHistory: fc.Arbitrary<() => Set<string>> = fc
       // Only time ends the bases that no schedule needs, and then the leader sweeps.
       const left = needlessSnapshots(lab.state, lab.wallMs).filter(({ id }) => id !== lab.db.backups?.good[0]?.base);
       if (left.length > 0) throw new Error(`${command.type} has left a snapshot`);
+      for (const { uid } of activeJobs(lab.state).flatMap(({ replaces }) => replaces?.volumes ?? []))
+        lab.apply({ type: 'volumeRestored', hostId: 1, uid });
       lab.settle(pick * 600);
     }
     return effects;

@@ -6,6 +6,7 @@ import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
+import { restoreAdvice } from '../backup/record.ts';
 import { inForce } from '../in-force.ts';
 import { finishMirroredDeletions, isMirroredElsewhere } from '../mirror/take-over.ts';
 import { giveUpMovesTo } from '../move/moving.ts';
@@ -209,7 +210,7 @@ function abandon(tx: Transaction, vm: Vm, host: Host): void {
     : newestReplica(tx.state, vm) !== undefined
       ? `host ${host.name} was removed: continue from its replica with \`n3xctl vm failover ${vm.name}\`, or bring that host back`
       : hasData
-        ? `host ${host.name} was removed, and the VM's data with it: bring that host back, begin anew with \`n3xctl vm recreate-volumes ${vm.name}\` and start it, or delete it`
+        ? `host ${host.name} was removed, and the VM's data with it: bring that host back, begin anew with \`n3xctl vm recreate-volumes ${vm.name}\` and start it, or delete it${restoreAdvice(vm)}`
         : `host ${host.name} was removed: start it to make it anew, or delete it`;
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   tx.putVmStatus(

@@ -26,6 +26,11 @@ import { putSpread } from './snapshot.ts';
 /** Added to the number of a new volume for the new line of the volume that it replaces. */
 const LINE_OFFSET = 100;
 
+/** The line for the old volume at `position`, when the entry at `index` replaces it. */
+export function oldLineAt(index: number, position: number): string {
+  return volumeUid(index, LINE_OFFSET + position);
+}
+
 /** A volume and its replacement. */
 export interface Replacement {
   readonly old: VmVolume;
@@ -49,7 +54,7 @@ export function replacements(
   return volumes.flatMap((old, position) => {
     const part = partOf(snapshot, old);
     if (part === undefined) return [];
-    const { former: _f, usedBytes: _u, problem: _p, growing: _g, ...kept } = old;
+    const { former: _f, usedBytes: _u, problem: _p, growing: _g, missing: _m, ...kept } = old;
     const next: VmVolume = {
       ...kept,
       uid: volumeUid(index, position),
@@ -58,7 +63,7 @@ export function replacements(
       place: { hostId: host.id, host: host.name, since: index },
       origin: { type: 'snapshot', snapshot: snapshot.id, uid: part.uid },
     };
-    return [{ old, next, oldLine: volumeUid(index, LINE_OFFSET + position) }];
+    return [{ old, next, oldLine: oldLineAt(index, position) }];
   });
 }
 
@@ -68,19 +73,25 @@ export function withReplaced(vm: Vm, replaced: readonly Replacement[]): Vm {
   return { ...vm, volumes, generation: vm.generation + 1 };
 }
 
+/** The same for a stopped VM. It is not asked to start or stop, so the host's last report about that stays valid. */
+export function withRestored(vm: Vm, replaced: readonly Replacement[], changed = vm): Vm {
+  const { poweredGeneration: _, ...next } = withReplaced(changed, replaced);
+  const { poweredGeneration } = vm;
+  return poweredGeneration === undefined ? next : { ...next, poweredGeneration };
+}
+
 /** Stores the replaced volumes as volumes without a VM. Returns the uids of those with data. */
-export function keepReplaced(
+export function storeReplaced(
   tx: Transaction,
   vm: string,
   replaced: readonly Replacement[],
-  by: { readonly by: 'failover' | 'restore'; readonly snapshot: Snapshot },
+  why: NonNullable<StoredVolume['replaced']>,
 ): string[] {
   const kept: string[] = [];
   for (const { old, oldLine } of replaced) {
     const { keep: _k, origin, protection: _p, problem: _t, ...fields } = old;
     const stored = { ...fields, kind: 'volume', line: oldLine, formerVm: vm, createdAtMs: tx.atMs } as const;
     if (origin === undefined) {
-      const why = { by: by.by, snapshot: by.snapshot.id, afterMs: by.snapshot.atMs };
       tx.put<StoredVolume>({ ...stored, replaced: why, modifiedIndex: tx.index });
       kept.push(old.uid);
     } else if (tx.state.host(old.place?.hostId ?? 0) !== undefined) {
@@ -88,6 +99,17 @@ export function keepReplaced(
       tx.put<StoredVolume>({ ...stored, deleting: true, modifiedIndex: tx.index });
     }
   }
+  return kept;
+}
+
+/** {@link storeReplaced} for new volumes from a snapshot, which their host must then get. */
+export function keepReplaced(
+  tx: Transaction,
+  vm: string,
+  replaced: readonly Replacement[],
+  by: { readonly by: 'failover' | 'restore'; readonly snapshot: Snapshot },
+): string[] {
+  const kept = storeReplaced(tx, vm, replaced, { by: by.by, snapshot: by.snapshot.id, afterMs: by.snapshot.atMs });
   putSpread(tx, by.snapshot);
   return kept;
 }
@@ -122,14 +144,23 @@ function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume
   const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib } });
   if (over !== undefined) return over;
   const replaced = replacements(tx.index, snapshot, volumes, host);
-  const broken = failureProblem(host, volumes);
-  if (broken !== undefined) return refuse(snapshot, `${host.name} ${broken}`);
   // Each new volume takes over the room of the old one. No guest writes to a replaced volume, so only its data counts.
   const data = volumes.map((volume) => ({ pool: volume.pool, sizeMib: usedMib(volume) }));
-  const spareMib = (pool: string): number => idleMib(tx.state, host, pool, (one) => one.replaced !== undefined);
-  const full = inForce(tx.state, 6) ? shortage(tx.state, host, data, spareMib) : shortage(tx.state, host, volumes);
-  if (full === undefined) return replaced;
-  return refuse(snapshot, `the current data is kept beside it, and ${host.name} ${full}. ${roomAdvice(host)}`);
+  const problem = roomBesideProblem(tx.state, host, inForce(tx.state, 6) ? data : volumes);
+  return problem === undefined ? replaced : refuse(snapshot, problem);
+}
+
+/** Why a host lacks the further room for a restore. The empty parts of replaced volumes count as free. */
+export function roomBesideProblem(
+  state: ClusterState,
+  host: Host,
+  needed: readonly Pick<VmVolume, 'pool' | 'sizeMib'>[],
+): string | undefined {
+  const broken = failureProblem(host, needed);
+  if (broken !== undefined) return `${host.name} ${broken}`;
+  const spareMib = (pool: string): number => idleMib(state, host, pool, (one) => one.replaced !== undefined);
+  const full = shortage(state, host, needed, inForce(state, 6) ? spareMib : undefined);
+  return full && `the current data is kept beside it, and ${host.name} ${full}. ${roomAdvice(host)}`;
 }
 
 function roomAdvice(host: Host | undefined): string {
@@ -146,10 +177,7 @@ function restoreVm(tx: Transaction, vm: Vm, snapshot: Snapshot, volumes: readonl
   const replaced =
     notStoppedRefusal(tx.state, vm, 'restored') ?? cloningRefusal(tx.state, vm) ?? inPlace(tx, snapshot, volumes);
   if (!Array.isArray(replaced)) return replaced;
-  // The VM is not asked to start or stop, so the host's last report about that stays valid.
-  const { poweredGeneration: _, ...next } = withReplaced(changed, replaced);
-  const { poweredGeneration } = vm;
-  tx.put(poweredGeneration === undefined ? next : { ...next, poweredGeneration });
+  tx.put(withRestored(vm, replaced, changed));
   const kept = keepReplaced(tx, vm.name, replaced, { by: 'restore', snapshot });
   tell(tx, { kind: 'vm', name: vm.name }, snapshot, kept);
   return done({ uid: replaced[0]?.next.uid ?? '', kept: kept.join(',') });

@@ -108,7 +108,7 @@ export class SnapshotIndexes {
     this.#volumeOfLine.count(lineOf(volume), uid, by);
     if (origin !== undefined && place !== undefined) this.#restoring.count(place.hostId, uid, by);
     if (origin?.type === 'snapshot') this.#users.count(origin.snapshot, uid, by);
-    if ('replaced' in volume && volume.replaced?.by === 'failover')
+    if ('replaced' in volume && volume.replaced?.by === 'failover' && volume.replaced.snapshot !== undefined)
       this.#users.count(volume.replaced.snapshot, uid, by);
   }
 }

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { protectionChangesSchema } from '../../model/protection.ts';
+import { since } from '../../model/since.ts';
 import { volumeSchema } from '../../model/vm.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { volumeSizeSchema, volumeUidSchema } from '../../model/volume.ts';
@@ -30,7 +31,14 @@ export const VOLUME_COMMANDS = [
     type: z.literal('volumeReport'),
     hostId,
     reports: z
-      .array(z.strictObject({ uid: volumeUidSchema, epoch: z.int().min(0), usedBytes: z.int().min(0) }))
+      .array(
+        z.strictObject({
+          uid: volumeUidSchema,
+          epoch: z.int().min(0),
+          usedBytes: z.int().min(0),
+          missing: since(7, 'omit', z.literal(true).optional()),
+        }),
+      )
       .min(1)
       .max(256),
   }),

@@ -1,13 +1,14 @@
 /** Names the snapshot, backup or file that a volume is restored from. */
 import { shortId } from '../../model/vm-backups.ts';
 import type { VolumeSource } from '../../model/volume.ts';
+import { jobFilling } from '../backup/queue.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** The source of a volume: the current one while it is being restored. Undefined when none is known. */
 export function sourceOf(
   state: ClusterState,
-  { volume: { origin, madeFrom }, vm }: OwnedVolume,
+  { volume: { uid, origin, madeFrom }, vm }: OwnedVolume,
 ): VolumeSource | undefined {
   if (origin === undefined) return madeFrom;
   if (origin.type === 'snapshot') {
@@ -15,7 +16,10 @@ export function sourceOf(
     if (purpose === 'clone') return { type: 'clone', name: source };
     return { type: purpose === 'replica' ? 'replica' : 'snapshot', name };
   }
-  const job = vm && [...state.table('backup').all()].find(({ creates }) => creates?.uid === vm.uid);
+  const job =
+    vm === undefined
+      ? jobFilling(state, uid)
+      : [...state.table('backup').all()].find(({ creates }) => creates?.uid === vm.uid);
   if (job === undefined) return undefined;
   return job.backup === undefined ? { type: 'file' } : { type: 'backup', name: shortId(job.backup) };
 }

@@ -52,14 +52,17 @@ function applyReport(tx: Transaction, host: Host, report: VolumeCommand<'volumeR
   const next = {
     writer: Math.max(volume.writer, report.epoch),
     usedBytes: report.usedBytes,
+    ...(report.missing && { missing: report.missing }),
     ...(isBack ? { place: { ...place, hostId: host.id, since: tx.index } } : {}),
   };
-  if (!isBack && next.writer === volume.writer && next.usedBytes === volume.usedBytes) return false;
+  const isKnown = next.writer === volume.writer && next.usedBytes === volume.usedBytes;
+  if (!isBack && isKnown && next.missing === volume.missing) return false;
+  const reported = <T extends VmVolume>({ missing: _, ...rest }: T) => ({ ...rest, ...next });
   if (vm === undefined) {
     const stored = tx.state.table('volume').get(report.uid);
-    if (stored !== undefined) tx.put({ ...stored, ...next });
+    if (stored !== undefined) tx.put(reported(stored));
   } else {
-    const volumes = vmVolumes(vm).map((one) => (one.uid === report.uid ? { ...one, ...next } : one));
+    const volumes = vmVolumes(vm).map((one) => (one.uid === report.uid ? reported(one) : one));
     tx.put({ ...vm, volumes });
   }
   if (isBack) {

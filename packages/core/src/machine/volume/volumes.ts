@@ -10,6 +10,7 @@ import { canTakeOver } from '../../model/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { mayLoseData, type Vm, type VmSpec, type VmStatus, type Volume, vmVolumes } from '../../model/vm.ts';
 import { DEFAULT_POOL, renamed, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -53,7 +54,7 @@ export function freshVolume({ name, sizeMib, fsType, pool, keep }: Volume, uid: 
 /** An empty volume with the name, size and settings of another one. It has no history, and has not been created yet. */
 export function emptied(volume: VmVolume, uid: string): VmVolume {
   const { place: _p, former: _f, usedBytes: _u, madeAs: _m, madeFrom: _s, ...fields } = volume;
-  const { line: _l, origin: _o, growing: _g, problem: _t, mirror: _r, ...rest } = fields;
+  const { line: _l, origin: _o, growing: _g, problem: _t, mirror: _r, missing: _x, ...rest } = fields;
   return { ...rest, uid, created: false, writer: 0 };
 }
 
@@ -90,6 +91,8 @@ export function takeRefusal(state: ClusterState, vm: string, asked: Volume, uid:
   if (found.vm !== undefined)
     return refuse(`it belongs to VM ${found.vm.name}: detach it there first, \`n3xctl volume detach ${uid}\``);
   if ('deleting' in volume && volume.deleting === true) return refuse('it is being deleted');
+  const job = jobFilling(state, uid);
+  if (job !== undefined) return refuse(`job ${job.name} is restoring it for VM ${job.vm}`);
   if ('moving' in volume && volume.moving !== undefined)
     return refuse('it moves to another host: wait until it is there');
   if (volume.sizeMib !== asked.sizeMib) {

@@ -1,0 +1,74 @@
+/** Judges whether an existing VM has its data, for `backup restore --all`. Only the word of a host counts. */
+import type { HostView, VmView } from '@n3x/core/api/schemas';
+import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import type { Context } from '../../invocation/context.ts';
+
+/** `lost`: a restore in place can cost nothing. An error says why only the user can decide. */
+type Data = 'there' | 'lost' | N3xError;
+
+function conflict(message: string): N3xError {
+  return new N3xError(ERROR_CODES.conflict, message);
+}
+
+/** Whether a VM was restored from one of these backups, or one was made of it. */
+function isOf({ name, uid, restoredFrom, backups }: VmView, all: readonly BackupView[]): boolean {
+  const ids = [restoredFrom, ...(backups?.good.map(({ id }) => id) ?? [])];
+  return all.some((one) => one.vm === name && (one.vmUid === uid || ids.includes(one.id)));
+}
+
+/** The hosts of the cluster. Undefined for a caller who may not list them. */
+export async function hostsOf(context: Context): Promise<HostView[] | undefined> {
+  try {
+    return (await context.call('listHosts')).items;
+  } catch (error) {
+    if (error instanceof N3xError && error.code === 'N3X_FORBIDDEN') return undefined;
+    throw error;
+  }
+}
+
+function withoutHosts({ name, phase, assignment, volumes = [] }: VmView): Data {
+  const isHeard = assignment !== null && phase !== 'lost';
+  if (volumes.every(({ missing, usedBytes }) => isHeard && !missing && usedBytes !== undefined)) return 'there';
+  return conflict(`its data may be lost: look at \`n3xctl vm show ${name}\`, and restore it with --in-place`);
+}
+
+function ofVolumes({ name, volumes = [], replication }: VmView, hosts: readonly HostView[]): Data {
+  const inPlace = `\`n3xctl backup restore ${name} --in-place\``;
+  const placed = volumes.map((volume) => ({ ...volume, host: hosts.find(({ id }) => id === volume.place?.hostId) }));
+  const away = placed.find(({ host }) => host?.reachable === false)?.host?.name;
+  if (away !== undefined)
+    return conflict(
+      `its data is on ${away}: bring that host back, or run \`n3xctl host delete ${away}\` and repeat this`,
+    );
+  const lost = placed.filter(({ host, missing }) => host === undefined || missing);
+  if (lost.length === 0) {
+    const unseen = placed.find(({ usedBytes, mirror }) => usedBytes === undefined && mirror === undefined);
+    return unseen
+      ? conflict(`no host has reported its volume ${unseen.name} yet: repeat this, or run ${inPlace}`)
+      : 'there';
+  }
+  if (lost.length < volumes.length)
+    return conflict(
+      `only ${lost.map((one) => one.name).join(', ')} of its volumes is lost: ${inPlace} replaces them all`,
+    );
+  const holder = hosts.find(({ id }) => replication?.hostIds.includes(id) && id !== volumes[0]?.place?.hostId);
+  if (holder === undefined) return 'lost';
+  return conflict(`${holder.name} may have a newer replica: run \`n3xctl vm failover ${name}\`, or else ${inPlace}`);
+}
+
+/** `job` is the restore that is giving the VM its data, if there is one. */
+export function dataOf(
+  vm: VmView,
+  all: readonly BackupView[],
+  hosts: readonly HostView[] | undefined,
+  job?: JobView,
+): Data {
+  const { name } = vm;
+  if (vm.deleting) return conflict(`VM ${name} is being deleted: repeat this when it is gone`);
+  if (job?.replaces !== undefined) return 'there';
+  if (!isOf(vm, all))
+    return conflict(`VM ${name} exists, but is not from these backups: restore the backup with --in-place or --as`);
+  if (job !== undefined) return 'there';
+  return hosts === undefined ? withoutHosts(vm) : ofVolumes(vm, hosts);
+}

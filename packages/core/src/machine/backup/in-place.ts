@@ -1,0 +1,189 @@
+/**
+ * Restores a backup into an existing VM. The job fills volumes without a VM, while the guest keeps running. Only when they
+ * are whole does it stop the VM and exchange its volumes, in one entry. So a job that fails has changed nothing.
+ */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { BackupJob, Replaces } from '../../model/backup-job.ts';
+import type { Host } from '../../model/host.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { DEFAULT_POOL, lineOf, renamed, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { dataRefusal } from '../project/quota.ts';
+import { cloningRefusal } from '../snapshot/find.ts';
+import { oldLineAt, type Replacement, roomBesideProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { setPower, unknownVm } from '../vm/vm.ts';
+import { notStoppedRefusal } from '../volume/quiet.ts';
+import { usedMib } from '../volume/room.ts';
+import { applyVolumeDelete } from '../volume/volume.ts';
+import { letGo, ownVolume } from '../volume/volumes.ts';
+import type { BackupCommand } from './commands.ts';
+import { activeJobs, addJob, queueRefusal } from './queue.ts';
+import { unknownTarget } from './unknown.ts';
+
+/** A volume of a backup. */
+type Saved = BackupCommand<'backupRestoreInPlace'>['volumes'][number];
+
+function namesake(vm: Vm, { name }: Pick<Saved, 'name'>): VmVolume | undefined {
+  return vmVolumes(vm).find((one) => one.name === name);
+}
+
+/** Why a VM cannot take these volumes on any host. */
+function volumesProblem(vm: Vm, saved: readonly Saved[]): string | undefined {
+  if (!saved.some((one) => namesake(vm, one) !== undefined)) return 'the backup has none of its volumes';
+  for (const one of saved) {
+    const { fsType = one.fsType, mirror } = namesake(vm, one) ?? {};
+    if (fsType !== one.fsType) return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
+    if (mirror !== undefined) return `its volume ${one.name} would lose its mirror`;
+  }
+  return undefined;
+}
+
+/** Why the VM cannot run with these volumes on this host. */
+function placeProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], hostId: number): string | undefined {
+  if (vm.moving !== undefined) return 'it is changing hosts';
+  if (vm.assignment !== null && vm.assignment.hostId !== hostId)
+    return `it is on ${state.host(vm.assignment.hostId)?.name}`;
+  const left = vmVolumes(vm).find(
+    ({ name, created, place }) => created && place?.hostId !== hostId && !saved.some((one) => one.name === name),
+  );
+  return left && `its volume ${left.name} is on ${left.place?.host}, and not in the backup`;
+}
+
+/** The pool and the size of the new volume. Volumes never shrink. */
+function roomFor(vm: Vm, saved: Saved): Pick<VmVolume, 'pool' | 'sizeMib'> {
+  const old = namesake(vm, saved);
+  return { pool: (old ?? vmVolumes(vm)[0])?.pool ?? DEFAULT_POOL, sizeMib: Math.max(saved.sizeMib, old?.sizeMib ?? 0) };
+}
+
+/** Why a host cannot restore these volumes into a VM, with a way out. Undefined if it can. */
+export function inPlaceProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], host: Host): string | undefined {
+  if (vm.deleting) return 'it is being deleted: wait until it is gone, and leave out --in-place';
+  const other = activeJobs(state).find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
+  if (other !== undefined) return `job ${other.name} is restoring it: wait for that, or cancel it`;
+  const home = state.host(vm.assignment?.hostId ?? 0);
+  if (home?.reachable === false)
+    return `it may still run on ${home.name}: bring that host back, or run \`n3xctl host delete ${home.name}\` if it is gone`;
+  const misfit = volumesProblem(vm, saved) ?? placeProblem(state, vm, saved, host.id);
+  if (misfit !== undefined) return `${misfit}. With --as, the backup becomes another VM`;
+  const needed = saved.map((one) => {
+    const old = namesake(vm, one);
+    const { pool, sizeMib } = roomFor(vm, one);
+    const takenOverMib = old?.created && old.place?.hostId === host.id ? old.sizeMib - usedMib(old) : 0;
+    return { pool, sizeMib: sizeMib - takenOverMib };
+  });
+  return roomBesideProblem(state, host, needed);
+}
+
+/** `backupRestoreInPlace`. */
+export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'backupRestoreInPlace'>): Verdict {
+  const { name, of, atMs, start } = command;
+  const { state, index } = tx;
+  const vm = state.vm(name);
+  if (vm === undefined) return unknownVm(name);
+  if (state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
+  const host = state.host(command.on);
+  const failed = `VM ${name} cannot be restored in place`;
+  const problem = host && inPlaceProblem(state, vm, command.volumes, host);
+  if (problem !== undefined) return no(ERROR_CODES.refused, `${failed}: ${problem}`, { name });
+  const diskMib = command.volumes.reduce((sum, one) => sum + roomFor(vm, one).sizeMib, 0);
+  const refusal = queueRefusal(state, name, host) ?? dataRefusal(state, name, failed, { adds: { diskMib } });
+  if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
+  const volumes = command.volumes.map((one, position) => {
+    const { uid } = tx.put<StoredVolume>({
+      kind: 'volume',
+      uid: volumeUid(index, position),
+      // Under its own name, `VM/NAME` would mean two volumes.
+      name: `restore-${position}`,
+      madeAs: one.madeAs ?? one.name,
+      fsType: one.fsType,
+      ...roomFor(vm, one),
+      created: true,
+      writer: 0,
+      origin: { type: 'outside' },
+      place: { hostId: host.id, host: host.name, since: index },
+      formerVm: name,
+      createdAtMs: tx.atMs,
+      modifiedIndex: index,
+    });
+    return { uid, name: one.name };
+  });
+  const replaces = { name, uid: vm.uid, start, atMs, volumes };
+  return done({ job: addJob(tx, host, { type: 'restore', ...of, replaces }).name });
+}
+
+/** The VM that a job restores into, unless it was deleted. */
+function replacedVm(state: ClusterState, { name, uid }: Replaces): Vm | undefined {
+  const vm = state.vm(name);
+  return vm?.uid === uid && !vm.deleting ? vm : undefined;
+}
+
+/** A restore in place that can go on. */
+export interface Exchange {
+  readonly vm: Vm;
+  /** The new volumes under their own names, in the order of the backup. */
+  readonly volumes: readonly StoredVolume[];
+  /** `fill`: a volume lacks its data. `stopping`: the host has yet to confirm the stop. */
+  readonly next: 'fill' | 'stop' | 'stopping' | 'exchange';
+}
+
+function nextOf(state: ClusterState, vm: Vm, volumes: readonly StoredVolume[]): Exchange['next'] {
+  if (volumes.some(({ origin }) => origin !== undefined)) return 'fill';
+  if (vm.power === 'running') return 'stop';
+  return (notStoppedRefusal(state, vm, '') ?? cloningRefusal(state, vm)) === undefined ? 'exchange' : 'stopping';
+}
+
+/** How far a restore in place is, or why it must fail. The VM and the new volumes may have changed since its request. */
+export function exchangeOf(state: ClusterState, { hostId }: BackupJob, replaces: Replaces): Exchange | string {
+  const vm = replacedVm(state, replaces);
+  if (vm === undefined) return `VM ${replaces.name} was deleted`;
+  const volumes: StoredVolume[] = [];
+  for (const { uid, name } of replaces.volumes) {
+    const stored = state.table('volume').get(uid);
+    if (stored?.place?.hostId !== hostId || (stored.deleting ?? stored.moving ?? stored.replaced) !== undefined)
+      return `its new volume ${uid} was moved or deleted`;
+    const { pool, sizeMib } = namesake(vm, { name }) ?? stored;
+    if (pool !== stored.pool || sizeMib > stored.sizeMib) return `volume ${name} has changed meanwhile: try again`;
+    volumes.push(renamed(stored, name));
+  }
+  const problem = volumesProblem(vm, volumes) ?? placeProblem(state, vm, volumes, hostId);
+  if (problem !== undefined) return `VM ${vm.name} has changed meanwhile, and now ${problem}`;
+  return { vm, volumes, next: nextOf(state, vm, volumes) };
+}
+
+/** Gives a stopped VM its new volumes. Each continues the line of the old one. Returns the uids of the kept old ones. */
+export function exchangeVolumes(
+  tx: Transaction,
+  { backup }: BackupJob,
+  { atMs }: Replaces,
+  exchange: Exchange,
+): string[] {
+  const { vm, volumes } = exchange;
+  const replaced: Replacement[] = [];
+  for (const [position, stored] of volumes.entries()) {
+    const old = namesake(vm, stored);
+    if (old === undefined) {
+      tx.put(stored);
+      continue;
+    }
+    tx.delete(stored);
+    const { name, keep = false, protection } = old;
+    const next = { ...ownVolume(stored, { name, keep }), line: lineOf(old), ...(protection && { protection }) };
+    replaced.push({ old, next, oldLine: oldLineAt(tx.index, position) });
+  }
+  tx.put({ ...withRestored(vm, replaced), ...(backup && { restoredFrom: backup }) });
+  for (const { old } of replaced) if (!old.created) letGo(tx, vm, old, false);
+  const withData = replaced.filter(({ old }) => old.created);
+  return storeReplaced(tx, vm.name, withData, { by: 'restore', afterMs: atMs });
+}
+
+/** The end of the job. After a failure, the new volumes go, and a VM that the job has stopped runs again. */
+export function endInPlace(tx: Transaction, replaces: Replaces, ok: boolean): void {
+  if (!ok) for (const { uid } of replaces.volumes) applyVolumeDelete(tx, { type: 'volumeDelete', uid });
+  const vm = replacedVm(tx.state, replaces);
+  if (vm === undefined) return;
+  if (ok ? replaces.start : replaces.hasStopped) setPower(tx, vm, 'running');
+  else if (ok && vm.assignment === null)
+    tx.putVmStatus(vm, { ...vm.status, phase: 'stopped', reason: 'NotStarted', message: '' });
+}

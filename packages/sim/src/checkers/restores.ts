@@ -1,0 +1,61 @@
+/** S8 for restores in place. This compares the end of each job with what the hosts have written, and with their guests. */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { BackupJob, Replaces } from '@n3x/core/model/backup-job';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { Violation } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
+
+export const RESTORED_IN_PLACE = rule('S8 restored-in-place', {
+  summary: 'a restore in place gives a stopped VM the data of its backup and keeps the old data, or changes nothing',
+  promise:
+    'After a restore in place, the VM has the data of the backup, and its old volumes stay. A failed one leaves nothing.',
+  broken: 'The job has ended with other volumes than it says. Look at the entry that has ended it.',
+  shows: ['clients', 'applies'],
+});
+
+/** What is true when a job ends. */
+export interface RestoreScene {
+  readonly state: ClusterState;
+  /** The VM before the entry; undefined if the entry has not changed it. */
+  readonly before: Vm | undefined;
+  /** The contents of the backup's volumes. */
+  readonly saved: readonly number[];
+  /** The content that a host has given each restored volume, by its uid. */
+  readonly filled: ReadonlyMap<string, number>;
+  /** Whether the guest runs on the job's host. */
+  readonly runs: boolean;
+}
+
+function whyNotRestored(
+  { name, volumes }: Replaces,
+  { state, before, saved, filled, runs }: RestoreScene,
+): string | undefined {
+  if (before === undefined) return 'has not changed';
+  if (runs) return 'still runs on its old volumes';
+  for (const old of vmVolumes(before)) {
+    const position = volumes.findIndex((one) => one.name === old.name);
+    if (position < 0) continue;
+    const content = filled.get(state.vm(name)?.volumes?.find((one) => one.name === old.name)?.uid ?? '');
+    if (content === undefined || content !== saved[position])
+      return `has ${old.name} at ${content}, and the backup at ${saved[position]}`;
+    const kept = state.table('volume').get(old.uid);
+    if (old.created && old.origin === undefined && (kept === undefined || kept.deleting))
+      return `has lost its old volume ${old.uid}`;
+  }
+  return undefined;
+}
+
+function whyNotUndone({ volumes }: Replaces, { state }: RestoreScene): string | undefined {
+  const left = volumes.find(({ uid }) => {
+    const stored = state.table('volume').get(uid);
+    return stored === undefined ? state.indexes.volumeOwner(uid) !== undefined : stored.deleting !== true;
+  });
+  return left && `still has the new volume ${left.uid}`;
+}
+
+/** Throws a `Violation` unless a job that has just ended tells the truth. */
+export function checkRestoredInPlace({ name, state }: BackupJob, replaces: Replaces, scene: RestoreScene): void {
+  const why = (state === 'done' ? whyNotRestored : whyNotUndone)(replaces, scene);
+  if (why !== undefined)
+    throw new Violation(RESTORED_IN_PLACE, `job ${name} is ${state}, but VM ${replaces.name} ${why}`);
+}
