@@ -197,7 +197,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'Start to restore a VM from a backup',
     description:
       'It also needs everything that creating this VM needs. `creates.leftOut` of the job names the settings that the cluster cannot keep. ' +
-      'With `inPlace`, the existing VM gets the data, and its old volumes stay without a VM. That needs the rights to restore its volumes, to stop it and to start it.',
+      'With `inPlace`, the existing VM gets the data, and its old volumes stay without a VM. That needs `volume.restore`, `vm.wipe`, `vm.stop` and `vm.start`.',
     access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
     dryRun: true,
     body: chosen.extend({ as: vmNameSchema.optional(), inPlace: z.boolean().optional(), ...placed }),

@@ -67,7 +67,7 @@ const restoreInPlace: Wish = (view) => {
   const vm = view.state.vm(backup?.vm ?? '');
   if (backup === undefined || vm === undefined) return undefined;
   const on = vm.assignment?.hostId ?? anyHost(view);
-  const volumes = backup.volumes.map(({ name, sizeMib, fsType }) => ({ name, sizeMib, fsType }));
+  const volumes = backup.volumes.map(({ madeAs, ...one }) => ({ ...one, ...(madeAs && { madeAs }) }));
   return {
     type: 'backupRestoreInPlace',
     name: vm.name,

@@ -2,19 +2,26 @@
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { poolFailure } from '@n3x/core/model/pool';
 import type { Context } from '../../invocation/context.ts';
 
 /** `lost`: a restore in place can cost nothing. An error says why only the user can decide. */
 type Data = 'there' | 'lost' | N3xError;
 
+/** The reasons of a VM whose host does not find its newest data. */
+const UNUSABLE = ['VolumeMissing', 'VolumeStale'];
+
 function conflict(message: string): N3xError {
   return new N3xError(ERROR_CODES.conflict, message);
 }
 
-/** Whether a VM was restored from one of these backups, or one was made of it. */
-function isOf({ name, uid, restoredFrom, backups }: VmView, all: readonly BackupView[]): boolean {
+/** The newest of these backups that was made of this VM, or that it was restored from. Other VMs may have had its name. */
+export function ownBackup(
+  { name, uid, restoredFrom, backups }: VmView,
+  all: readonly BackupView[],
+): BackupView | undefined {
   const ids = [restoredFrom, ...(backups?.good.map(({ id }) => id) ?? [])];
-  return all.some((one) => one.vm === name && (one.vmUid === uid || ids.includes(one.id)));
+  return all.find((one) => one.vm === name && (one.vmUid === uid || ids.includes(one.id)));
 }
 
 /** The hosts of the cluster. Undefined for a caller who may not list them. */
@@ -27,13 +34,13 @@ export async function hostsOf(context: Context): Promise<HostView[] | undefined>
   }
 }
 
-function withoutHosts({ name, phase, assignment, volumes = [] }: VmView): Data {
-  const isHeard = assignment !== null && phase !== 'lost';
+function withoutHosts({ name, phase, status, assignment, volumes = [] }: VmView): Data {
+  const isHeard = assignment !== null && phase !== 'lost' && !UNUSABLE.includes(status.reason);
   if (volumes.every(({ missing, usedBytes }) => isHeard && !missing && usedBytes !== undefined)) return 'there';
   return conflict(`its data may be lost: look at \`n3xctl vm show ${name}\`, and restore it with --in-place`);
 }
 
-function ofVolumes({ name, volumes = [], replication }: VmView, hosts: readonly HostView[]): Data {
+function ofVolumes({ name, volumes = [], replication, status }: VmView, hosts: readonly HostView[]): Data {
   const inPlace = `\`n3xctl backup restore ${name} --in-place\``;
   const placed = volumes.map((volume) => ({ ...volume, host: hosts.find(({ id }) => id === volume.place?.hostId) }));
   const away = placed.find(({ host }) => host?.reachable === false)?.host?.name;
@@ -43,6 +50,10 @@ function ofVolumes({ name, volumes = [], replication }: VmView, hosts: readonly 
     );
   const lost = placed.filter(({ host, missing }) => host === undefined || missing);
   if (lost.length === 0) {
+    const broken = placed.find(({ host, pool }) => host && poolFailure(host, pool));
+    if (broken !== undefined)
+      return conflict(`its pool ${broken.pool} on ${broken.host?.name} has failed: repair it, and repeat this`);
+    if (UNUSABLE.includes(status.reason)) return conflict(status.message);
     const unseen = placed.find(({ usedBytes, mirror }) => usedBytes === undefined && mirror === undefined);
     return unseen
       ? conflict(`no host has reported its volume ${unseen.name} yet: repeat this, or run ${inPlace}`)
@@ -67,7 +78,7 @@ export function dataOf(
   const { name } = vm;
   if (vm.deleting) return conflict(`VM ${name} is being deleted: repeat this when it is gone`);
   if (job?.replaces !== undefined) return 'there';
-  if (!isOf(vm, all))
+  if (ownBackup(vm, all) === undefined)
     return conflict(`VM ${name} exists, but is not from these backups: restore the backup with --in-place or --as`);
   if (job !== undefined) return 'there';
   return hosts === undefined ? withoutHosts(vm) : ofVolumes(vm, hosts);

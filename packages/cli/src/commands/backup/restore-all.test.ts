@@ -222,10 +222,10 @@ t.test('only a VM whose volumes a host has seen is already there, and only lost 
     unseen: [on(1, {})],
     wiped: [gone],
   };
-  const lab = await spare(
-    t,
-    Object.keys(volumes).map((vm) => ({ ...backup(vm, 1), vmUid: vm })),
-  );
+  const lab = await spare(t, [
+    ...Object.keys(volumes).map((vm) => ({ ...backup(vm, 1), vmUid: vm })),
+    { ...backup('wiped', 0), vmUid: 'namesake' },
+  ]);
   for (const [name, own] of Object.entries(volumes)) lab.vms.push(makeVm({ name, uid: name, volumes: own }));
   lab.api.on('listHosts', () => ({
     ...INDEX,
@@ -237,7 +237,7 @@ t.test('only a VM whose volumes a host has seen is already there, and only lost 
     stderr: /away: .*host delete n2.*\n.*half: only data .*\n.*unseen: no host has reported/,
   });
   t.same(
-    lab.asked.map(({ vm }) => vm),
+    lab.asked.map(({ vmUid }) => vmUid),
     ['removed', 'wiped'],
   );
 });

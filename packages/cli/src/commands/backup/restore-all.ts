@@ -11,8 +11,8 @@ import { parseDuration } from '../../sdk/requests/duration.ts';
 import { concernsOneVm } from '../../verbs/several.ts';
 import { type Flags, newVmOf } from './flags.ts';
 import { repositoryLimits, waitForJob } from './jobs.ts';
-import { dataOf, hostsOf } from './present-data.ts';
-import { type Coming, inRestoreOrder, lastOfEach, namesakes, ofClusters } from './restore-choice.ts';
+import { dataOf, hostsOf, ownBackup } from './present-data.ts';
+import { type Coming, inRestoreOrder, type Last, lastOfEach, namesakes, ofClusters } from './restore-choice.ts';
 
 /** Most jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
 const JOBS_MAX = 64;
@@ -143,6 +143,33 @@ async function checkPlace(context: Context, { to, pool }: Flags): Promise<void> 
   check('--pool: pool', pool, pools);
 }
 
+/** Decides about each VM. The jobs for existing VMs begin here. */
+async function sortOut(
+  context: Context,
+  flags: Flags,
+  all: readonly BackupView[],
+  chosen: readonly Last[],
+): Promise<Run> {
+  // The jobs come first: a restore that ends in between is then still waited for.
+  const jobs = (await context.call('listBackupJobs')).items.filter(({ endedAtMs }) => endedAtMs === undefined);
+  const vms = new Map((await context.call('listVms')).items.map((vm) => [vm.name, vm]));
+  const run = new Run(context, flags);
+  const hasVolumes = [...vms.values()].some(({ volumes }) => volumes !== undefined);
+  const hosts = hasVolumes ? await hostsOf(context) : [];
+  for (const { backup: newest, isOld } of chosen) {
+    const vm = vms.get(newest.vm);
+    const backup = (vm && ownBackup(vm, all)) ?? newest;
+    const job = vm && jobs.find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
+    const data = vm && dataOf(vm, all, hosts, job);
+    if (data === 'there' && job !== undefined && !flags.dryRun) run.follow(backup, job);
+    else if (data === 'there') run.note(backup, 'exists');
+    else if (isOld && data !== 'lost') run.note(backup, 'old');
+    else if (data instanceof N3xError) await run.attempt(backup, () => Promise.reject(data));
+    else await run.plan(backup, vm);
+  }
+  return run;
+}
+
 /** `backup restore --all`. Ends with the highest exit code of the failures. */
 export async function restoreAll(context: Context, flags: Flags): Promise<void> {
   context.refuseStale();
@@ -157,23 +184,8 @@ export async function restoreAll(context: Context, flags: Flags): Promise<void> 
   );
   if (chosen.length === 0)
     throw new N3xError(ERROR_CODES.notFound, `project ${project} has no backups in that cluster`);
-  // The jobs come first: a restore that ends in between is then still waited for.
-  const jobs = (await context.call('listBackupJobs')).items.filter(({ endedAtMs }) => endedAtMs === undefined);
-  const vms = new Map((await context.call('listVms')).items.map((vm) => [vm.name, vm]));
-  const run = new Run(context, flags);
-  const hasVolumes = [...vms.values()].some(({ volumes }) => volumes !== undefined);
-  const hosts = hasVolumes ? await hostsOf(context) : [];
+  const run = await sortOut(context, flags, all, chosen);
   const { missing } = run;
-  for (const { backup, isOld } of chosen) {
-    const vm = vms.get(backup.vm);
-    const job = vm && jobs.find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
-    const data = vm && dataOf(vm, all, hosts, job);
-    if (data === 'there' && job !== undefined && !flags.dryRun) run.follow(backup, job);
-    else if (data === 'there') run.note(backup, 'exists');
-    else if (isOld && data !== 'lost') run.note(backup, 'old');
-    else if (data instanceof N3xError) await run.attempt(backup, () => Promise.reject(data));
-    else await run.plan(backup, vm);
-  }
   if (!flags.dryRun && missing.length > 0) await run.restore(missing);
   await run.waitUntil(0);
   const items = [...run.results.values()];

@@ -1,8 +1,8 @@
 /** Chooses the backups that bring a whole cluster back, and their order. */
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { hasFixedAddress } from '@n3x/core/model/fixed-address';
 import type { VmSpec } from '@n3x/core/model/vm';
-import { wantedAddresses } from '@n3x/core/model/vm-address';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
@@ -71,14 +71,6 @@ export interface Coming {
   readonly spec: VmSpec;
 }
 
-function hasFixed(spec: VmSpec): boolean {
-  const { source } = spec;
-  const hasPort =
-    source.kind === 'inline' &&
-    source.forwards.some(({ hostPort, clusterPort }) => (hostPort ?? clusterPort) !== undefined);
-  return hasPort || wantedAddresses(spec).some(({ ipv4, ipv6 }) => (ipv4 ?? ipv6) !== undefined);
-}
-
 /** Whether `vm` has an affinity to `other`. */
 function follows(vm: Coming, other: Coming): boolean {
   const has = ({ spec }: Coming, pair: string) => Object.entries(spec.labels).some((one) => one.join('=') === pair);
@@ -95,7 +87,7 @@ function follows(vm: Coming, other: Coming): boolean {
 export function inRestoreOrder(vms: readonly Coming[]): Coming[] {
   const left = vms.toSorted(
     ({ spec: a }, { spec: b }) =>
-      Number(hasFixed(b)) - Number(hasFixed(a)) ||
+      Number(hasFixedAddress(b)) - Number(hasFixedAddress(a)) ||
       (b.priority ?? 0) - (a.priority ?? 0) ||
       a.vcpu - b.vcpu ||
       a.memoryMib - b.memoryMib,

@@ -16,6 +16,7 @@ import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { isArriving } from '../../model/live.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { isLeaving, streamOf } from '../../model/move.ts';
+import { poolNames } from '../../model/pool.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { type HostVolume, madeAt } from '../../model/volume.ts';
 import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
@@ -45,6 +46,8 @@ export interface VolumeProposal {
 export interface VolumeInput extends CopyInput, ChangeInput, Pick<FoundVolumes, 'failed' | 'unreadable'> {
   /** Whether the disk usage of a volume may be reported again. */
   readonly mayReport: (uid: string, change: number, sizeMib: number) => boolean;
+  /** Whether a disk has a volume with this uid, even with the mark of another cluster or host. */
+  readonly isFound?: (uid: string) => boolean;
 }
 
 /** Result of a reconciliation. */
@@ -79,7 +82,7 @@ function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume):
  * For a volume that was copied without a VM, it is so until the new host has found it.
  */
 function isNewestKnown({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>): boolean {
-  if (volume.place?.alone === true && volume.usedBytes !== undefined) return false;
+  if (volume.place?.alone === true && volume.usedBytes !== undefined && !volume.missing) return false;
   return vm === undefined ? !('deleting' in volume && volume.deleting === true) : !hasRunWithCopy(vm);
 }
 
@@ -188,12 +191,14 @@ function reportRemoved(
 /** Volumes that have gone from this host. Only those of resting VMs count: others may be newer than the last look. */
 function* newlyMissing(input: VolumeInput): Generator<Report> {
   const { state, hostId, copies, failed = [] } = input;
-  if (!inForce(state, 7)) return;
+  const host = state.host(hostId);
+  if (host === undefined || !inForce(state, 7)) return;
   for (const vm of state.vmsOnHost(hostId)) {
     if (vm.status.phase !== 'stopped' && vm.status.phase !== 'failed') continue;
     for (const { uid, pool, created, origin, mirror, missing } of vmVolumes(vm)) {
       if (!created || (origin ?? mirror ?? missing) !== undefined || isOnDisk(input, uid) || copies.has(uid)) continue;
-      if (!failed.some((one) => one.pool === pool)) yield { uid, epoch: 0, usedBytes: 0, missing: true };
+      const poolWorks = poolNames(host).includes(pool) && !failed.some((one) => one.pool === pool);
+      if (poolWorks && input.isFound?.(uid) !== true) yield { uid, epoch: 0, usedBytes: 0, missing: true };
     }
   }
 }

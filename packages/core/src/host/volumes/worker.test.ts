@@ -36,10 +36,11 @@ t.test('a volume is not reported as removed while its pool is away, or while it 
   const { actions, offered, look } = workerOf(lab);
   look(FAILED);
   t.same([actions, offered], [[], []]);
-  look({ unreadable: [uid] });
+  const volumes = [...(lab.volumes.get(1)?.values() ?? [])].filter((one) => one.uid !== uid);
+  look({ volumes, unreadable: [uid] });
   t.match(actions, [{ type: 'remove', volume: { uid } }]);
   t.same(offered, []);
-  look({ failed: [{ pool: 'other', message: 'EIO' }] });
+  look({ volumes, failed: [{ pool: 'other', message: 'EIO' }] });
   t.same(offered, [{ type: 'volumeRemoved', hostId: 1, uid }]);
 });
 

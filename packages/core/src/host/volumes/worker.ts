@@ -134,6 +134,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       copies: this.#copies,
       failed,
       unreadable,
+      isFound: (uid) => volumes.some((one) => one.uid === uid),
       isBusy: (uid, action) =>
         running.has(uid) ||
         [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs)),

@@ -1,13 +1,17 @@
 /** Plans a restore into an existing VM: its host, and what the backup does not bring back. */
 import { firstFew } from '../../base/first-few.ts';
 import type { Manifest } from '../../model/backup-job.ts';
+import { keysOf, keysWithout, setsKeysAtBoot } from '../../model/guest-keys.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
-import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
+import { keysText } from '../../model/ssh-key.ts';
+import { bootOf, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit } from '../placement/fit-text.ts';
+import { newestReplica } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
 import { buildCauses } from '../vm/spec-changes.ts';
-import { inPlaceProblem } from './in-place.ts';
+import { inPlaceProblem, isLost } from './in-place.ts';
+import { activeJobs } from './queue.ts';
 
 /** Most fields that a note names. */
 const FIELDS_NAMED = 4;
@@ -17,6 +21,13 @@ function againstStart(state: ClusterState, vm: Vm, host: Host): Misfit[] {
   return vm.assignment === null ? misfits(vm, host, state.indexes).filter(({ rule }) => rule !== 'data') : [];
 }
 
+/** MiB of memory for the VMs that get their data on a host now, and have no host yet. */
+function comingMib(state: ClusterState, host: Host): number {
+  return activeJobs(state)
+    .flatMap(({ hostId, replaces }) => (hostId === host.id && state.vm(replaces?.name ?? '')) || [])
+    .reduce((sum, vm) => sum + (vm.assignment === null ? vmResources(vm).memoryMib : 0), 0);
+}
+
 /** The VM's own host. For a VM without one, a host that can run it and has the most free memory. */
 export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest): Host | undefined {
   if (vm.assignment !== null) return state.host(vm.assignment.hostId);
@@ -24,7 +35,7 @@ export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest):
     host,
     cannot: Number(!host.reachable) * 2 + Number(inPlaceProblem(state, vm, volumes, host) !== undefined),
     against: againstStart(state, vm, host).length,
-    freeMib: hostCapacity(host).memoryMib - state.load(host.id).memoryMib,
+    freeMib: hostCapacity(host).memoryMib - state.load(host.id).memoryMib - comingMib(state, host),
   }));
   return options.sort((a, b) => a.cannot - b.cannot || a.against - b.against || b.freeMib - a.freeMib)[0]?.host;
 }
@@ -39,10 +50,22 @@ function* volumeNotes(vm: Vm, manifest: Manifest): Generator<string> {
     yield `${vm.name} no longer has ${detached.join(', ')}, so that data comes back without a VM: \`n3xctl volume list\` shows it`;
 }
 
+function* riskNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<string> {
+  const { name, spec, memberOf, power } = vm;
+  if (vmVolumes(vm).some((one) => isLost(state, one)) && (newestReplica(state, vm)?.snapshot.atMs ?? 0) > manifest.atMs)
+    yield `a replica of ${name} is newer than this backup: to use that, cancel this job and run \`n3xctl vm failover ${name}\``;
+  if (memberOf !== undefined && power === 'running')
+    yield `${name} restarts when its data is there, even if other VMs of the set ${memberOf.set} are unavailable then`;
+  const removed = keysWithout(keysOf(manifest.spec), keysOf(spec));
+  if (removed.length > 0 && bootOf(spec.source) !== undefined && (!setsKeysAtBoot(spec) || vm.uid !== manifest.uid))
+    yield `the ssh login for ${keysText(removed)} may come back with the disk: check the guest's authorized_keys`;
+}
+
 /** How the VM will differ from the VM in the backup. */
 export function* inPlaceNotes(state: ClusterState, vm: Vm, manifest: Manifest, host: Host): Generator<string> {
   const { name, spec, stateVersion } = vm;
   yield* volumeNotes(vm, manifest);
+  yield* riskNotes(state, vm, manifest);
   const changed = buildCauses(manifest.spec, spec).filter((field) => field !== 'source.volumes');
   if (changed.length > 0)
     yield `only the data goes back: ${name} keeps its present ${firstFew(changed, FIELDS_NAMED)}, unlike in the backup`;

@@ -1,6 +1,8 @@
 import t from 'tap';
 import { type VmSpecInput, vmVolumes } from '../../model/vm.ts';
 import { lineOf } from '../../model/volume.ts';
+import { deletionsOf } from '../deletion/deletions.ts';
+import { newestReplica } from '../snapshot/replicas.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import type { BackupCommand } from './commands.ts';
 import { exchangeOf } from './in-place.ts';
@@ -94,6 +96,7 @@ t.test('volumes go by their names, and never shrink', async (t) => {
   t.match(lab.ask({ volumes: [saved('other')] }), /has none of its volumes/);
   t.match(lab.ask({ volumes: [{ ...saved('log'), fsType: 'xfs' }] }), /log has ext4, but had xfs/);
   t.match(lab.ask({ volumes: [saved('log', 2000)] }), /To make room/);
+  t.match(lab.ask({ volumes: [{ ...saved('log'), madeAs: 'big' }] }), /another file system label/);
   t.match(lab.ask({ on: 2 }), /it is on n1/);
   lab.ask({ volumes: [saved('log', 50), saved('former')], start: false });
   lab.fill();
@@ -137,4 +140,22 @@ t.test('a host reports the missing volume of a stopped VM, and its return', asyn
   lab.volumes.set(1, disk);
   lab.settle();
   t.strictSame(missing(), [false, false]);
+});
+
+t.test('the last replica of the old data stays, and no failover goes back to it', async (t) => {
+  const lab = new Restoring({ failover: 'restart', maxLossSeconds: 180 });
+  lab.ask();
+  lab.fill();
+  lab.stop();
+  const old = newestReplica(lab.state, lab.db)?.snapshot.id ?? '';
+  lab.apply({ type: 'backupExchange', hostId: 1, job: lab.job.name, bytes: 1 });
+  t.equal(newestReplica(lab.state, lab.db), undefined);
+  for (let round = 0; round < 4; round++) lab.settle(60);
+  t.ok(newestReplica(lab.state, lab.db));
+  t.ok(lab.state.table('snapshot').get(old));
+});
+
+t.test('it needs the right to replace the data', async (t) => {
+  const command = { type: 'backupRestoreInPlace', name: 'db', on: 1, of: OF, atMs: 0, start: true } as const;
+  t.match(deletionsOf(new Restoring().state, { ...command, volumes: [] })[0], { kind: 'disks', id: 'db' });
 });

@@ -5,9 +5,10 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob, Replaces } from '../../model/backup-job.ts';
 import type { Host } from '../../model/host.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
 import { DEFAULT_POOL, lineOf, renamed, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
 import { dataRefusal } from '../project/quota.ts';
+import { leaveNewerRounds } from '../snapshot/failover.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import { oldLineAt, type Replacement, roomBesideProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -33,9 +34,14 @@ function namesake(vm: Vm, { name }: Pick<Saved, 'name'>): VmVolume | undefined {
 function volumesProblem(vm: Vm, saved: readonly Saved[]): string | undefined {
   if (!saved.some((one) => namesake(vm, one) !== undefined)) return 'the backup has none of its volumes';
   for (const one of saved) {
-    const { fsType = one.fsType, mirror } = namesake(vm, one) ?? {};
+    const old = namesake(vm, one);
+    if (old === undefined) continue;
+    const { fsType, mirror, madeAs } = old;
     if (fsType !== one.fsType) return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
     if (mirror !== undefined) return `its volume ${one.name} would lose its mirror`;
+    // The build of a guest has the labels that it mounts.
+    if (bootOf(vm.spec.source) === undefined && (madeAs ?? one.name) !== (one.madeAs ?? one.name))
+      return `its volume ${one.name} has another file system label than in the backup`;
   }
   return undefined;
 }
@@ -73,7 +79,11 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, saved: readonly Save
     const takenOverMib = old?.created && old.place?.hostId === host.id ? old.sizeMib - usedMib(old) : 0;
     return { pool, sizeMib: sizeMib - takenOverMib };
   });
-  return roomBesideProblem(state, host, needed);
+  return roomBesideProblem(
+    state,
+    host,
+    needed.filter(({ sizeMib }) => sizeMib > 0),
+  );
 }
 
 /** `backupRestoreInPlace`. */
@@ -172,10 +182,28 @@ export function exchangeVolumes(
     const next = { ...ownVolume(stored, { name, keep }), line: lineOf(old), ...(protection && { protection }) };
     replaced.push({ old, next, oldLine: oldLineAt(tx.index, position) });
   }
+  leaveNewerRounds(tx, 0, replaced);
   tx.put({ ...withRestored(vm, replaced), ...(backup && { restoredFrom: backup }) });
   for (const { old } of replaced) if (!old.created) letGo(tx, vm, old, false);
   const withData = replaced.filter(({ old }) => old.created);
   return storeReplaced(tx, vm.name, withData, { by: 'restore', afterMs: atMs });
+}
+
+/** Whether a volume has only its record: its host has left the cluster, or does not find it. */
+export function isLost(state: ClusterState, { missing, place }: VmVolume): boolean {
+  return missing === true || (place !== undefined && state.host(place.hostId) === undefined);
+}
+
+/** What has become of the old volumes with these uids. */
+export function keptText(state: ClusterState, uids: readonly string[]): string {
+  const volumes = uids.flatMap((uid) => state.table('volume').get(uid) ?? []);
+  const lost = volumes.filter((one) => isLost(state, one)).map(({ uid }) => uid);
+  const kept = uids.filter((uid) => !lost.includes(uid));
+  const parts = [
+    kept.length > 0 && `its volumes from before stay as ${kept.join(', ')}`,
+    lost.length > 0 && `\`n3xctl volume delete\` frees the room and quota of the lost ${lost.join(', ')}`,
+  ];
+  return parts.filter(Boolean).join('; ') || 'it had no data before';
 }
 
 /** The end of the job. After a failure, the new volumes go, and a VM that the job has stopped runs again. */

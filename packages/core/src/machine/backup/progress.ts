@@ -12,7 +12,7 @@ import { withVolumes } from '../volume/volumes.ts';
 import { idleBases, needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
 import { abandonedJobs } from './due.ts';
-import { endInPlace, exchangeOf, exchangeVolumes } from './in-place.ts';
+import { endInPlace, exchangeOf, exchangeVolumes, keptText } from './in-place.ts';
 import { addPrune, markUntidy, takeMark } from './prunes.ts';
 import { activeJobs, mayStart } from './queue.ts';
 import { noteFailure, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
@@ -199,8 +199,7 @@ export function applyBackupExchange(tx: Transaction, command: BackupCommand<'bac
   }
   if (exchange.next !== 'exchange') return unchanged();
   const kept = exchangeVolumes(tx, job, job.replaces, exchange);
-  const message = kept.length === 0 ? 'it had no data before' : `its volumes from before stay as ${kept.join(', ')}`;
-  endJob(tx, { ...job, bytes: command.bytes }, { ok: true, message });
+  endJob(tx, { ...job, bytes: command.bytes }, { ok: true, message: keptText(tx.state, kept) });
   return done();
 }
 

@@ -175,6 +175,8 @@ export function deletionsOf(state: ClusterState, command: Command): Deletion[] {
       const ofBuild = specs.flatMap((spec) => ofSpec(state, name, spec));
       return [...ofReplacing(state, name, 'The restore replaces its data'), ...ofBuild];
     }
+    case 'backupRestoreInPlace':
+      return ofReplacing(state, command.name, 'The restore replaces its data. Restore to a new VM with --as');
     case 'vmUseReplica':
       return command.acceptLoss === true ? ofReplacing(state, command.name, 'It loses its newest data') : [];
     case 'backupScheduleSet': {

@@ -121,11 +121,11 @@ export function chooseFailover(
   return refuse(`it fits on no host: ${problems.slice(0, 4).join('; ')}`);
 }
 
-/** Rounds after the chosen one have data that the VM now lacks. They go with the old volumes, and are no replicas of it. */
-function leaveNewerRounds(tx: Transaction, chosen: Snapshot, replaced: readonly Replacement[]): void {
+/** Rounds after the Raft index `since` have data that the VM now lacks. They go with the old volumes, and are no replicas of it. */
+export function leaveNewerRounds(tx: Transaction, since: number, replaced: readonly Replacement[]): void {
   for (const { next, oldLine } of replaced) {
     for (const round of snapshotsOf(tx.state, next, 'replica')) {
-      if (snapshotIndex(round.id) <= snapshotIndex(chosen.id)) continue;
+      if (snapshotIndex(round.id) <= since) continue;
       const parts = round.parts.map((part) => (part.line === next.line ? { ...part, line: oldLine } : part));
       if (round.moment === undefined) tx.delete(round);
       else tx.put({ ...round, parts, targets: [] });
@@ -152,7 +152,7 @@ export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmU
   }
   const from = vmVolumes(vm)[0]?.place?.host;
   const replaced = replacements(tx.index, snapshot, vmVolumes(vm), host);
-  leaveNewerRounds(tx, snapshot, replaced);
+  leaveNewerRounds(tx, snapshotIndex(snapshot.id), replaced);
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
   const free = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });
