@@ -11,7 +11,7 @@ import { templateRevision, type VmSet } from '../model/vm-set.ts';
 import type { Decision } from './decision.ts';
 
 /**
- * The next steps of one set. It does not keep asking for a member that the quotas of its project would refuse. Places
+ * The next steps of one set. It does not keep asking for a member that `apply` would refuse. Places
  * are independent of each other and may be filled together; updates happen one at a time.
  */
 export function nextSteps(state: ClusterState, set: VmSet): SetStep[] {

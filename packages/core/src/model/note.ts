@@ -39,6 +39,8 @@ export const NOTE_LEVELS = {
   MachineStateMissing: 'warning',
   NewInstance: 'warning',
   VolumeStartsEmpty: 'hint',
+  ReplacedVolume: 'warning',
+  SecondSystemDisk: 'warning',
   NoLiveMove: 'hint',
 
   UserDataDoubtful: 'warning',

@@ -1,4 +1,6 @@
 /** Notes about backup targets and schedules. */
+
+import { firstFew } from '../base/first-few.ts';
 import { selects } from '../machine/backup/due.ts';
 import { keepsFewerBackups } from '../machine/deletion/risks.ts';
 import { liveCopyProblem } from '../machine/snapshot/request.ts';
@@ -26,7 +28,11 @@ export function scheduleNotes(state: ClusterState, before: BackupSchedule | unde
   const notes: Note[] = [];
   if (before !== undefined && keepsFewerBackups(before, after.settings))
     notes.push({ code: 'BackupsExpireSooner', message: 'it deletes its existing backups sooner' });
-  const vms = [...vmsOfProject(state, projectOf(after.name))].filter((vm) => selects(after, vm));
+  const all = [...vmsOfProject(state, projectOf(after.name))];
+  const left = all.filter((vm) => before && selects(before, vm) && !selects(after, vm)).map(({ name }) => name);
+  if (left.length > 0)
+    notes.push({ code: 'BackupsEnd', message: `it no longer backs up ${firstFew(left, VMS_NAMED)}` });
+  const vms = all.filter((vm) => selects(after, vm));
   if (vms.length === 0) {
     const rule = 'a VM counts once it has started, and without --select it needs a volume';
     notes.push({ code: 'NoVmSelected', message: `it selects no VM of this project yet: ${rule}` });

@@ -1,9 +1,12 @@
 import t from 'tap';
+import { activeJobs } from '../machine/backup/queue.ts';
 import { sampleSpec } from '../machine/sample.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
+import { warningsOf } from '../machine/warning/warnings.ts';
 import { networkSpecSchema } from '../model/network.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { notesOn } from './notes.ts';
+import { rollbackNotes } from './vm-change.ts';
 
 const PROD = { tier: 'prod' };
 
@@ -75,4 +78,36 @@ t.test('a VM that leaves its last rule for the outside has no limit any more', a
   const web = cluster.state.vm('web');
   const [note] = web ? notesOn(cluster.state, web, { ...web, spec: sampleSpec({ source }) }) : [];
   t.match(note, { code: 'RulesEnd', message: /label:tier=prod do not apply to web, so nothing limits/ });
+});
+
+t.test('a rollback keeps the protections of today, and names the probes that go back', async (t) => {
+  const cluster = scheduled({ labels: {}, failover: 'restart' });
+  const first = cluster.db.spec;
+  const later = { labels: PROD, maxLossSeconds: 900, priority: -1 };
+  codesOf(cluster, { vcpu: 2 });
+  codesOf(cluster, { ...later, readiness: { type: 'process' } });
+  const before = cluster.db;
+  cluster.run({ type: 'vmRollback', name: 'db', to: 1 });
+  t.strictSame(cluster.db.spec, { ...first, ...later });
+  t.strictSame(rollbackNotes(cluster.state, before), [
+    { code: 'SettingsRolledBack', message: 'these settings go back too: readiness' },
+  ]);
+});
+
+t.test('a schedule names the VMs that it drops, and they get a warning for a week', async (t) => {
+  const cluster = scheduled({});
+  const { state } = cluster;
+  cluster.settle(60);
+  cluster.run({ type: 'backupDue', hostId: 1, name: 'db', schedule: 'nightly', slotMs: cluster.wallMs });
+  const made = { id: 'a'.repeat(64), atMs: cluster.wallMs, isBase: false };
+  const job = activeJobs(state)[0]?.name ?? '';
+  cluster.run({ type: 'backupEnd', hostId: 1, job, ok: true, message: '', bytes: 0, made });
+  const warns = (days: number) =>
+    warningsOf(state, cluster.wallMs + days * 86_400_000).some(({ code }) => code === 'BackupsEnded');
+  t.notOk(warns(0));
+  const before = state.table('backupschedule').get('nightly');
+  cluster.run({ type: 'backupScheduleSet', name: 'nightly', changes: { select: { tier: 'gold' } } });
+  const after = state.table('backupschedule').get('nightly');
+  t.strictSame(after && notesOn(state, before, after)[0], { code: 'BackupsEnd', message: 'it no longer backs up db' });
+  t.strictSame([warns(0), warns(8)], [true, false]);
 });

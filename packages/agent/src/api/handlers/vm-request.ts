@@ -16,6 +16,7 @@ import type { Issue } from '@n3x/core/model/issues';
 import type { Note } from '@n3x/core/model/note';
 import { bootOf, type Power, type VmSpec } from '@n3x/core/model/vm';
 import { replicaObstacle } from '@n3x/core/notes/max-loss';
+import { takenVolumeNotes } from '@n3x/core/notes/taken-volume';
 import { specOf } from '@n3x/core/notes/vm-change';
 import type { Call } from '../calls/call.ts';
 import { invalid } from '../calls/problems.ts';
@@ -49,7 +50,8 @@ export async function checkVmRequest(
   // A stopped VM may wait for a better host.
   if (kind === 'vm' && before === undefined && power !== 'stopped') checkMaxLoss(call.stateNow(), name, spec);
   await devices.require(name, spec, before);
-  return notes;
+  const taken = before === undefined ? volumeSpecs(spec).flatMap(({ from }) => from ?? []) : [];
+  return [...notes, ...taken.flatMap((uid) => takenVolumeNotes(call.stateNow(), name, spec, uid))];
 }
 
 /** Throws `N3X_INVALID` for a spec that no host can run, unless the spec `before` it has the same problem. */

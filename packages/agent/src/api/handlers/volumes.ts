@@ -13,6 +13,7 @@ import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { tooSmall } from '@n3x/core/model/volume';
+import { takenVolumeNotes } from '@n3x/core/notes/taken-volume';
 import { growthNote } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
 import { poolViews } from '../../views/views.ts';
@@ -97,6 +98,8 @@ export function changedVolume(
 async function attachVolume(call: Call<'attachVolume'>): Promise<RouteResult<'attachVolume'>> {
   const uid = await uidOf(call, call.params.ref);
   const { vm, name, mountPoint } = call.body;
+  const spec = call.stateNow().vm(vm)?.spec;
+  const notes = spec === undefined ? [] : takenVolumeNotes(call.stateNow(), vm, spec, uid);
   const result = await call.command({
     type: 'volumeAttach',
     name: vm,
@@ -105,7 +108,7 @@ async function attachVolume(call: Call<'attachVolume'>): Promise<RouteResult<'at
     ...(mountPoint === undefined ? {} : { mountPoint }),
     ...condition(call),
   });
-  return changedVolume(await call.stateAt(result.index), uid, result);
+  return { ...changedVolume(await call.stateAt(result.index), uid, result), ...noteFields(notes) };
 }
 
 /** `POST /v1/volumes/:ref/detach` */

@@ -32,7 +32,8 @@ export async function attach(context: Context, args: readonly string[], flags: A
     },
   });
   await show(context, ref, answer, `attached to VM ${vm} as ${answer.volume?.name ?? ref}`);
-  if (mountPoint === undefined && !context.structured && !context.quiet) {
+  context.warn(answer.notes ?? []);
+  if (mountPoint === undefined && answer.volume?.fsType !== 'none' && !context.structured && !context.quiet) {
     context.note('note: n3x does not mount it in the guest: to change that, detach it and attach it with --mount PATH');
   }
 }

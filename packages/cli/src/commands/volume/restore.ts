@@ -49,7 +49,10 @@ export async function restore(context: Context, args: readonly string[], flags: 
   const text = () => `volume ${title}: ${waits ? 'restored' : 'restore requested'} ${fromText(snapshot)}\n`;
   await context.show({ ...answer, volume }, { names: [uid], text });
   for (const note of replacedNotes(answer.replaced, Date.now())) context.tell(note);
-  if (flags.as !== undefined) context.tell(`it has no VM: use it with "n3xctl volume attach ${uid} VM --mount PATH"`);
+  if (flags.as === undefined) return;
+  if (volume?.fsType === 'none')
+    context.tell(`it is a whole disk without a VM: see "n3xctl manual operations/snapshots#restore-single-files"`);
+  else context.tell(`it has no VM: use it with "n3xctl volume attach ${uid} VM --mount PATH"`);
 }
 
 /** Flags of `vm rollback --with-data`. */

@@ -39,6 +39,14 @@ async function declarationOf(task: Task, settings: Settings): Promise<Declaratio
     if (real.sizeMib < volume.sizeMib && entryOf(vm, volume.name)?.sizeMib === volume.sizeMib) {
       task.warn(`volume ${real.name} of vm ${id} grows only by \`n3xctl volume grow ${real.uid} ${volume.sizeMib}M\``);
     }
+    if (
+      volume.from !== undefined &&
+      real.madeFrom?.type === 'backup' &&
+      ![real.uid, entryOf(vm, real.name)?.from].includes(volume.from)
+    ) {
+      const message = `vm ${id} has its restored ${real.name} in volume ${real.uid}, not in ${volume.from}: remove that n3x_volume from the state, and \`tofu import\` it as ${real.uid}`;
+      throw new N3xError(ERROR_CODES.refused, message);
+    }
     // A restore gives a volume a new uid, which the stored spec does not have.
     return volume.from === real.uid ? { ...volume, from: undefined } : volume;
   });

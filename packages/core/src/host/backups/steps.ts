@@ -10,7 +10,7 @@ import type { BackupTarget } from '../../model/backup-target.ts';
 import { poolAbilities } from '../../model/pool.ts';
 import { isPending, type Snapshot } from '../../model/snapshot.ts';
 import type { Stored } from '../../model/stored-backup.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
 import type { BackupAction, BackupFacts, BackupResult } from '../../ports/backups.ts';
 
 /** Time limits in ms: for a snapshot, which may be a full copy; for the log to learn of something; for a build and a boot. */
@@ -139,14 +139,19 @@ function withSnapshot(begun: Begun, step: (begun: Begun, snapshot: Snapshot | un
 }
 
 /** The VM of a test boots. The end of the job deletes it. */
-function testStep({ job, hasBooted }: Begun, { status, generation }: Vm): Step {
+function testStep({ job, hasBooted }: Begun, { status, generation, spec }: Vm): Step {
+  // An earlier n3xd may have planned the test.
+  if (spec.readiness.type === 'process')
+    return failed('its boot was not checked, because it has only the probe process');
   const offer = { type: 'backupBoot', hostId: job.hostId, job: job.name } as const;
   if (!hasBooted) return { type: 'wait', what: 'its VM was not started', limitMs: REPORT_MS, offer };
   const phase = status.observedGeneration < generation ? 'pending' : status.phase;
   if (phase === 'running') return succeeded('its guest booted without a network, and was ready');
   if (phase !== 'failed' && phase !== 'unhealthy' && phase !== 'stopped')
     return { type: 'wait', what: 'its guest was not ready', limitMs: TEST_MS };
-  return failed(`its guest did not get ready: ${status.message || status.reason || phase}`);
+  const limit =
+    bootOf(spec.source) && '. The boot of a guest without a serial login or a guest agent cannot be checked';
+  return failed(`its guest did not get ready: ${status.message || status.reason || phase}${limit ?? ''}`);
 }
 
 function fillStep(begun: Begun): Step {

@@ -5,11 +5,12 @@
 import { firstFew } from '../../base/first-few.ts';
 import { isLeaving } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
-import { isMember, memberName, templateRevision, type VmSet } from '../../model/vm-set.ts';
+import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../../model/vm-set.ts';
 import { inForce } from '../in-force.ts';
 import { setQuotaExcess } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';
+import { draftVm } from '../vm/vm.ts';
 
 /** One place of a set, and the VM that fills it. */
 export interface Place {
@@ -122,12 +123,22 @@ export function setProgress(state: ClusterState, set: VmSet): SetProgress {
   };
 }
 
-/** Why the quotas of the project forbid one more member. */
+/** Why `apply` would refuse one more member: for a quota, a full network, a lost image, or any other reason. */
 function noRoom(state: ClusterState, set: VmSet, places: readonly Place[]): Pick<SetProgress, 'noRoom'> {
   const template = templateRevision(set, set.good)?.template;
-  const isFull = template === undefined || places.every(({ vm, taken }) => vm !== undefined || taken);
-  const excess = isFull ? undefined : setQuotaExcess(state, set.name, template, 1);
-  return excess === undefined ? {} : { noRoom: excess.message };
+  const name = places.find(({ vm, taken }) => vm === undefined && !taken)?.name;
+  if (template === undefined || name === undefined || state.cluster === undefined) return {};
+  const excess = setQuotaExcess(state, set.name, template, 1);
+  if (excess !== undefined) return { noRoom: excess.message };
+  const member = {
+    name,
+    uid: name,
+    spec: memberSpec(set.name, template),
+    power: 'stopped' as const,
+    set: set.name,
+  };
+  const draft = draftVm(state, state.cluster, member, { index: state.index, atMs: 0 });
+  return draft.type === 'refused' && !draft.verdict.ok ? { noRoom: `is missing: ${draft.verdict.error.message}` } : {};
 }
 
 /** Why a member must not be updated now; undefined when it may. */
@@ -191,7 +202,7 @@ export function whatSetWaitsFor(set: VmSet, progress: SetProgress): string {
   return (
     failedRevisionText(set, progress, outdated) ??
     blockedUpdateText(set, progress, outdated) ??
-    quotaText(set, progress) ??
+    noRoomText(set, progress) ??
     remainingWorkText(set, progress, outdated)
   );
 }
@@ -210,7 +221,7 @@ function blockedUpdateText(set: VmSet, progress: SetProgress, [first]: readonly 
   return whyNotUpdate(set, progress, first);
 }
 
-function quotaText(set: VmSet, progress: SetProgress): string | undefined {
+function noRoomText(set: VmSet, progress: SetProgress): string | undefined {
   const { places } = progress;
   const empty = places.find(({ vm }) => vm === undefined);
   if (empty !== undefined && progress.noRoom !== undefined) return `${empty.name} ${progress.noRoom}`;

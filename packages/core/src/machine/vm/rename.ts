@@ -104,6 +104,10 @@ function draftRename(state: ClusterState, command: Rename): (NamedDraft & { read
       ({ target }) =>
         `backup target ${target} learns the new name with the next backup. Make one before you delete ${to} or reuse the name ${name}: \`n3xctl backup create ${to} --target ${target}\``,
     ),
+    ...followingNetworks(state, before, to).map(
+      (network) =>
+        `the rules of network ${network.name} follow it to ${to}: another VM that gets the name ${name} will lack them`,
+    ),
     source.kind === 'flake' && 'the guest keeps the host name that its flake gives it',
     bootOf(source)?.cloudInit === false && 'the guest keeps its host name, because it has no cloud-init',
   ].filter((one) => typeof one === 'string');

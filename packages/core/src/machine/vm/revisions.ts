@@ -83,16 +83,15 @@ export interface NextBuild {
   readonly failure?: string;
 }
 
-/** An earlier spec with the VM's present values of the fields that survive a rollback. A member has its set's values. */
-function rolledBack({ state }: Transaction, vm: Vm, earlier: VmSpec): VmSpec {
-  if (!inForce(state, 7) || vm.memberOf !== undefined) return earlier;
-  return VM_FIELDS.reduce((spec, field) => field.rolledBack(spec, vm.spec), earlier);
+/** A rollback with the VM's present values of the fields that survive it. A member has its set's values. */
+export function withSurvivingFields({ state }: Transaction, vm: Vm, next: NextBuild): NextBuild {
+  if (next.restores === undefined || !inForce(state, 7) || vm.memberOf !== undefined) return next;
+  return { ...next, spec: VM_FIELDS.reduce((spec, field) => field.rolledBack(spec, vm.spec), next.spec) };
 }
 
 /** The VM with its new spec. The allocation is left unchanged. */
 export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
-  const { rebuild, restores, failure } = next;
-  const spec = restores === undefined ? next.spec : rolledBack(tx, before, next.spec);
+  const { spec, rebuild, restores, failure } = next;
   const vm = { ...before, ...formerGrace(tx.state, before, spec), ...keyChangeTo(tx.state, before, spec) };
   const generation = vm.generation + 1;
   if (rebuild !== true && restores === undefined && !needsBuild(vm.spec, spec)) return { ...vm, spec, generation };

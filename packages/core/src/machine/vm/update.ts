@@ -27,7 +27,7 @@ import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
 import { inPlaceRefusal } from './in-place.ts';
 import { macChangeRefusal } from './macs.ts';
-import { lastReady, type NextBuild, withSpec } from './revisions.ts';
+import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
 import { needsBuild } from './spec-changes.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 import { agentOf } from './vouching.ts';
@@ -102,7 +102,8 @@ function leaseRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | unde
 export type UpdateDraft = { readonly vm: Vm } | { readonly refusal: Verdict };
 
 /** Computes an update without applying it. */
-export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDraft {
+export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDraft {
+  const next = withSurvivingFields(tx, vm, asked);
   if (vm.deleting)
     return {
       refusal: no(ERROR_CODES.conflict, `VM ${vm.name} is being deleted: wait until it is gone`, { name: vm.name }),

@@ -7,7 +7,7 @@ import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import type { WarningCode } from '../../model/warning.ts';
-import { OVERDUE_HOURS, selects, withoutBackupSinceMs } from '../backup/due.ts';
+import { hasLabels, OVERDUE_HOURS, selects, withoutBackupSinceMs } from '../backup/due.ts';
 import { backupsOf, failuresOf } from '../backup/record.ts';
 import { holdersOf } from '../snapshot/find.ts';
 import { isUnchangedSince, newestReplica, replicaPlan, replicaRounds } from '../snapshot/replicas.ts';
@@ -62,6 +62,21 @@ function damageIn(state: ClusterState, target: string | undefined): Pick<Copy, '
   return { problem: { code: 'BackupUnreadable', message: `its backup may not restore, because ${target} is damaged` } };
 }
 
+/** A user may want the backups to end, so that warning lasts only this many ms after the last one. */
+const ENDED_MS = 7 * 86_400_000;
+
+/** For a VM that no schedule selects. */
+function leftSchedule(state: ClusterState, vm: Vm, wallMs: number): Pick<Copy, 'problem'> {
+  const left = backupsOf(vm).schedules.find(({ schedule, goodAtMs }) => {
+    const { select = {} } = state.table('backupschedule').get(schedule)?.settings ?? {};
+    return goodAtMs !== undefined && ageMs(goodAtMs, wallMs) < ENDED_MS && !hasLabels(vm, select);
+  });
+  if (left === undefined) return {};
+  return {
+    problem: { code: 'BackupsEnded', message: `it has left schedule ${left.schedule}, and gets no more backups` },
+  };
+}
+
 function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
   const { good } = backupsOf(vm);
   const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false, ...damageIn(state, good[0]?.target) };
@@ -75,7 +90,7 @@ function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefin
       return { name: schedule.name, withoutMs: ageMs(sinceMs, wallMs) };
     })
     .sort(oldestFirst);
-  if (worst === undefined) return good.length === 0 ? undefined : newest;
+  if (worst === undefined) return good.length === 0 ? undefined : { ...newest, ...leftSchedule(state, vm, wallMs) };
   const { name, withoutMs } = worst;
   const isLate = withoutMs > OVERDUE_HOURS * 3_600_000;
   const failure = failuresOf(vm).find(({ target }) => schedules.some(({ settings }) => settings.target === target));

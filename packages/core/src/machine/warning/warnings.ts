@@ -20,6 +20,7 @@ import { isExpectedBack } from '../host/agents.ts';
 import { divergenceAdvice } from '../host/divergence.ts';
 import { troubleOf } from '../image/uses.ts';
 import { whyUnbootable } from '../netboot/trials.ts';
+import { setProgress } from '../set/progress.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
@@ -155,6 +156,12 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   }
   for (const rollout of state.table('rollout').all()) {
     if (rollout.state === 'paused') yield warning(rollout, 'state', 'RolloutPaused', rollout.message);
+  }
+  for (const set of state.table('vmset').all()) {
+    const { noRoom } = setProgress(state, set);
+    // Sets share their names with VMs.
+    if (noRoom !== undefined)
+      yield warning({ kind: 'vm', name: set.name }, 'members', 'SetIncomplete', `a member ${noRoom}`);
   }
   for (const target of state.table('backuptarget').all()) yield* targetWarnings(target);
   for (const schedule of state.table('backupschedule').all()) yield* scheduleWarnings(state, schedule);

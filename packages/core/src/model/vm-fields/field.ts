@@ -36,8 +36,8 @@ export interface Cloned<Value> {
 export interface Row<Value> {
   readonly change: Change | ((spec: VmSpec) => Change);
   readonly clone: 'kept' | ((value: Value) => Cloned<Value>);
-  /** A function says whether the VM keeps its present value when it goes back to the `earlier` spec. */
-  readonly rollback: 'restored' | ((earlier: VmSpec) => boolean);
+  /** Whether the VM keeps its present value when it goes back to the `earlier` spec. */
+  readonly rollback: 'restored' | 'kept' | ((earlier: VmSpec) => boolean);
   /** Its value in the test of a backup, which has no network and must not affect other VMs. */
   readonly test: 'kept' | ((value: Value) => Value);
   readonly blocksLiveMove: false | ((value: Value) => SpecObstacle | undefined);
@@ -99,7 +99,7 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
       return { value: withValue(spec, part, value), leftOut };
     },
     rolledBack(earlier, present) {
-      if (rollback === 'restored' || !rollback(earlier)) return earlier;
+      if (rollback === 'restored' || (rollback !== 'kept' && !rollback(earlier))) return earlier;
       const then = read(earlier);
       const now = read(present);
       return then === undefined || now === undefined ? earlier : withValue(earlier, then, now[key]);

@@ -32,7 +32,9 @@ const BUILT = {
 /** The same, but the host applies it at each start. */
 const AT_START = { ...BUILT, change: 'start' } as const;
 /** How the cluster treats the VM. The test of a backup does without it. */
-const POLICY = { ...BUILT, change: 'immediate', test: () => undefined } as const;
+const POLICY = { ...BUILT, change: 'immediate', rollback: 'kept', test: () => undefined } as const;
+/** The same, but it must suit the guest. So it goes back with its build. */
+const FOR_GUEST = { ...POLICY, rollback: 'restored' } as const;
 /** Something that the VM borrows from its host. */
 const BORROWED = {
   ...BUILT,
@@ -126,12 +128,13 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   secrets: { ...AT_START, absent: [] },
   labels: { ...POLICY, clone: clonedLabels, test: () => ({}) },
   readiness: {
-    ...POLICY,
-    test: (probe) => (['tcp', 'http', 'command'].includes(probe.type) ? DEFAULT_READINESS : probe),
+    ...FOR_GUEST,
+    // A process shows nothing of its guest, and the other three need a network.
+    test: (probe) => (['process', 'tcp', 'http', 'command'].includes(probe.type) ? DEFAULT_READINESS : probe),
     privileged: ofProbe,
   },
-  readyTimeoutSeconds: { ...POLICY, test: 'kept' },
-  health: { ...POLICY, privileged: (health) => ofProbe(health?.probe) },
+  readyTimeoutSeconds: { ...FOR_GUEST, test: 'kept' },
+  health: { ...FOR_GUEST, privileged: (health) => ofProbe(health?.probe) },
   restart: POLICY,
   stopTimeoutSeconds: { ...POLICY, test: () => 1 },
   priority: { ...POLICY, privileged: ofPriority },
@@ -144,9 +147,9 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
 const PLACEMENT: Rows<VmSpec['placement']> = {
   host: POLICY,
   requireLabels: { ...POLICY, test: () => ({}) },
-  system: { ...POLICY, test: 'kept' },
+  system: { ...FOR_GUEST, test: 'kept' },
   emulate: { ...BUILT, blocksLiveMove: (emulate) => emulate && 'architecture' },
-  features: { ...POLICY, test: 'kept' },
+  features: { ...FOR_GUEST, test: 'kept' },
   near: POLICY,
   apart: POLICY,
   limits: POLICY,

@@ -1,0 +1,29 @@
+import t from 'tap';
+import { SampleCluster, sampleSpec } from '../machine/sample.ts';
+import { warningsOf } from '../machine/warning/warnings.ts';
+import { networkSpecSchema } from '../model/network.ts';
+import { planSets } from './vm-sets.ts';
+
+t.test('a set whose next member would be refused proposes nothing, and says why', async (t) => {
+  const cluster = new SampleCluster();
+  const { state } = cluster;
+  cluster.apply({
+    type: 'networkCreate',
+    name: 'small',
+    spec: networkSpecSchema.parse({ ipv4: { subnet: '10.8.0.0/29' } }),
+  });
+  const template = sampleSpec({ source: { kind: 'inline', interfaces: [{ type: 'tap', network: 'small' }] } });
+  cluster.apply({
+    type: 'vmSetCreate',
+    name: 'web',
+    uid: 'web',
+    template,
+    replicas: 9,
+    maxUnavailable: 1,
+    onFailure: 'pause',
+  });
+  for (const decision of planSets(state)) if (decision.type === 'command') cluster.apply(decision.command);
+  t.ok(state.vmCount > 0 && state.vmCount < 9);
+  t.strictSame(planSets(state), []);
+  t.match(warningsOf(state, 0).find(({ code }) => code === 'SetIncomplete')?.message, /network small/);
+});

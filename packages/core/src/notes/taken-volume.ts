@@ -1,0 +1,30 @@
+/** Notes about an existing volume that a VM takes. They need the state before that change. */
+import type { ClusterState } from '../machine/state/state.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
+import { isMachineVolume, ROOT_VOLUME } from '../model/boot-limits.ts';
+import type { Note } from '../model/note.ts';
+import { bootOf, type VmSpec } from '../model/vm.ts';
+import type { StoredVolume } from '../model/volume.ts';
+
+/** A guest finds its root by the id of a partition or a file system. Copies of a disk, or of one image, share these ids. */
+function mayBeBooted(spec: VmSpec, { uid, fsType, name, madeAs = name, madeFrom }: StoredVolume): boolean {
+  const root = volumeSpecs(spec).find((one) => !isMachineVolume(one));
+  if (bootOf(spec.source) === undefined || root === undefined || root.from === uid || fsType !== 'none') return false;
+  return madeAs === root.name || madeAs === ROOT_VOLUME || (madeFrom?.type === 'image' && madeFrom.name === root.image);
+}
+
+/** For the VM `vm` with this spec, which takes the volume `uid`. */
+export function takenVolumeNotes(state: ClusterState, vm: string, spec: VmSpec, uid: string): Note[] {
+  const volume = state.table('volume').get(uid);
+  if (volume === undefined) return [];
+  const notes: Note[] = [];
+  if (volume.replaced !== undefined && volume.formerVm === vm) {
+    const message = `a ${volume.replaced.by} has replaced volume ${uid}, so it lacks what ${vm} has written since: \`n3xctl volume list\` shows the newer one`;
+    notes.push({ code: 'ReplacedVolume', message });
+  }
+  if (mayBeBooted(spec, volume)) {
+    const message = `volume ${uid} is a system disk. If it has the same origin as the disk of ${vm}, the guest may boot either: read it in a VM from another image`;
+    notes.push({ code: 'SecondSystemDisk', message });
+  }
+  return notes;
+}
