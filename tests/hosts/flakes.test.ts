@@ -81,5 +81,5 @@ await t.test('the user has its own password for a private source, and does not o
   });
   const definition = '/var/lib/microvms/locked/definition';
   const owners = await n1.must(['stat', '-c', '%U', definition, `${definition}/flake.nix`]);
-  t.equal(owners, 'root\nmicrovm\n', 'like all files of a VM, its flake belongs to the user of microvm.nix');
+  t.equal(owners, 'root\nroot\n', 'neither the user of Nix nor the user of the VM can change its flake');
 });
