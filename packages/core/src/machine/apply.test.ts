@@ -149,7 +149,7 @@ t.test('the random commands have every kind of effect', (t) => {
   for (const play of fc.sample(arbitraryDataHistory, { numRuns: 30, seed: 1 })) {
     for (const type of play().effects) effects.add(type);
   }
-  for (const play of fc.sample(arbitraryBackupHistory, { numRuns: 24, seed: 1 })) {
+  for (const play of fc.sample(arbitraryBackupHistory, { numRuns: 16, seed: 1 })) {
     for (const type of play()) effects.add(type);
   }
   for (const play of fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 })) {

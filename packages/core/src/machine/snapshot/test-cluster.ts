@@ -105,7 +105,7 @@ export class DataCluster extends JudgedCluster {
 
   /** Stops `db`, and lets its host confirm that. */
   stop(): void {
-    this.must(this.apply({ type: 'vmSetPower', name: 'db', power: 'stopped' }));
+    this.must(this.apply({ type: 'vmSetPower', name: this.db.name, power: 'stopped' }));
     const { name, uid, assignment, generation, status: before } = this.db;
     const status = { ...before, phase: 'stopped', reason: '', message: '', observedGeneration: generation } as const;
     const reports = [{ name, uid, epoch: assignment?.epoch ?? 0, status }];
