@@ -97,7 +97,7 @@ await t.test('a typo in a replacement deletes nothing', async (t) => {
 await t.test('an error shows no password of a URL', async (t) => {
   const image = resource('image', 'private', 'source {\n type = "url"\n url = var.url\n}');
   const tofu = await Workspace.create(cluster.directory, env, `${HEAD}variable "url" { sensitive = true }\n${image}`);
-  const { stdout, stderr } = await tofu.run('plan', { TF_VAR_url: 'https://me:hunter2@a.invalid/a b' });
+  const { stdout, stderr } = await tofu.run('plan', { TF_VAR_url: 'htps://me:hunter2@a.invalid/a' });
   t.match(stderr, /^Error: source.url: /m);
   t.notMatch(stdout + stderr, 'hunter2');
 });
