@@ -19,7 +19,10 @@ await until('both are in', 60_000, async () => {
   // With all facts about themselves, so that nothing changes on its own afterwards.
   return (
     items.length === 2 &&
-    items.every((host) => host.membership !== 'joining' && host.facts?.fence?.works === true && 'sources' in host.facts)
+    items.every(
+      ({ membership, facts }) =>
+        membership !== 'joining' && facts?.fence?.works === true && 'sources' in facts && 'bridges' in facts,
+    )
   );
 });
 
