@@ -80,6 +80,13 @@ async function firstVm(t: Test, manner: { width: number; keyboard: boolean }): P
   await me.press('Restore');
   await me.submit('restore', /web comes back on n1/);
   await prints('boot 2 of this disk');
+
+  await me.follow('Backups', '.tabs');
+  await me.sees('[aria-label=Backups] tr', /web.*vault/);
+  await me.press('Restore');
+  await me.tick('Replace the data of web');
+  await me.submit('restore-in-place', /web is stopped, gets the data/);
+  await until('its old disk is kept', 3 * PATIENCE_MS, async () => (await n1.vm('web')).replaced !== undefined);
   t.notMatch(await n1.log(), 'sesame');
   t.same(me.errors, []);
 }

@@ -36,6 +36,7 @@ function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'
   if ('deleting' in volume && volume.deleting === true) return 'deleting';
   if (!volume.created) return 'planned';
   if (volume.place !== undefined && state.host(volume.place.hostId) === undefined) return 'lost';
+  if (vm === undefined && volume.missing) return 'lost';
   if ('moving' in volume && volume.moving !== undefined) return 'moving';
   return vm === undefined ? 'kept' : 'attached';
 }

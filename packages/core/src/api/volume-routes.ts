@@ -30,7 +30,7 @@ export const volumeRefSchema = z
 /**
  * The state of a volume. `planned`: not created yet. `attached`: belongs to a VM. `kept`: belongs to no VM any more.
  * `moving`: kept, and being copied to another host. `deleting`: its host has yet to remove it. `lost`: its host was
- * removed from the cluster, and the data with it.
+ * removed from the cluster, and the data with it; or it has no VM, and its host does not find it.
  */
 export const volumeStateSchema = z.enum(['planned', 'attached', 'kept', 'moving', 'deleting', 'lost']);
 
