@@ -33,7 +33,6 @@ const OTHER_ACTIONS: Record<string, string> = {
   'host generations': 'a report on one host',
   'secret exposed': 'a report on the hosts that were removed',
   'secret recovery-key': 'it makes the one key of the cluster, not a secret',
-  'backup restore': 'it makes a VM, not a backup',
   'backup prune': 'it deletes what has expired, not a named backup',
   'volume grow': 'it makes a volume larger',
   'context use': 'it makes a context the current one',

@@ -123,7 +123,7 @@ t.test('a CPU that cannot work is refused, and changes nothing', async (t) => {
   t.match(choose('Nehalm'), 'did you mean Nehalem?');
   t.match(choose('host,+avx512f'), /no host can give it .* n1 lacks the CPU flag avx512f/);
   t.match(choose('EPYC'), 'lacks the CPU model EPYC');
-  t.match(choose('host,+pcid'), 'on n1: it lacks the CPU flag pcid');
+  t.match(choose('host,+pcid'), 'fit its host: n1 lacks the CPU flag pcid');
   t.match(choose('+pcid'), 'begins with a model');
   t.match(choose('host,level=*'), 'cannot have "level=*"');
   t.match(choose('host,+hv-stimer,-hv-time'), 'both +hv-stimer and -hv-time');
