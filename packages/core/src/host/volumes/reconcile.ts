@@ -188,7 +188,7 @@ function reportRemoved(
   steps.proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
 }
 
-/** Volumes that have gone from this host. Only those of resting VMs count: others may be newer than the last look. */
+/** Volumes that have gone from this host. Only resting VMs count: other volumes may be newer than the last look. */
 function* newlyMissing(input: VolumeInput): Generator<Report> {
   const { state, hostId, copies, failed = [] } = input;
   const host = state.host(hostId);
