@@ -1,4 +1,4 @@
-/** The import directions of docs/architecture.md, as rules of dependency-cruiser. */
+/** The import directions of docs/internals/architecture.md, as rules of dependency-cruiser. */
 
 const TESTS = '\\.test\\.ts$|/testing/|/test-[^/]+\\.ts$';
 const CORE = '^packages/core/src/';

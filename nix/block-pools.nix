@@ -1,4 +1,4 @@
-# What a host needs for pools on LVM or ZFS: a part of the NixOS module. docs/operations/block-pools.md has the reasons.
+# What a host needs for pools on LVM or ZFS: a part of the NixOS module. docs/guides/block-pools.md has the reasons.
 {
   config,
   lib,

@@ -102,7 +102,7 @@ in
       interfaces.external.dhcp = true;
     };
     description = ''
-      The host's own network: see `docs/operations/host-networks.md` of n3x. It switches the host to systemd-networkd.
+      The host's own network: see `docs/guides/host-networks.md` of n3x. It switches the host to systemd-networkd.
       Without it, the module leaves the host's links alone.
     '';
   };

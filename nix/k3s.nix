@@ -26,7 +26,7 @@ in
     role = mkOption {
       type = types.nullOr (types.enum [ "server" "agent" ]);
       default = null;
-      description = "This host's role in k3s. See `docs/operations/k3s.md` of n3x.";
+      description = "This host's role in k3s. See `docs/guides/k3s.md` of n3x.";
     };
     servers = mkOption {
       type = types.listOf word;

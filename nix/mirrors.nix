@@ -1,4 +1,4 @@
-# What a host needs for pools with DRBD or in Ceph: a part of the NixOS module. See docs/operations/mirrors.md.
+# What a host needs for pools with DRBD or in Ceph: a part of the NixOS module. See docs/guides/mirrors.md.
 {
   config,
   lib,

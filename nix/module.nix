@@ -157,7 +157,7 @@ in
       type = types.package;
       default = pkgs.restic;
       defaultText = literalExpression "pkgs.restic";
-      description = "The restic that makes the backups of VMs. See `docs/operations/backups.md` of n3x.";
+      description = "The restic that makes the backups of VMs. See `docs/guides/backups.md` of n3x.";
     };
 
     settings = mkOption {
@@ -169,7 +169,7 @@ in
         }
       '';
       description = ''
-        The configuration file of n3xd: `docs/configuration.md` of n3x describes every key. The system build checks
+        The configuration file of n3xd: `docs/reference/configuration.md` of n3x describes every key. The system build checks
         it. Changes to keys that n3xd can reload do not restart it.
       '';
       type = types.submodule {
@@ -200,7 +200,7 @@ in
               "0.0.0.0:7443"
               "[::]:7443"
             ];
-            description = "Addresses of the remote API, which is off without any. See `docs/operations/remote.md` of n3x.";
+            description = "Addresses of the remote API, which is off without any. See `docs/guides/remote.md` of n3x.";
           };
           nix.user = mkOption {
             type = types.str;
@@ -208,7 +208,7 @@ in
             default = if config.nix.enable && (cfg.settings.nix.extra_config or "") == "" then nixUser else "root";
             defaultText = lib.literalMD "`\"n3x-nix\"`, or `\"root\"` with `nix.extra_config`";
             description = ''
-              User that evaluates and fetches the flakes of VMs. To give it access to private flakes, see `docs/security.md`
+              User that evaluates and fetches the flakes of VMs. To give it access to private flakes, see `docs/concepts/security.md`
               of n3x.
             '';
           };
@@ -247,7 +247,7 @@ in
         }
       '';
       description = ''
-        The pools for volumes, by name. Each becomes an entry of `settings.pools`. `docs/configuration.md` of n3x describes
+        The pools for volumes, by name. Each becomes an entry of `settings.pools`. `docs/reference/configuration.md` of n3x describes
         their keys.
       '';
     };
@@ -273,7 +273,7 @@ in
       '';
     };
 
-    metrics.enable = mkEnableOption "the port for Prometheus. See `docs/operations/monitoring.md` of n3x";
+    metrics.enable = mkEnableOption "the port for Prometheus. See `docs/guides/monitoring.md` of n3x";
     metrics.listen = mkOption {
       type = types.str;
       default = "0.0.0.0:9420";

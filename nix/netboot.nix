@@ -40,7 +40,7 @@ let
 in
 {
   options.services.n3x.netboot = {
-    enable = lib.mkEnableOption "a boot server for new machines. See `docs/operations/new-machines.md` of n3x";
+    enable = lib.mkEnableOption "a boot server for new machines. See `docs/guides/new-machines.md` of n3x";
     interface = lib.mkOption {
       type = lib.types.str;
       example = "eno1";

@@ -26,7 +26,7 @@ let
 in
 {
   options.services.n3x.qemu = {
-    enable = lib.mkEnableOption "VMs from images, ISOs and the network. See `docs/operations/own-systems.md` of n3x";
+    enable = lib.mkEnableOption "VMs from images, ISOs and the network. See `docs/guides/image-vms.md` of n3x";
     package = lib.mkOption {
       type = lib.types.package;
       default = pkgs.qemu_kvm;

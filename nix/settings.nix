@@ -1,6 +1,6 @@
 # Finds the settings of n3xd whose changes need a restart. Needs no nixpkgs.
 let
-  # Keys that n3xd applies at a reload, as marked in docs/configuration.md.
+  # Keys that n3xd applies at a reload, as marked in docs/reference/configuration.md.
   reloadable = [
     "labels"
     "capacity.vcpu"

@@ -1,4 +1,4 @@
-# A database with its volume and password, and three web servers. See docs/operations/opentofu.md.
+# A database with its volume and password, and three web servers. See docs/guides/opentofu.md.
 terraform {
   required_version = ">= 1.11"
   required_providers {

@@ -4,7 +4,8 @@ import { posix } from 'node:path';
 import t from 'tap';
 import { PAGES_FILE, type Page, searchOf } from '../../packages/cli/src/sdk/manual/search.ts';
 import { allFiles, read, withoutComments } from '../../tests/architecture/sources.ts';
-import { render } from './markdown.ts';
+import { FORMER_PATHS } from './former-paths.ts';
+import { fileOf, render } from './markdown.ts';
 import { siteOf } from './site.ts';
 
 const site = siteOf((path) => readFileSync(new URL(`../../${path}`, import.meta.url)), '1.2.3');
@@ -17,6 +18,26 @@ t.test('the site has five parts, and every page once', async (t) => {
     pages.flatMap(({ path }) => (path.startsWith('docs/') ? [path] : [])).sort(),
     allFiles().filter((path) => /^docs\/.*\.md$/.test(path)),
   );
+});
+
+t.test('each page is in the folder of its part', async (t) => {
+  const isAstray = ({ path, part }: Page) => path.startsWith('docs/') && !path.startsWith(`docs/${part.toLowerCase()}`);
+  t.same(
+    pages.filter(isAstray).map(({ path }) => path),
+    [],
+  );
+});
+
+t.test('every former path leads to a current file, and hides none', async (t) => {
+  const current = new Set(allFiles());
+  const broken = Object.entries(FORMER_PATHS).filter(([former, path]) => {
+    if (current.has(former) || !current.has(path)) return true;
+    const file = site.get(fileOf(former));
+    if (!path.endsWith('.md')) return file === undefined || String(file) !== String(site.get(fileOf(path)));
+    const targetOf = (link: RegExp) => posix.join(posix.dirname(fileOf(former)), link.exec(String(file))?.[1] ?? '');
+    return targetOf(/rel="canonical" href="(.*?)"/) !== fileOf(path) || !site.has(targetOf(/<script src="(.*?)"/));
+  });
+  t.same(broken, []);
 });
 
 t.test('every link of the site leads to a file and an anchor of it', async (t) => {
@@ -39,25 +60,25 @@ t.test('every page and anchor that a program, a Nix module or an alert names is 
   const missing = named.filter(
     ([, path, anchor = '']) => !pages.find((one) => one.path === path)?.sections.some((one) => one.anchor === anchor),
   );
-  t.ok(named.some(([text]) => text === 'docs/operations/alerts.md#n3xnoleader'));
+  t.ok(named.some(([text]) => text === 'docs/guides/alerts.md#n3xnoleader'));
   t.same(missing.map(String), []);
 });
 
 t.test('the search puts the right page first', async (t) => {
   const search = searchOf(pages);
   const wanted = {
-    'restore a VM': 'docs/operations/backups.md',
-    'how do I restore VMs?': 'docs/operations/backups.md',
-    experimental: 'docs/status.md',
-    'add a host': 'docs/operations/cluster.md',
+    'restore a VM': 'docs/guides/backups.md',
+    'how do I restore VMs?': 'docs/guides/backups.md',
+    experimental: 'docs/start/status.md',
+    'add a host': 'docs/guides/cluster.md',
     retry: 'docs/concepts/retries.md',
     'where a retry is timed': 'docs/concepts/retries.md',
-    snapshot: 'docs/operations/snapshots.md',
-    'where a snapshot is taken': 'docs/operations/snapshots.md',
-    snapsh: 'docs/operations/snapshots.md',
-    failover: 'docs/operations/failover.md',
-    failvoer: 'docs/operations/failover.md',
-    N3xHostDown: 'docs/operations/alerts.md',
+    snapshot: 'docs/guides/snapshots.md',
+    'where a snapshot is taken': 'docs/guides/snapshots.md',
+    snapsh: 'docs/guides/snapshots.md',
+    failover: 'docs/guides/failover.md',
+    failvoer: 'docs/guides/failover.md',
+    N3xHostDown: 'docs/guides/alerts.md',
   };
   t.same(Object.fromEntries(Object.keys(wanted).map((query) => [query, search(query)[0]?.page.path])), wanted);
   for (const query of ['', 'the', '(*', 'qqqqzzzz']) t.same(search(query), [], `nothing for "${query}"`);
@@ -66,22 +87,22 @@ t.test('the search puts the right page first', async (t) => {
 t.test("a question in a Proxmox user's words finds its guide among the first three hits", async (t) => {
   const search = searchOf(pages);
   const wanted = {
-    'how do I pass through a GPU': 'devices',
-    'USB passthrough zigbee stick': 'devices',
+    'how do I pass through a GPU': 'passthrough',
+    'USB passthrough zigbee stick': 'passthrough',
     'set up high availability': 'failover',
-    'live migration': 'live-moves',
-    'open the noVNC console': 'screen',
-    'access the web UI': 'web-page',
+    'live migration': 'live-migration',
+    'open the noVNC console': 'vnc-console',
+    'access the web UI': 'web-ui',
     'floating virtual IP': 'cluster',
-    'create a VM from a cloud image with cloud-init': 'own-systems',
-    'install Windows from an ISO': 'own-systems',
+    'create a VM from a cloud image with cloud-init': 'image-vms',
+    'install Windows from an ISO': 'image-vms',
     'make a template and clone it': 'clone-rename',
     'resize a disk': 'volumes',
     'vzdump scheduled backup to NAS': 'backups',
     'restore a single file from backup': 'single-files',
-    'ZFS replication to another node': 'replicas',
+    'ZFS replication to another node': 'replication',
     'add a node to the cluster': 'cluster',
-    'put a node into maintenance mode': 'moves',
+    'put a node into maintenance mode': 'migration',
     'VLAN aware bridge': 'networks',
     'firewall rules for a VM': 'networks',
     'run docker or LXC containers': 'containers',
@@ -91,7 +112,7 @@ t.test("a question in a Proxmox user's words finds its guide among the first thr
     const hits = search(question)
       .slice(0, 3)
       .map(({ page }) => page.path);
-    return hits.includes(`docs/operations/${guide}.md`) ? [] : [`${question}: ${hits.join(' ')}`];
+    return hits.includes(`docs/guides/${guide}.md`) ? [] : [`${question}: ${hits.join(' ')}`];
   });
   t.same(missed, []);
 });

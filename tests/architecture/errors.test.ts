@@ -3,7 +3,7 @@ import { HTTP_STATUS } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
 
-const text = await readFile(new URL('../../docs/errors.md', import.meta.url), 'utf8');
+const text = await readFile(new URL('../../docs/reference/errors.md', import.meta.url), 'utf8');
 const sections = new Map(
   text
     .split(/^## /m)

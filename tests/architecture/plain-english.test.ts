@@ -38,7 +38,7 @@ const CONSTRUCTIONS: readonly RegExp[] = [
 
 /** Documentation of the project itself. All other texts are for users. */
 const FOR_DEVELOPERS =
-  /^(?:packages|tests)\/|^CONTRIBUTING|^docs\/(?:decisions\/|(?:architecture|raft|simulation|planted-bugs|measurements|lab)\.md$)/;
+  /^(?:packages|tests)\/|^CONTRIBUTING|^docs\/(?:internals\/(?!tested|evaluation)|reference\/measurements\.md$)/;
 
 function passagesByGroup(): Map<Group, (Passage & { path: string })[]> {
   const groups = new Map<Group, (Passage & { path: string })[]>();

@@ -1,4 +1,4 @@
-/** The rules that `docs/raft.md` lists are proved by tests that exist, and no test or scenario of Raft is left out. */
+/** The rules that `docs/internals/raft.md` lists are proved by tests that exist, and no test or scenario of Raft is left out. */
 import { basename, join } from 'node:path';
 import t from 'tap';
 import { allFiles, read } from './sources.ts';
@@ -12,7 +12,7 @@ interface Named {
   readonly title?: string;
 }
 
-const rows = read('docs/raft.md')
+const rows = read('docs/internals/raft.md')
   .split('\n')
   .map((line) => /^\| (R\d+) \|(.*)\|(.*)\|(.*)\|$/.exec(line))
   .filter((match) => match !== null);

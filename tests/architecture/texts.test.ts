@@ -55,15 +55,15 @@ t.test('every link to a heading finds it', async (t) => {
 t.test('every page of the manual is in its table of contents exactly once', async (t) => {
   const listed = [...read('docs/README.md').matchAll(/\]\(([^)#]+)/g)].map(([, link = '']) => join('docs', link));
   // The decisions have a list of their own, which is tested below.
-  const pages = texts.filter((path) => /^docs\/(?!README\.md|decisions\/(?!README\.md))/.test(path));
+  const pages = texts.filter((path) => /^docs\/(?!README\.md|internals\/decisions\/(?!README\.md))/.test(path));
   t.same(listed.filter((path) => path.startsWith('docs/')).sort(), pages, 'docs/README.md has a line for each page');
 });
 
 t.test('every module of every package is on the map', async (t) => {
-  const map = read('docs/architecture.md');
+  const map = read('docs/internals/architecture.md');
   const modules = new Set(allFiles().flatMap((path) => /^packages\/[^/]+\/src\/[^/]+(?=\/)/.exec(path)?.[0] ?? []));
   const left = [...modules].filter((module) => !map.includes(`${module}/`)).sort();
-  t.same(left, [], 'docs/architecture.md says what each module is');
+  t.same(left, [], 'docs/internals/architecture.md says what each module is');
 });
 
 t.test('every option of the NixOS module is described', async (t) => {
@@ -82,8 +82,8 @@ t.test('every option of the NixOS module is described', async (t) => {
 });
 
 t.test('every decision says what was decided and why, and is listed', async (t) => {
-  const decisions = texts.filter((path) => path.startsWith('docs/decisions/') && !path.endsWith('README.md'));
-  const list = read('docs/decisions/README.md');
+  const decisions = texts.filter((path) => path.startsWith('docs/internals/decisions/') && !path.endsWith('README.md'));
+  const list = read('docs/internals/decisions/README.md');
   t.ok(decisions.length > 0);
   for (const path of decisions) {
     t.match(read(path), /^(## |\*\*)Decision/m, `${path}: the decision`);

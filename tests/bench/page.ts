@@ -1,4 +1,4 @@
-/** Writes docs/measurements.md from the results in measurements.json. */
+/** Writes docs/reference/measurements.md from the results in measurements.json. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Figure } from './figure.ts';
@@ -19,7 +19,7 @@ export interface Result {
 export type Results = Readonly<Partial<Record<string, Result>>>;
 
 /** The page and its data, from the root of the repository. */
-export const FILES = { page: 'docs/measurements.md', data: 'tests/bench/measurements.json' } as const;
+export const FILES = { page: 'docs/reference/measurements.md', data: 'tests/bench/measurements.json' } as const;
 /** The highest load at which a result is written. */
 export const LOAD_MAX = 0.25;
 

@@ -1,7 +1,7 @@
 /**
  * The benchmarks, by hand: `npm run bench`. Prints a table to standard error and JSON to standard output.
  * Three hosts on this machine, real processes, disks and sockets; `--only NAME` runs one part.
- * `--write` also puts each result into docs/measurements.md.
+ * `--write` also puts each result into docs/reference/measurements.md.
  */
 
 import { execFileSync } from 'node:child_process';

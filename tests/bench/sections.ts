@@ -1,4 +1,4 @@
-/** The parts of the benchmarks, as docs/measurements.md describes them, and in its order. */
+/** The parts of the benchmarks, as docs/reference/measurements.md describes them, and in its order. */
 
 /** The section of one part. */
 export interface Section {
@@ -17,7 +17,8 @@ export interface Section {
 export const SECTIONS = {
   faults: {
     title: 'Failover of VMs',
-    about: 'Rounds of [the fault test with real processes](lab.md#the-fault-test-with-real-processes), with three VMs.',
+    about:
+      'Rounds of [the fault test with real processes](../internals/lab.md#the-fault-test-with-real-processes), with three VMs.',
   },
   standby: {
     title: 'Failover to a standby host',
@@ -110,7 +111,7 @@ export const SECTIONS = {
   guests: {
     title: "Guests with KVM, compared with Proxmox's options",
     about:
-      "**All of this is nested**: three guests share [an emulated machine with KVM](lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The old runner is from commit e5356626, with the page cache and without vhost-net. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
+      "**All of this is nested**: three guests share [an emulated machine with KVM](../internals/lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The old runner is from commit e5356626, with the page cache and without vhost-net. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
   },
   live: {
     title: 'Live moves',

@@ -1,6 +1,6 @@
 /**
  * In each released format, this build accepts the commands that the release did. Otherwise one host would apply an entry
- * that another skips. `docs/decisions/command-format.md` says how to mark what is new.
+ * that another skips. `docs/internals/decisions/command-format.md` says how to mark what is new.
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -11,7 +11,7 @@ import { Cluster, type Host, outputOf, run, until } from './cluster.ts';
 import { tinyImage } from './tiny-image.ts';
 
 const INSIDE = '--in-its-own-network';
-const MANUAL = await readFile(new URL('../../docs/operations/lost-cluster.md', import.meta.url), 'utf8');
+const MANUAL = await readFile(new URL('../../docs/guides/lost-cluster.md', import.meta.url), 'utf8');
 const READY = '--no-ssh --ready-timeout 400s --failover stay';
 const SMALL = `--memory 128M --volume data:16M:/data ${READY}`;
 const GUESTS = ['own', 'db', 'shop.kv-0', 'shop.kv-1'];

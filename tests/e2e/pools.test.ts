@@ -1,6 +1,6 @@
 /**
  * Snapshots of a guest that writes without a rest, on a real file system with reflinks. The long form is in
- * docs/lab.md: `N3X_POOL` chooses the file system, and `N3X_SNAPSHOTS` the number of snapshots.
+ * docs/internals/lab.md: `N3X_POOL` chooses the file system, and `N3X_SNAPSHOTS` the number of snapshots.
  */
 import { copyFile, mkdtemp, open, readdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The way from this build back to the last release, as docs/operations/upgrades.md describes it. */
+/** The way from this build back to the last release, as docs/guides/upgrades.md describes it. */
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -99,7 +99,7 @@ await t.test('the menu opens the manual, and its search works', async (t) => {
   const [manual] = await Promise.all([page.waitForEvent('popup'), page.getByRole('link', { name: 'Manual' }).click()]);
   await manual.getByRole('searchbox').fill('failover');
   await manual.keyboard.press('Enter');
-  await manual.waitForURL('**/manual/operations/failover.html');
+  await manual.waitForURL('**/manual/guides/failover.html');
   t.same(admin.errors, []);
   await manual.close();
 });

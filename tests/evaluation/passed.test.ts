@@ -7,6 +7,6 @@ t.test('what has changed was evaluated with a whole nixpkgs', async (t) => {
   t.same(
     changed(fingerprints(allItems())),
     [],
-    'run `npm run nix:eval -- --changed`, and commit tests/evaluation/passed.json: see docs/evaluation.md',
+    'run `npm run nix:eval -- --changed`, and commit tests/evaluation/passed.json: see docs/internals/evaluation.md',
   );
 });

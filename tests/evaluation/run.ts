@@ -1,4 +1,4 @@
-/** `npm run nix:eval`: evaluates n3x's Nix code with a whole nixpkgs. docs/evaluation.md describes it. */
+/** `npm run nix:eval`: evaluates n3x's Nix code with a whole nixpkgs. docs/internals/evaluation.md describes it. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

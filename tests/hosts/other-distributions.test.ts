@@ -16,7 +16,7 @@ const AS_NEW = `
   systemctl daemon-reload
   mount -t tmpfs local /usr/local`;
 
-const page = await readFile(join(CHECKOUT, 'docs/operations/service.md'), 'utf8');
+const page = await readFile(join(CHECKOUT, 'docs/guides/service.md'), 'utf8');
 const [, recipe] = /## The systemd service\n.*?```sh\n(.*?)```/s.exec(page) ?? [];
 
 t.test('the recipe works, and so does a guest', async (t) => {

@@ -1,4 +1,4 @@
-/** How a host that was reinstalled comes back, as docs/operations/failures.md tells its operator: removed, joined again, its VMs started. */
+/** How a host that was reinstalled comes back, as docs/guides/failures.md tells its operator: removed, joined again, its VMs started. */
 import { until } from '../e2e/until.ts';
 import type { VmSeen } from '../lab/well.ts';
 import type { Host } from './host.ts';

@@ -83,11 +83,11 @@ t.test('a tile without data is neither blank nor green', async (t) => {
 });
 
 t.test('every alert has its runbook', async (t) => {
-  const headings = found(readFileSync(page('operations/alerts'), 'utf8'), /^## (.*)/gm);
+  const headings = found(readFileSync(page('guides/alerts'), 'utf8'), /^## (.*)/gm);
   t.same(
     ALERTS.map(({ alert, annotations }) => [alert, annotations['runbook'], annotations['help']]),
     headings.map((name) => {
-      const path = `docs/operations/alerts.md#${name.toLowerCase()}`;
+      const path = `docs/guides/alerts.md#${name.toLowerCase()}`;
       return [name, path, `n3xctl manual ${path}`];
     }),
   );
@@ -101,7 +101,7 @@ t.test('the manual lists all metrics, and names no others', async (t) => {
   const wanted = readFileSync(page('reference/metrics'), 'utf8').split(head)[0] + head + rows.join('');
   if (process.env['N3X_REWRITE'] === '1') writeFileSync(page('reference/metrics'), wanted);
   t.equal(readFileSync(page('reference/metrics'), 'utf8'), wanted);
-  const guides = ['operations/monitoring', 'operations/alerts'].map((name) => readFileSync(page(name), 'utf8'));
+  const guides = ['guides/monitoring', 'guides/alerts'].map((name) => readFileSync(page(name), 'utf8'));
   t.same(
     found(wanted + guides.join(''), NAME).filter((name) => !(name in METRICS)),
     [],

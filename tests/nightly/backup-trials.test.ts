@@ -84,7 +84,7 @@ t.test('export and import pass through other hosts', async (t) => {
   await must('cmp', [await imageOf('db.raw'), await imageOf('moved.raw')]);
   await ok(first, 'vm delete moved --wait');
   const manual = /```\n(truncate[^`]+)```/.exec(
-    await readFile(new URL('../../docs/operations/backups.md', import.meta.url), 'utf8'),
+    await readFile(new URL('../../docs/guides/backups.md', import.meta.url), 'utf8'),
   );
   const script = manual?.[1]?.replace('20G', '96M').replace('volumes/00', 'volumes/01');
   await must('sh', ['-ec', `cd "$0"; tar -xf db.tar; ${script}`, directory]);

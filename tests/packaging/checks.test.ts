@@ -1,4 +1,4 @@
-/** The flake's NixOS tests as far as they can be tested without nixpkgs. docs/lab.md says what that leaves open. */
+/** The flake's NixOS tests as far as they can be tested without nixpkgs. docs/internals/lab.md says what that leaves open. */
 import { globSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { fileSchema } from '@n3x/agent/config/schema';

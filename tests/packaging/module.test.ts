@@ -55,7 +55,7 @@ t.test('the unit keeps what VMs and their dead-man’s switch live from', async 
   t.notMatch(apart, separateMounts, 'n3xd sees the mounts of its host');
 });
 
-/** Largest exposure of a unit whose VMs have units, times 10. docs/security.md has the figure. */
+/** Largest exposure of a unit whose VMs have units, times 10. docs/concepts/security.md has the figure. */
 const EXPOSURE_MAX = 57;
 
 const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0;
@@ -80,7 +80,7 @@ else
     const limit = `--threshold=${EXPOSURE_MAX}`;
     const rated = spawnSync('systemd-analyze', ['security', '--offline=yes', limit, path], { encoding: 'utf8' });
     t.equal(rated.status, 0, rated.stdout.slice(-200));
-    const manual = await readFile(join(ROOT, 'docs/security.md'), 'utf8');
+    const manual = await readFile(join(ROOT, 'docs/concepts/security.md'), 'utf8');
     t.match(manual, `${(EXPOSURE_MAX / 10).toFixed(1)} with`, 'the manual has the figure');
   });
 

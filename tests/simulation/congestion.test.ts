@@ -1,4 +1,4 @@
-/** Links that slow down gradually. `docs/simulation.md` says how to run more seeds. */
+/** Links that slow down gradually. `docs/internals/simulation.md` says how to run more seeds. */
 import t from 'tap';
 import { holds } from './holds.ts';
 

@@ -1,4 +1,4 @@
-/** Devices in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+/** Devices in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
 import t from 'tap';
 import { holds } from './holds.ts';
 

@@ -1,4 +1,4 @@
-/** Hosts with a changed record. `docs/simulation.md` says how to run more seeds. */
+/** Hosts with a changed record. `docs/internals/simulation.md` says how to run more seeds. */
 import t from 'tap';
 import { holds } from './holds.ts';
 

@@ -1,4 +1,4 @@
-/** Mirrors in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+/** Mirrors in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
 import { describeResult } from '@n3x/sim/commands/report';
 import { resolveRequest } from '@n3x/sim/commands/run-options';
 import type { Fault } from '@n3x/sim/faults/fault';

@@ -1,4 +1,4 @@
-/** Agents that follow relays, in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+/** Agents that follow relays, in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
 import { describeResult } from '@n3x/sim/commands/report';
 import { resolveRequest } from '@n3x/sim/commands/run-options';
 import { simulate } from '@n3x/sim/simulator';

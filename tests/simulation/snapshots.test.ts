@@ -1,4 +1,4 @@
-/** Snapshots and replicas in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+/** Snapshots and replicas in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
 import { resolveRequest } from '@n3x/sim/commands/run-options';
 import { simulate } from '@n3x/sim/simulator';
 import t from 'tap';

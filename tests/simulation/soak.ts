@@ -14,7 +14,7 @@ export interface Pair {
   readonly workload: string;
 }
 
-/** Whether the cluster must settle. docs/simulation.md explains why it need not with agents and an adversary. */
+/** Whether the cluster must settle. docs/internals/simulation.md explains why it need not with agents and an adversary. */
 export function mustSettle({ profile, workload }: Pair): boolean {
   return profile !== 'adversary' || WORKLOADS[workload]?.agents === undefined;
 }

@@ -1,4 +1,4 @@
-/** Standby hosts in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+/** Standby hosts in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
 import t from 'tap';
 import { holds } from './holds.ts';
 

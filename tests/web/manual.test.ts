@@ -25,18 +25,18 @@ async function open(t: Test, file: string, options: Parameters<typeof browser.ne
 }
 
 t.test('the search works with the keyboard, and shows a query only as text', async (t) => {
-  const { page, search } = await open(t, 'decisions/leases.html');
+  const { page, search } = await open(t, 'internals/decisions/leases.html');
   await page.keyboard.press('/');
   await page.keyboard.type('restore a VM');
   await page.keyboard.press('Enter');
-  await page.waitForURL(/operations\/backups\.html/);
+  await page.waitForURL(/guides\/backups\.html/);
   t.equal(await page.locator('.contents [aria-current=page]').textContent(), 'Backups');
   await search('<img src=x onerror=alert(1)>');
   t.equal(await page.locator('header img').count(), 0);
   await search('N3xHostDown');
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('Enter');
-  await page.waitForURL(urlOf('operations/alerts.html').concat('#n3xhostdown'));
+  await page.waitForURL(urlOf('guides/alerts.html').concat('#n3xhostdown'));
   t.equal(await page.locator(':target').textContent(), 'N3xHostDown');
 });
 
@@ -46,12 +46,23 @@ t.test('a chosen theme lasts, and pages can be read without JavaScript', async (
   const light = await ground();
   await page.getByRole('button', { name: 'Theme: auto' }).click();
   await page.locator('main').getByRole('link', { name: 'The web UI', exact: true }).click();
-  await page.waitForURL(/web-page\.html/);
+  await page.waitForURL(/web-ui\.html/);
   t.not(await ground(), light);
   t.ok(await page.evaluate('document.querySelector("main img").naturalWidth > 0'), 'the picture is there');
-  const plain = await open(t, 'errors.html', { javaScriptEnabled: false });
+  const plain = await open(t, 'reference/errors.html', { javaScriptEnabled: false });
   t.equal(await plain.page.locator('h1').textContent(), 'Errors');
   t.equal(await plain.page.getByRole('searchbox').count(), 0);
+});
+
+t.test('a former address leads to its page, and keeps the anchor', async (t) => {
+  const { page } = await open(t, 'index.html');
+  await page.goto(`${urlOf('operations/alerts.html')}#n3xhostdown`, { waitUntil: 'commit' });
+  await page.waitForURL(`${urlOf('guides/alerts.html')}#n3xhostdown`);
+  t.equal(await page.locator(':target').textContent(), 'N3xHostDown');
+  await page.goBack();
+  t.equal(page.url(), urlOf('index.html'), 'the redirect is not in the history');
+  const plain = await open(t, 'errors.html', { javaScriptEnabled: false });
+  await plain.page.waitForURL(urlOf('reference/errors.html'));
 });
 
 for (const [name, colorScheme, width] of [
@@ -69,7 +80,7 @@ for (const [name, colorScheme, width] of [
     await search('snapshot');
     await check('search');
     for (const file of ['first-cluster', 'status']) {
-      await page.goto(urlOf(`${file}.html`));
+      await page.goto(urlOf(`start/${file}.html`));
       await check(file);
     }
   });

@@ -7,7 +7,7 @@
  *   joining a cluster should not turn them on. V8 keeps counting which code runs often. Then they stay in use, because
  *   their memory is spent, and work that comes in bursts needs them too.
  *
- * docs/measurements.md has the memory of an idle n3xd.
+ * docs/reference/measurements.md has the memory of an idle n3xd.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { readFileSync } from 'node:fs';

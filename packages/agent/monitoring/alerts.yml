@@ -11,8 +11,8 @@ groups:
         annotations:
           summary: "Host {{ $labels.host }} has no leader with a quorum."
           description: It can change nothing, and its VMs that may fail over are frozen.
-          runbook: docs/operations/alerts.md#n3xnoleader
-          help: n3xctl manual docs/operations/alerts.md#n3xnoleader
+          runbook: docs/guides/alerts.md#n3xnoleader
+          help: n3xctl manual docs/guides/alerts.md#n3xnoleader
 
       - alert: N3xHostDown
         # The second part also works without a leader.
@@ -28,8 +28,8 @@ groups:
         annotations:
           summary: "Host {{ $labels.host }} is down."
           description: The leader cannot reach it, or Prometheus cannot scrape it.
-          runbook: docs/operations/alerts.md#n3xhostdown
-          help: n3xctl manual docs/operations/alerts.md#n3xhostdown
+          runbook: docs/guides/alerts.md#n3xhostdown
+          help: n3xctl manual docs/guides/alerts.md#n3xhostdown
 
       - alert: N3xHostBehind
         expr: max by (job, peer, cause) (last_over_time(n3x_raft_peer_behind[60s])) == 1
@@ -39,8 +39,8 @@ groups:
         annotations:
           summary: "Host {{ $labels.peer }} does not keep up, because of its {{ $labels.cause }}."
           description: The leader hears it, but it cannot use its lease. Its VMs fail over if they may.
-          runbook: docs/operations/alerts.md#n3xhostbehind
-          help: n3xctl manual docs/operations/alerts.md#n3xhostbehind
+          runbook: docs/guides/alerts.md#n3xhostbehind
+          help: n3xctl manual docs/guides/alerts.md#n3xhostbehind
 
       - alert: N3xStateDiffers
         expr: max by (job, peer) (last_over_time(n3x_state_differs[60s])) == 1
@@ -49,8 +49,8 @@ groups:
         annotations:
           summary: "The state of host {{ $labels.peer }} differs."
           description: It has applied the same log as other hosts, with another result. It may answer and act wrongly.
-          runbook: docs/operations/alerts.md#n3xstatediffers
-          help: n3xctl manual docs/operations/alerts.md#n3xstatediffers
+          runbook: docs/guides/alerts.md#n3xstatediffers
+          help: n3xctl manual docs/guides/alerts.md#n3xstatediffers
 
       - alert: N3xVmsFrozen
         expr: max by (job, host) (n3x_host_vms_frozen) > 0
@@ -60,8 +60,8 @@ groups:
         annotations:
           summary: "VMs are frozen on host {{ $labels.host }}."
           description: It has lost its lease. The VMs keep their memory, and go on when it has one again.
-          runbook: docs/operations/alerts.md#n3xvmsfrozen
-          help: n3xctl manual docs/operations/alerts.md#n3xvmsfrozen
+          runbook: docs/guides/alerts.md#n3xvmsfrozen
+          help: n3xctl manual docs/guides/alerts.md#n3xvmsfrozen
 
       - alert: N3xNoSpareVoter
         # A cluster with one or two hosts has one voter, and never a spare one.
@@ -72,8 +72,8 @@ groups:
         annotations:
           summary: "The cluster needs every remaining voter for its quorum."
           description: It loses its quorum if one more voter fails.
-          runbook: docs/operations/alerts.md#n3xnosparevoter
-          help: n3xctl manual docs/operations/alerts.md#n3xnosparevoter
+          runbook: docs/guides/alerts.md#n3xnosparevoter
+          help: n3xctl manual docs/guides/alerts.md#n3xnosparevoter
 
       - alert: N3xLeaderChanges
         expr: max by (job) (increase(n3x_raft_leader_changes_total[15m])) >= 4
@@ -82,8 +82,8 @@ groups:
         annotations:
           summary: "The leader changes often."
           description: It has changed at least 4 times in 15 minutes.
-          runbook: docs/operations/alerts.md#n3xleaderchanges
-          help: n3xctl manual docs/operations/alerts.md#n3xleaderchanges
+          runbook: docs/guides/alerts.md#n3xleaderchanges
+          help: n3xctl manual docs/guides/alerts.md#n3xleaderchanges
 
       - alert: N3xSlowDisk
         expr: histogram_quantile(0.99, sum by (job, host, le) (rate(n3x_store_sync_duration_seconds_bucket[5m]))) > 0.1
@@ -93,8 +93,8 @@ groups:
         annotations:
           summary: "The disk of host {{ $labels.host }} is slow."
           description: More than 1 % of the writes to its log take over 100 ms.
-          runbook: docs/operations/alerts.md#n3xslowdisk
-          help: n3xctl manual docs/operations/alerts.md#n3xslowdisk
+          runbook: docs/guides/alerts.md#n3xslowdisk
+          help: n3xctl manual docs/guides/alerts.md#n3xslowdisk
 
       - alert: N3xHostsUncovered
         expr: max by (job) (last_over_time(n3x_hosts_uncovered[60s])) > 0
@@ -104,8 +104,8 @@ groups:
         annotations:
           summary: "The cluster has too little capacity for a failover."
           description: If the wrong host dies, some of its VMs fit nowhere else.
-          runbook: docs/operations/alerts.md#n3xhostsuncovered
-          help: n3xctl manual docs/operations/alerts.md#n3xhostsuncovered
+          runbook: docs/guides/alerts.md#n3xhostsuncovered
+          help: n3xctl manual docs/guides/alerts.md#n3xhostsuncovered
 
       - alert: N3xFenceNotReady
         expr: max by (job, host) (n3x_fence_ready) == 0
@@ -115,8 +115,8 @@ groups:
         annotations:
           summary: "Host {{ $labels.host }} cannot arm its fencing watchdog."
           description: It cannot run VMs that may fail over.
-          runbook: docs/operations/alerts.md#n3xfencenotready
-          help: n3xctl manual docs/operations/alerts.md#n3xfencenotready
+          runbook: docs/guides/alerts.md#n3xfencenotready
+          help: n3xctl manual docs/guides/alerts.md#n3xfencenotready
 
       - alert: N3xVmNotRunning
         expr: |
@@ -129,8 +129,8 @@ groups:
         annotations:
           summary: "{{ if $labels.vm }}VM {{ $labels.vm }} of project {{ $labels.project }} does not run.{{ else }}A VM finds no host.{{ end }}"
           description: It has been pending, building, failed or unhealthy for 15 minutes.
-          runbook: docs/operations/alerts.md#n3xvmnotrunning
-          help: n3xctl manual docs/operations/alerts.md#n3xvmnotrunning
+          runbook: docs/guides/alerts.md#n3xvmnotrunning
+          help: n3xctl manual docs/guides/alerts.md#n3xvmnotrunning
 
       - alert: N3xVmRestarting
         expr: sum by (job, project, vm) (increase(n3x_vm_restarts_total[10m])) >= 3
@@ -139,8 +139,8 @@ groups:
         annotations:
           summary: "VM {{ $labels.vm }} of project {{ $labels.project }} restarts often."
           description: It has exited or become unhealthy at least 3 times in 10 minutes.
-          runbook: docs/operations/alerts.md#n3xvmrestarting
-          help: n3xctl manual docs/operations/alerts.md#n3xvmrestarting
+          runbook: docs/guides/alerts.md#n3xvmrestarting
+          help: n3xctl manual docs/guides/alerts.md#n3xvmrestarting
 
       - alert: N3xPoolFilling
         # A pool that is already full has no trend.
@@ -154,8 +154,8 @@ groups:
         annotations:
           summary: "Pool {{ $labels.pool }} of host {{ $labels.host }} is filling up."
           description: It is almost full, or will be full within a day. Then the writes of its guests fail.
-          runbook: docs/operations/alerts.md#n3xpoolfilling
-          help: n3xctl manual docs/operations/alerts.md#n3xpoolfilling
+          runbook: docs/guides/alerts.md#n3xpoolfilling
+          help: n3xctl manual docs/guides/alerts.md#n3xpoolfilling
 
       - alert: N3xReplicaLate
         expr: n3x_vm_replica_age_seconds > 3 * n3x_vm_replica_interval_seconds + 60
@@ -165,8 +165,8 @@ groups:
         annotations:
           summary: "The replica of VM {{ $labels.vm }} of project {{ $labels.project }} is late."
           description: If its host dies, it loses more data than planned, or does not fail over.
-          runbook: docs/operations/alerts.md#n3xreplicalate
-          help: n3xctl manual docs/operations/alerts.md#n3xreplicalate
+          runbook: docs/guides/alerts.md#n3xreplicalate
+          help: n3xctl manual docs/guides/alerts.md#n3xreplicalate
 
       - alert: N3xNoStandby
         expr: n3x_vm_ready_hosts == 0
@@ -176,8 +176,8 @@ groups:
         annotations:
           summary: "No other host has the runner of VM {{ $labels.vm }} of project {{ $labels.project }}."
           description: If its host dies, it stays down until it is built again.
-          runbook: docs/operations/alerts.md#n3xnostandby
-          help: n3xctl manual docs/operations/alerts.md#n3xnostandby
+          runbook: docs/guides/alerts.md#n3xnostandby
+          help: n3xctl manual docs/guides/alerts.md#n3xnostandby
 
       - alert: N3xSnapshotsFailing
         expr: n3x_vm_snapshots_failing > 0
@@ -187,8 +187,8 @@ groups:
         annotations:
           summary: "Scheduled snapshots of VM {{ $labels.vm }} of project {{ $labels.project }} fail."
           description: One of its volumes gets no new snapshots.
-          runbook: docs/operations/alerts.md#n3xsnapshotsfailing
-          help: n3xctl manual docs/operations/alerts.md#n3xsnapshotsfailing
+          runbook: docs/guides/alerts.md#n3xsnapshotsfailing
+          help: n3xctl manual docs/guides/alerts.md#n3xsnapshotsfailing
 
       - alert: N3xBackupsFailing
         expr: n3x_vm_backup_failing > 0 or n3x_vm_backup_age_seconds > 30 * 3600
@@ -198,5 +198,5 @@ groups:
         annotations:
           summary: "Scheduled backups of VM {{ $labels.vm }} of project {{ $labels.project }} fail."
           description: All tries have failed, or it has had no good backup for 30 hours.
-          runbook: docs/operations/alerts.md#n3xbackupsfailing
-          help: n3xctl manual docs/operations/alerts.md#n3xbackupsfailing
+          runbook: docs/guides/alerts.md#n3xbackupsfailing
+          help: n3xctl manual docs/guides/alerts.md#n3xbackupsfailing

@@ -155,7 +155,7 @@ t.test('output that cannot be written is a failure, a reader that has enough is 
 });
 
 t.test('the documentation has every verb, every flag and every exit code', async (t) => {
-  const file = new URL('../../../docs/cli.md', import.meta.url);
+  const file = new URL('../../../docs/reference/cli.md', import.meta.url);
   const program = commandTree();
   const [guide = ''] = readFileSync(file, 'utf8').split(/(?<=\n<!-- Generated .* -->\n)/);
   const whole = `${guide}\n${reference()}\n`;

@@ -1,4 +1,4 @@
-/** nix/guest-web.nix against pebble. It needs a whole nixpkgs, so it is in no suite: see docs/evaluation.md. */
+/** nix/guest-web.nix against pebble. It needs a whole nixpkgs, so it is in no suite: see docs/internals/evaluation.md. */
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';

@@ -138,7 +138,7 @@ t.test('a smaller retention of backups needs the right to delete them', async (t
 
 t.test('the policy in the manual keeps the data of a VM', async (t) => {
   const lab = await shop(t);
-  const page = await readFile(new URL('../../../../docs/operations/access.md', import.meta.url), 'utf8');
+  const page = await readFile(new URL('../../../../docs/guides/access.md', import.meta.url), 'utf8');
   const text = [...page.matchAll(/```cedar\n(.*?)```/gs)].find(([block]) => block.includes('resource.vm'))?.[1];
   t.equal((await lab.root('PUT', '/v1/policies/keep', { text })).status, 200);
   for (const path of ['vms/shop.db', 'snapshots/old', 'sets/shop.dbs'])

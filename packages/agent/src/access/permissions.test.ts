@@ -1,4 +1,4 @@
-/** Asks every route with every role, and compares the answers with docs/permissions.md. N3X_REWRITE=1 rewrites its table. */
+/** Asks every route with every role, and compares the answers with docs/reference/permissions.md. N3X_REWRITE=1 rewrites its table. */
 import { readFile, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
 import { actionName } from '@n3x/core/access/actions';
@@ -11,7 +11,7 @@ import t from 'tap';
 import { guarded, newKey, PLAIN } from './test-access.ts';
 import { withData } from './test-data.ts';
 
-const PAGE = new URL('../../../../docs/permissions.md', import.meta.url);
+const PAGE = new URL('../../../../docs/reference/permissions.md', import.meta.url);
 const api = await readFile(new URL('api.md', PAGE), 'utf8');
 const EXAMPLES = new Map(
   [...api.matchAll(/^\| `(\S+ \/\S+)` \|.+\| `(.+)` \|$/gm)].map(([, route, text]) => [route, text]),

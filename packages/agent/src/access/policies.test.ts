@@ -46,7 +46,7 @@ t.test('a role includes exactly the roles that allow nothing more', async (t) =>
 
 t.test('the policies in the manual do what it says', async (t) => {
   const lab = await guarded(t);
-  const page = await readFile(new URL('../../../../docs/operations/access.md', import.meta.url), 'utf8');
+  const page = await readFile(new URL('../../../../docs/guides/access.md', import.meta.url), 'utf8');
   t.equal((await lab.root('PUT', '/v1/policies/rules', { text: /```cedar\n(.*?)```/s.exec(page)?.[1] })).status, 200);
   for (const name of ['shop.db-1', 'shop.web', 'blog.web']) lab.vm(name);
   const ops = lab.user('ops', { role: 'admin' });

@@ -5,7 +5,7 @@ import { DEFAULT_TIMEOUT_MS, watchLineSchema } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { TIMEOUT_MS_RANGE } from '../http/request-options.ts';
 
-const text = await readFile(new URL('../../../../docs/api.md', import.meta.url), 'utf8');
+const text = await readFile(new URL('../../../../docs/reference/api.md', import.meta.url), 'utf8');
 
 t.test('every route is described, and no other', async (t) => {
   const described = [...text.matchAll(/^\| `((?:GET|POST|PUT|DELETE) \/\S+)` \|/gm)].map((match) => match[1]);

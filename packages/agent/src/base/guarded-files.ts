@@ -1,5 +1,5 @@
 /**
- * Files in directories that the VMs' user can write (docs/decisions/guarded-directories.md). Such a directory belongs to
+ * Files in directories that the VMs' user can write (docs/internals/decisions/guarded-directories.md). Such a directory belongs to
  * root and is sticky, so that user cannot replace an entry of root. It can still take any free name. So these functions
  * follow no link, wait for no FIFO, and check the open file instead of its path.
  */

@@ -3,7 +3,7 @@ import t from 'tap';
 import { readConfig } from './load.ts';
 import { configKeys } from './schema.ts';
 
-const text = await readFile(new URL('../../../../docs/configuration.md', import.meta.url), 'utf8');
+const text = await readFile(new URL('../../../../docs/reference/configuration.md', import.meta.url), 'utf8');
 const rows = [...text.matchAll(/^\| `([a-z_.]+)` \| (.+?) \| (reload|restart) \| (.+) \|$/gm)];
 const origin = { file: null, base: '/', hostname: 'n1' };
 
@@ -13,7 +13,7 @@ function setting(key: string, value: string): string {
   return name === undefined ? `${key} = ${value}\n` : `[${table}]\n${name} = ${value}\n`;
 }
 
-t.test('docs/configuration.md describes every key and no others', async (t) => {
+t.test('docs/reference/configuration.md describes every key and no others', async (t) => {
   const documented = rows.map((row) => row[1]);
   t.same(
     [...documented].sort(),

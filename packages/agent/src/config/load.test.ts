@@ -108,7 +108,7 @@ t.test('each problem is one line with its place', async (t) => {
     ['[fleetlock]\nlisten = "[::1]:70000"', /^2:1: fleetlock\.listen: /],
     ['[fleetlock]\ngroups = { default = 0 }', /^2:\d+: fleetlock\.groups\.default: /],
     ['[fleetlock]\nlifetime = "200h"', /^2:1: fleetlock\.lifetime: "200h" is out of range: 1s to 168h/],
-    ['zzzzz = 1', '1:1: zzzzz: unknown key (docs/configuration.md lists all)'],
+    ['zzzzz = 1', '1:1: zzzzz: unknown key (docs/reference/configuration.md lists all)'],
     ['name = "N1"', /^1:1: name: a name is 1 to 63 characters .* \(got "N1"\)$/],
     ['role = "leader"', '1:1: role: must be one of server, agent, auto (got "leader")'],
     ['[capacity]\nvcpu = -1', '2:1: capacity.vcpu: must be at least 0 (got -1)'],

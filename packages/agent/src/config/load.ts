@@ -188,7 +188,7 @@ function keyProblem({ path, message, unknownField, mistyped }: Issue): string {
   }
   if (unknownField === undefined) return `${path}: ${message}`;
   const { near } = unknownField;
-  return `${path}: unknown key${near === undefined ? ' (docs/configuration.md lists all)' : `, did you mean "${near}"?`}`;
+  return `${path}: unknown key${near === undefined ? ' (docs/reference/configuration.md lists all)' : `, did you mean "${near}"?`}`;
 }
 
 async function readText(path: string): Promise<string> {

@@ -1,4 +1,4 @@
-/** The keys of the configuration file, as users write them. docs/configuration.md describes every key. */
+/** The keys of the configuration file, as users write them. docs/reference/configuration.md describes every key. */
 
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { EMULATES } from '@n3x/core/model/emulation';

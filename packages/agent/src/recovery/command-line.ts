@@ -4,7 +4,7 @@ import type { PlaceFlags } from './commands.ts';
 import type { Agreed } from './consent.ts';
 
 const STEPS = `
-When the quorum is permanently lost (docs/operations/recovery.md):
+When the quorum is permanently lost (docs/guides/recovery.md):
   1. stop n3xd on every survivor; VMs keep running
   2. on each: n3xd recover inspect --output HOST.json, and copy the files to one place
   3. n3xd recover plan *.json names the survivor that knows most

@@ -1,4 +1,4 @@
-/** The rules of n3xctl, as the first table of `docs/cli.md` states them. A new verb must keep them, or give its reason here. */
+/** The rules of n3xctl, as the first table of `docs/reference/cli.md` states them. A new verb must keep them, or give its reason here. */
 import t from 'tap';
 import { scratchDirectory } from '../testing/api-double.ts';
 import { runCli } from '../testing/run-cli.ts';

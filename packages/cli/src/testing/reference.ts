@@ -1,4 +1,4 @@
-/** The reference in `docs/cli.md`, from the command tree. */
+/** The reference in `docs/reference/cli.md`, from the command tree. */
 import { type Argument, Command, type Option } from 'commander';
 import { withRules } from '../commands/rollout/tree.ts';
 import { VM_FLAG_GROUPS, VM_FLAGS } from '../sdk/requests/vm-flags.ts';

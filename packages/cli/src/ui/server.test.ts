@@ -69,8 +69,8 @@ t.test('links, files and strangers', async (t) => {
   t.equal(await status('GET', '/assets/..%2Fn3xctl.cjs'), 404);
   t.match(await text(await open('GET', '/manual/')), '>The n3x manual<');
   t.match((await open('GET', '/manual')).resume().headers, { location: '/manual/' });
-  t.match((await open('GET', '/manual/operations/web-page.png')).resume().headers, { 'content-type': 'image/png' });
-  for (const name of ['..%2Fn3xctl.cjs', 'operations', 'none.html']) {
+  t.match((await open('GET', '/manual/guides/web-ui.png')).resume().headers, { 'content-type': 'image/png' });
+  for (const name of ['..%2Fn3xctl.cjs', 'guides', 'none.html']) {
     t.equal(await status('GET', `/manual/${name}`), 404, name);
   }
   t.equal(await status('GET', '/v1/%zz'), 400);

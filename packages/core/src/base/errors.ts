@@ -1,5 +1,5 @@
 /**
- * Errors with stable codes, for everything that a user or a program can act on. `docs/errors.md` lists the codes; a
+ * Errors with stable codes, for everything that a user or a program can act on. `docs/reference/errors.md` lists the codes; a
  * test keeps the two in step.
  */
 

@@ -2,7 +2,7 @@
  * Chooses the hosts that should vote. Pure arithmetic on the known facts about each host; nothing here reads a clock.
  *
  * The goals, in order: tolerate as many failures as possible; have as many voters as wanted; prefer hosts with the role
- * `server`; spread voters over zones; change as little as possible. See `docs/decisions/voters.md`.
+ * `server`; spread voters over zones; change as little as possible. See `docs/internals/decisions/voters.md`.
  */
 import type { NodeId } from '../raft/types.ts';
 

@@ -1,5 +1,5 @@
 /**
- * One host's part in the comparison of states (`docs/decisions/state-comparison.md`). It sends no message of its own.
+ * One host's part in the comparison of states (`docs/internals/decisions/state-comparison.md`). It sends no message of its own.
  *
  * 1. The leader names its commit index on its messages, and relays repeat it on theirs. So a host knows that index before
  *    it learns of a later commit.

@@ -1,6 +1,6 @@
 /**
  * Tells whether a host is under load. Work for which nobody waits is then done once per tick, and not for each entry
- * (`docs/decisions/load.md`).
+ * (`docs/internals/decisions/load.md`).
  */
 
 /** Ticks in a row that make a load, so that one burst delays nothing. */

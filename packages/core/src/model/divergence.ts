@@ -1,4 +1,4 @@
-/** A host whose state differs from the state of others. See `docs/decisions/state-comparison.md`. */
+/** A host whose state differs from the state of others. See `docs/internals/decisions/state-comparison.md`. */
 import { z } from 'zod';
 
 /** The first command format in which hosts compare their states. */

@@ -1,6 +1,6 @@
 /**
  * The revision of a VM's virtual hardware. A live move needs the same devices on both hosts, and guests notice new ones.
- * So **a released revision never changes**. docs/operations/hardware.md lists the devices of each.
+ * So **a released revision never changes**. docs/guides/hardware.md lists the devices of each.
  */
 
 /** The revision of VMs from before there were revisions. */

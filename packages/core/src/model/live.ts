@@ -1,4 +1,4 @@
-/** What the log knows of live moves. docs/decisions/live-migration.md has the protocol. */
+/** What the log knows of live moves. docs/internals/decisions/live-migration.md has the protocol. */
 
 import { z } from 'zod';
 import { PACKED_MAX } from './cpu-names.ts';

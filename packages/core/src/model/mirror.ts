@@ -1,6 +1,6 @@
 /**
  * Mirrors: volumes that more than one host can use without a copy. DRBD keeps two equal images on two hosts. Ceph keeps
- * one image that every host can map. See docs/decisions/mirrors.md.
+ * one image that every host can map. See docs/internals/decisions/mirrors.md.
  */
 import { z } from 'zod';
 import { nameSchema } from './names.ts';

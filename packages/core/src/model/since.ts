@@ -1,4 +1,4 @@
-/** Marks the parts of a schema that a later command format added. See `docs/decisions/command-format.md`. */
+/** Marks the parts of a schema that a later command format added. See `docs/internals/decisions/command-format.md`. */
 import { z } from 'zod';
 
 /** What becomes of a value until its format is in force: its command is refused, or written without it. */

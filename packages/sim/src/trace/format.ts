@@ -1,6 +1,6 @@
 /**
  * A trace as text: one line per event, with time, event and host in columns of fixed width, and then the details.
- * `docs/simulation.md` explains it.
+ * `docs/internals/simulation.md` explains it.
  */
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { TraceEvent } from './event.ts';

@@ -1,6 +1,6 @@
 /**
  * A history in the format of external checkers (Jepsen's, as JSON): one line for every invocation and one for its end,
- * in the order of their occurrence. `docs/simulation.md` describes it.
+ * in the order of their occurrence. `docs/internals/simulation.md` describes it.
  */
 import type { Recorded } from './history.ts';
 

@@ -13,7 +13,7 @@ const frame = (...children: View[]): View =>
     { class: 'door' },
     h('h1', { class: 'logo' }, 'n3x'),
     ...children,
-    IS_HOSTED && h('p', null, h('a', { href: '/manual/operations/logins.html' }, 'About logins')),
+    IS_HOSTED && h('p', null, h('a', { href: '/manual/guides/logins.html' }, 'About logins')),
   );
 
 const needsLink = ({ message }: ErrorBody): View =>

@@ -1,6 +1,6 @@
 /**
  * QEMU's mirror jobs, which copy the disks of a running guest (qemu-qmp-ref(7), `blockdev-mirror`). A failing target
- * halts its job, and never fails a write of the guest. docs/decisions/live-copies.md compares them with other jobs.
+ * halts its job, and never fails a write of the guest. docs/internals/decisions/live-copies.md compares them with other jobs.
  *
  * A job must only end while its guest is paused. Otherwise QEMU may crash: `mirror_run` in block/mirror.c frees its
  * bitmaps before it waits for the guest's writes, which still use them.

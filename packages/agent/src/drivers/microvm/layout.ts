@@ -13,7 +13,7 @@
  * `console.log` and `console.in`. Links point straight into the store (microvm.nix reads one level)
  * and are replaced by rename, so that there is always one.
  *
- * Unlike there, root owns the directories and these entries (docs/decisions/guarded-directories.md).
+ * Unlike there, root owns the directories and these entries (docs/internals/decisions/guarded-directories.md).
  */
 
 import type { Stats } from 'node:fs';

@@ -1,4 +1,4 @@
-/** The port for Prometheus. It serves `/metrics` and nothing else. docs/decisions/metrics.md explains its token. */
+/** The port for Prometheus. It serves `/metrics` and nothing else. docs/internals/decisions/metrics.md explains its token. */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http';

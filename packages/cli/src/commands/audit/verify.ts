@@ -41,7 +41,7 @@ export async function verify(context: Context): Promise<void> {
     text: () => renderTable(COLUMNS, hosts, false) + hosts.flatMap(remarks).join(''),
   });
   if (failed.length > 0) {
-    const message = `the audit log has problems on ${failed.join(', ')}: keep a copy of the files, and see docs/operations/audit.md`;
+    const message = `the audit log has problems on ${failed.join(', ')}: keep a copy of the files, and see docs/guides/audit.md`;
     throw new CommandFailure(ERROR_CODES.corrupt, message);
   }
   if (unreached.length > 0) {

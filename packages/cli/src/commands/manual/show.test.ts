@@ -8,25 +8,42 @@ import { runCli, startCli, until } from '../../testing/run-cli.ts';
 const manual = (...words: string[]) => runCli(['manual', ...words]);
 
 t.test('it prints the contents, a page by any of its names, or one section', async (t) => {
-  t.match((await manual()).stdout, /^# The n3x manual\n.*## Guides\n.*n3xctl manual docs\/operations\/vms\.md\n/s);
-  for (const name of ['backups', 'Backups', 'operations/backups.md', '(docs/operations/backups.md).']) {
-    t.equal((await manual(name, '-q')).stdout, 'docs/operations/backups.md\n', name);
+  t.match((await manual()).stdout, /^# The n3x manual\n.*## Guides\n.*n3xctl manual docs\/guides\/vms\.md\n/s);
+  for (const name of ['backups', 'Backups', 'guides/backups.md', '(docs/guides/backups.md).']) {
+    t.equal((await manual(name, '-q')).stdout, 'docs/guides/backups.md\n', name);
   }
-  const { stdout } = await manual('docs/operations/alerts.md#n3xhostdown');
+  const { stdout } = await manual('docs/guides/alerts.md#n3xhostdown');
   t.same(stdout.match(/^#.*/gm), ['## N3xHostDown']);
   t.ok(existsSync(new URL(/^In a browser: (file:.*)#n3xhostdown$/m.exec(stdout)?.[1] ?? '')));
   t.match(await manual('alerts#gone'), { code: 0, stdout: /^# Alerts/, stderr: /no section "gone"/ });
 });
 
+t.test('the paths that released builds print still work, also in their short forms', async (t) => {
+  const wanted = {
+    'docs/operations/alerts.md#n3xhostdown': 'docs/guides/alerts.md#n3xhostdown',
+    'operations/failures#the-quorum-is-lost': 'docs/guides/failures.md#the-quorum-is-lost',
+    '(docs/operations/own-systems.md).': 'docs/guides/image-vms.md',
+    'docs/configuration.md': 'docs/reference/configuration.md',
+    'docs/decisions/moves.md': 'docs/internals/decisions/migration.md',
+    'live-moves.md': 'docs/guides/live-migration.md',
+    // Decisions have had these names too.
+    moves: 'docs/guides/migration.md',
+    'web-page': 'docs/guides/web-ui.md',
+  };
+  for (const [name, path] of Object.entries(wanted)) {
+    t.same(await manual(name, '-q'), { code: 0, stdout: `${path}\n`, stderr: '' }, name);
+  }
+});
+
 t.test('other words are searched, and each result names a command that works', async (t) => {
-  t.match((await manual('restore', 'a', 'VM')).stdout, /^Backups.*\n {2}n3xctl manual docs\/operations\/backups\.md/);
+  t.match((await manual('restore', 'a', 'VM')).stdout, /^Backups.*\n {2}n3xctl manual docs\/guides\/backups\.md/);
   const { items } = JSON.parse((await manual('--search', 'failover', '-o', 'json')).stdout);
   t.ok(items.length > 1);
   for (const { path } of items) t.same(await manual(path, '-q'), { code: 0, stdout: `${path}\n`, stderr: '' });
 });
 
 t.test('a wrong path and an empty result are errors with a way out', async (t) => {
-  t.match(await manual('docs/operations/bakups.md'), { code: 3, stderr: /did you mean docs\/operations\/backups.md/ });
+  t.match(await manual('docs/guides/bakups.md'), { code: 3, stderr: /did you mean docs\/guides\/backups.md/ });
   t.match(await manual('../../nothing.md'), { code: 3, stderr: /no page .*"n3xctl manual" lists all pages/ });
   t.match(await manual('qqqqzzzz'), { code: 3, stdout: /^$/, stderr: /nothing about "qqqqzzzz"/ });
 });
@@ -38,7 +55,7 @@ t.test('on a terminal, a page opens in the browser, unless that fails or is unwa
     runCli(['manual', ...words], { env: { BROWSER }, stdoutIsTerminal: true });
   t.match((await run(browser, 'alerts')).stdout, /^Opening file:/);
   await until(() => existsSync(`${browser}.url`));
-  t.match(readFileSync(`${browser}.url`, 'utf8'), /^file:.*\/operations\/alerts\.html\n$/);
+  t.match(readFileSync(`${browser}.url`, 'utf8'), /^file:.*\/guides\/alerts\.html\n$/);
   t.match((await run(browser, 'alerts', '--no-open')).stdout, /^# Alerts/);
   t.match((await run(browser, 'alerts#n3xhostdown')).stdout, /^## N3xHostDown/);
   const failing = startCli(['manual', 'alerts'], { env: { BROWSER: `${browser}.none` }, stdoutIsTerminal: true });

@@ -23,10 +23,14 @@ async function loadPages(): Promise<readonly Page[]> {
 
 const urlOf = (page: Page, anchor: string) => withAnchor(pathToFileURL(join(MANUAL, page.file)).href, anchor);
 
-/** The first page whose path ends like `name`. Throws `N3X_NOT_FOUND` if no page does, and `name` is clearly a path. */
+/**
+ * The first page whose path, or a former one, ends like `name`. Throws `N3X_NOT_FOUND` if there is none, and `name` is
+ * clearly a path.
+ */
 function pageNamed(pages: readonly Page[], name: string, isPath: boolean): Page | undefined {
   const end = `/${name.toLowerCase().replace(/\.md$/, '')}`;
-  const page = pages.find(({ path }) => `/${path.toLowerCase()}`.replace(/\.md$/, '').endsWith(end));
+  const isNamed = (path: string) => `/${path.toLowerCase()}`.replace(/\.md$/, '').endsWith(end);
+  const page = pages.find(({ path, formerPaths }) => isNamed(path) || formerPaths.some(isNamed));
   if (page !== undefined || !isPath) return page;
   const paths = pages.map(({ path }) => path);
   const near = nearest(name, paths);

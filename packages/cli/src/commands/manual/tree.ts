@@ -9,7 +9,7 @@ export function addManual(program: Command, terminal: Terminal): void {
   add({
     name: 'manual',
     description: 'read or search the manual',
-    examples: ['n3xctl manual', 'n3xctl manual restore a VM', 'n3xctl manual docs/operations/alerts.md#n3xhostdown'],
+    examples: ['n3xctl manual', 'n3xctl manual restore a VM', 'n3xctl manual docs/guides/alerts.md#n3xhostdown'],
     notes: `A page opens in your browser if there is one. Sections and search results are printed.
 It needs no n3xd and no network. BROWSER chooses the browser, and PAGER the pager.`,
     load: async () => (await import('./show.ts')).manual,

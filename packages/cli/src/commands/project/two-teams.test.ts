@@ -6,7 +6,7 @@ import { withData } from '@n3x/agent/access/test-data';
 import t, { type Test } from 'tap';
 import { runCli } from '../../testing/run-cli.ts';
 
-const PAGE = new URL('../../../../../docs/operations/two-teams.md', import.meta.url);
+const PAGE = new URL('../../../../../docs/guides/two-teams.md', import.meta.url);
 
 async function setUp(t: Test) {
   const lab = await guarded(t);

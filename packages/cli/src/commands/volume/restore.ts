@@ -51,7 +51,7 @@ export async function restore(context: Context, args: readonly string[], flags: 
   for (const note of replacedNotes(answer.replaced, Date.now())) context.tell(note);
   if (flags.as === undefined) return;
   if (volume?.fsType === 'none')
-    context.tell(`it is a whole disk without a VM: see "n3xctl manual operations/snapshots#restore-single-files"`);
+    context.tell(`it is a whole disk without a VM: see "n3xctl manual guides/snapshots#restore-single-files"`);
   else context.tell(`it has no VM: use it with "n3xctl volume attach ${uid} VM --mount PATH"`);
 }
 

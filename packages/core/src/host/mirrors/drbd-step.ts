@@ -1,6 +1,6 @@
 /**
  * The next step of one member of a DRBD mirror. Pure. The "owner" is the host in the volume's `place`.
- * docs/decisions/mirrors.md explains why these rules lose no acknowledged write.
+ * docs/internals/decisions/mirrors.md explains why these rules lose no acknowledged write.
  */
 
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';

@@ -1,4 +1,4 @@
-/** Carries out the order to shape this host, at most once. The port keeps the time limit. See docs/decisions/shaping.md. */
+/** Carries out the order to shape this host, at most once. The port keeps the time limit. See docs/internals/decisions/shaping.md. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
 import { parseAddress } from '../../model/ip.ts';

@@ -1,5 +1,5 @@
 /**
- * In a large cluster, agents follow a server as their relay, and not the leader (`docs/decisions/relays.md`). This joins
+ * In a large cluster, agents follow a server as their relay, and not the leader (`docs/internals/decisions/relays.md`). This joins
  * the three parts that a host may have: agent, relay and leader. In a small cluster it does nothing.
  */
 

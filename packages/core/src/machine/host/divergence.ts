@@ -30,7 +30,7 @@ export function divergenceAdvice(host: Host): { readonly problem: string; readon
     return { problem: `the state of ${name} differs from the majority's`, remedy: `n3xctl host resync ${name}` };
   return {
     problem: `the state of ${name} differs from another host's, and no majority says which is right`,
-    remedy: "n3xctl manual 'operations/failures#the-state-of-a-host-differs'",
+    remedy: "n3xctl manual 'guides/failures#the-state-of-a-host-differs'",
   };
 }
 

@@ -1,4 +1,4 @@
-/** Orders to shape the traffic between a host and the others. See docs/decisions/shaping.md. */
+/** Orders to shape the traffic between a host and the others. See docs/internals/decisions/shaping.md. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import { isFenced } from '../../model/vm.ts';

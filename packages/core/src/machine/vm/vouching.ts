@@ -1,7 +1,7 @@
 /**
  * A runner has scripts that run as root, so a confined host must not choose one for other hosts. The log marks
  * each runner and source that such a host reports with the host's id (`agentId`), unless a server has reported the same.
- * `docs/decisions/vouching.md` has the reasons.
+ * `docs/internals/decisions/vouching.md` has the reasons.
  */
 
 import type { KnownBuild, Pin } from '../../model/built.ts';

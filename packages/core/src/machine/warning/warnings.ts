@@ -77,7 +77,7 @@ export function inMemoryProblem(host: Pick<Host, 'settings' | 'facts'>): string 
   const pools = poolNames(host).filter((pool) => isPoolInMemory(host, pool));
   const places = [...(host.facts?.inMemory ?? []), ...pools.map((pool) => `pool ${pool}`)];
   if (places.length === 0) return undefined;
-  return `a reboot deletes all data in its ${firstFew(places, 4)}, which it keeps in memory: see docs/operations/service.md#what-must-survive-a-reboot`;
+  return `a reboot deletes all data in its ${firstFew(places, 4)}, which it keeps in memory: see docs/guides/service.md#what-must-survive-a-reboot`;
 }
 
 /** How the volumes of a guest differ from its record. Before format 7, only its status tells. */

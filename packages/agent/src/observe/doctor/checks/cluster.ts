@@ -124,7 +124,7 @@ const frozen = ofMember(({ isFrozen }, { vms }) => {
   const names = vms.map(({ name }) => name).filter(isFrozen);
   if (names.length === 0) return [];
   const message = `these VMs are frozen until this host has a lease again: ${some(names)}`;
-  return [bad(message, "n3xctl manual 'operations/failures#the-quorum-is-lost'", ...names)];
+  return [bad(message, "n3xctl manual 'guides/failures#the-quorum-is-lost'", ...names)];
 });
 
 const failover = ofMember(async ({ state, local }) => {

@@ -127,7 +127,7 @@ const diskLasts: Check = async (survey) => {
   const found = [ok('no data directory or pool is on a tmpfs')];
   for (const path of new Set([config.dataDir, config.microvm.stateDir, ...workingPoolPaths(survey)])) {
     if (!(await isInMemory(await nearest(path)))) continue;
-    const remedy = 'n3xctl manual docs/operations/service.md#what-must-survive-a-reboot';
+    const remedy = 'n3xctl manual docs/guides/service.md#what-must-survive-a-reboot';
     found.push(bad(`${path} is in memory, so a reboot deletes all data there: put it on a disk`, remedy));
   }
   return found;

@@ -39,6 +39,6 @@ export async function readRecord(directory: string): Promise<DeviceRecord | unde
   } catch (error) {
     if (isMissing(error)) return undefined;
     if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
-    throw new DriverFailure('HostError', `${file} is damaged: see docs/operations/block-pools.md`, true, error);
+    throw new DriverFailure('HostError', `${file} is damaged: see docs/guides/block-pools.md`, true, error);
   }
 }
