@@ -27,8 +27,8 @@ export const ADDRESS_HOLD = rule('S4 address-hold', {
 });
 
 export const PORT_ONCE = rule('S4 cluster-port-once', {
-  summary: "no two VMs have the same port of the cluster's address, except in one set",
-  promise: "A port of the cluster's address belongs to one VM, until that VM is gone.",
+  summary: 'no two VMs have the same port of the virtual IP, except in one set',
+  promise: 'A port of the virtual IP belongs to one VM, until that VM is gone.',
   broken: 'Two VMs have the same port. Look at the entry that gave it to the second, and at the state of the first.',
   shows: ['applies'],
 });

@@ -8,8 +8,8 @@ import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const GUEST_MEMORY = rule('S3 guest-memory', {
-  summary: 'after one side of a live move has executed the guest, the other side never does',
-  promise: 'A guest that moves live goes on exactly where it was paused.',
+  summary: 'after one side of a live migration has executed the guest, the other side never does',
+  promise: 'A guest that migrates live continues exactly where it was paused.',
   broken:
     'A guest went on with old or incomplete memory. Look at when the source let go, at the hand-over in the log, and at which host let the guest go on.',
   shows: ['entries', 'applies'],

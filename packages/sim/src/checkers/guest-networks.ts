@@ -16,9 +16,8 @@ export const GUEST_NETWORKS = rule('guest-networks', {
 });
 
 export const CLUSTER_ADDRESS = rule('cluster-address', {
-  summary: 'at most one machine has the address of the cluster',
-  promise:
-    'Only the leader has the address of the cluster. A host without a leadership that a majority confirms removes it.',
+  summary: 'at most one machine has the virtual IP',
+  promise: 'Only the leader has the virtual IP. A host without a leadership that a majority confirms removes it.',
   broken:
     'Two hosts had the address at the same time, so users could reach the wrong one. Look at the last elections, and at when the previous leader last heard from a majority.',
   shows: ['votes', 'heartbeats'],
@@ -31,7 +30,7 @@ export class GuestNetworks implements WorldObserver {
 
   address({ name }: ObservedHost, has: boolean): void {
     if (has && this.#holder !== undefined && this.#holder !== name) {
-      throw new Violation(CLUSTER_ADDRESS, `${name} gets the cluster's address while ${this.#holder} has it`);
+      throw new Violation(CLUSTER_ADDRESS, `${name} gets the virtual IP while ${this.#holder} has it`);
     }
     if (has) this.#holder = name;
     else if (this.#holder === name) this.#holder = undefined;

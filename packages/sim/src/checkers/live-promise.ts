@@ -6,8 +6,8 @@ import { rule } from '../world/rule.ts';
 import type { Side } from '../world/simulated-transfers.ts';
 
 export const LIVE_PROMISE = rule('S8 live-promise', {
-  summary: 'a live move begins only if its receiver has exactly the CPU of the guest',
-  promise: 'A move that the cluster plans as live is not refused for its CPU.',
+  summary: 'a live migration begins only if its receiver has exactly the CPU of the guest',
+  promise: 'A migration that the cluster plans as live is not refused for its CPU.',
   broken:
     'A receiver got another CPU than its guest. Look at what the guest booted on, and at the facts of both hosts.',
   shows: ['entries', 'applies'],
@@ -20,6 +20,6 @@ export function checkLivePromise(source: Side, target: Side): void {
   if (has === gets) return;
   throw new Violation(
     LIVE_PROMISE,
-    `VM ${source.vm.name} has the CPU ${has} on ${source.host.name}, and moves live to ${gets} on ${target.host.name}`,
+    `VM ${source.vm.name} has the CPU ${has} on ${source.host.name}, and migrates live to ${gets} on ${target.host.name}`,
   );
 }

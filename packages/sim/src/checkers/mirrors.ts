@@ -28,7 +28,7 @@ export const MIRROR_WRITER = rule('S5 mirror-writer', {
 
 export const MIRROR_FENCED = rule('S5 mirror-fenced', {
   summary: 'a mirror gets another owner only after the process of its guest has ended',
-  broken: "That process still has the device. Look at the lease of its host, and at the dead-man's switch.",
+  broken: 'That process still has the device. Look at the lease of its host, and at the fencing watchdog.',
   shows: ['clients', 'applies'],
 });
 

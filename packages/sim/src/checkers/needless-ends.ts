@@ -108,7 +108,7 @@ export class NeedlessEnds implements WorldObserver {
       // A guest on a mirror must let go of its device. `mirrors.ts` checks that it does.
       const isMirrored = run.vm.volumes?.some(({ mirror }) => mirror !== undefined) === true;
       if (course.cutShort === 'switch' && run.freezes && !isMirrored)
-        throw new Violation(NOT_ENDED, `the dead-man's switch of ${host.name} kills VM ${name}`);
+        throw new Violation(NOT_ENDED, `the fencing watchdog of ${host.name} kills VM ${name}`);
     }
   }
 

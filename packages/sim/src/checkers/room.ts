@@ -73,7 +73,8 @@ export function whyNeedNotStay(state: ClusterState, vm: Vm, living: readonly Hos
   if (!isDisposable(vm) || vm.spec.failover === 'stay') return undefined;
   if (vm.power === 'stopped') return 'it is not running';
   for (const host of living) {
-    if (host.id !== vm.assignment?.hostId && takes(state, vm, host, () => true)) return `${host.name} has room for it`;
+    if (host.id !== vm.assignment?.hostId && takes(state, vm, host, () => true))
+      return `${host.name} has capacity for it`;
   }
   return undefined;
 }
@@ -82,7 +83,7 @@ export function whyNeedNotStay(state: ClusterState, vm: Vm, living: readonly Hos
 export function whyNeedNotWait(state: ClusterState, vm: Vm, living: readonly Host[]): string | undefined {
   if (vm.spec.placement.strategy === 'manual') return undefined;
   for (const host of living) {
-    if (takes(state, vm, host, () => true)) return `${host.name} has room for it`;
+    if (takes(state, vm, host, () => true)) return `${host.name} has capacity for it`;
     const stays = (other: Vm) =>
       vmPriority(other) >= vmPriority(vm) || !isDisposable(other) || isShielded(state, other, vm);
     if (takes(state, vm, host, stays)) return `it could preempt less important VMs on ${host.name}`;

@@ -89,7 +89,7 @@ export class SetRules {
     const booted = before?.status.bootedRunner;
     if (this.#sets.get(memberOf?.set ?? '')?.onFailure !== 'keep' || booted === undefined) return;
     if (booted !== revision?.runner)
-      throw new Violation(SET_GATE, `${name} has run a newer build, and goes back unasked`);
+      throw new Violation(SET_GATE, `${name} has run a newer build, and rolls back unasked`);
   }
 
   #updated(before: Vm | undefined, vm: Vm): void {

@@ -41,6 +41,7 @@ export class Standstills implements WorldObserver {
     if (!still.isCrash && action.unhealthy === true) throw broken('ends the unhealthy');
     const vm = host.loop?.state.vm(action.name);
     const stays = vm?.assignment?.epoch === found?.epoch && vm?.deleting === false && vm.moving === undefined;
-    if (still.runState === 'io-error' && stays && action.timeoutSeconds > 0) throw broken('does not wait for room for');
+    if (still.runState === 'io-error' && stays && action.timeoutSeconds > 0)
+      throw broken('does not wait for disk space for');
   }
 }

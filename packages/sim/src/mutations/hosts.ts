@@ -18,7 +18,7 @@ export const HOST_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'full-disk-keeps',
-    'a VM that found no room on a disk is left alone, also when it is to go',
+    'a VM that found its disk full is left alone, also when it is to go',
     { budget: 20, workload: 'vms', profile: 'full', hosts: 3, durationMs: 60_000 },
     {
       find: 'return this.#stale.has(name);',

@@ -58,7 +58,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'fence-armed-too-late',
-    'the switch is armed for later than the lease ends',
+    'the fencing watchdog is armed for later than the lease ends',
     COMMON,
     { find: 'this.#parts.fence.arm(deadlineMs);', replace: 'this.#parts.fence.arm(deadlineMs + 4_000);' },
     { find: 'this.#own.armed(deadlineMs,', replace: 'this.#own.armed(deadlineMs - 4_000,' },

@@ -47,11 +47,11 @@ export const LIVE_MUTATIONS: readonly Mutation[] = [
     find: 'streamOf(vm)?.targetId === hostId || isArriving(vm)',
     replace: 'streamOf(vm)?.targetId === hostId',
   }),
-  bug('stream-stops-guest', 'a source stops its guest as for a cold move', LIVE, {
+  bug('stream-stops-guest', 'a source stops its guest as for an offline migration', LIVE, {
     find: 'if (move.live !== undefined) return beginStream(',
     replace: 'if (move.live === null) return beginStream(',
   }),
-  bug('receiver-without-lease', 'the target of a live move keeps no lease for its receiver', LIVE, {
+  bug('receiver-without-lease', 'the target of a live migration keeps no lease for its receiver', LIVE, {
     find: 'isFenced(vm.spec) && moveOf(vm)?.live !== undefined',
     replace: 'false',
   }),

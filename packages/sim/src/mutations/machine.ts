@@ -51,7 +51,7 @@ export const MACHINE_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'uid-from-the-name',
-    'a VM that is made anew has the uid of the one before',
+    'a VM that is recreated has the uid of the one before',
     { budget: 10, workload: 'writes' },
     { file: 'machine/vm/vm', find: 'uid: command.uid,', replace: "uid: 'u-'.concat(name)," },
   ),
@@ -137,13 +137,13 @@ export const MACHINE_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'preempted-vm-lost',
-    'a VM that made room stays assigned to the host that has removed it',
+    'a preempted VM stays assigned to the host that has removed it',
     { budget: 20, workload: 'ruled', profile: 'calm', hosts: 3 },
     { find: 'isLeaving(vm)) return finishMove(tx, cluster, vm);', replace: 'isLeaving(vm)) return unchanged();' },
   ),
   bug(
     'room-never-made',
-    'an important VM waits although less important ones could make room',
+    'an important VM waits although it could preempt less important ones',
     { budget: 80, workload: 'ruled', profile: 'calm', hosts: 3 },
     {
       find: 'if (state.indexes.lowestPriority() >= priority) return undefined;',

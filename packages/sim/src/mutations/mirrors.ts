@@ -65,7 +65,7 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
     { ...CEPH, budget: 150 },
     { find: 'actions: closeForgotten(input)', replace: 'actions: []' },
   ),
-  bug('mirrored-guest-frozen', 'the switch only freezes a guest on a mirror', DRBD, {
+  bug('mirrored-guest-frozen', 'the fencing watchdog only freezes a guest on a mirror', DRBD, {
     file: 'model/frozen',
     find: '({ mirror }) => mirror === undefined',
     replace: '() => true',

@@ -17,7 +17,7 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'target-room-not-asked',
-    'a VM is moved to a host whatever room there is on it',
+    'a VM is moved to a host whatever capacity that host has',
     { budget: 20, ...MOVES, profile: 'calm' },
     {
       find: 'return unfit(vm, target, against, hint);',
@@ -26,7 +26,7 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'target-room-not-held',
-    'the room that a move was promised is given to others',
+    'the capacity that a move was promised is given to others',
     { budget: 20, ...MOVES, profile: 'calm' },
     {
       find: '      this.#host(targetId).incoming.add(vm.name);\n      this.#take(targetId, vm);',

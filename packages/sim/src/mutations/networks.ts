@@ -43,7 +43,7 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     find: 'enforcedRules(spec);',
     replace: 'spec.rules;',
   }),
-  bug('address-of-two', "a new leader takes the cluster's address immediately", COMMON, {
+  bug('address-of-two', 'a new leader takes the virtual IP immediately', COMMON, {
     file: 'lease/leader-address',
     find: 'if (nowMs - this.#officeMs < WAIT_MS || ',
     replace: 'if (',

@@ -9,7 +9,7 @@ const GRACE = { ...AWAY, workload: 'grace', hosts: 5, budget: 120 } as const;
 
 /** The planted bugs of rule L2. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [
-  bug('switch-kills', "the dead-man's switch kills VMs that it could freeze", AWAY, {
+  bug('switch-kills', 'the fencing watchdog kills VMs that it could freeze', AWAY, {
     find: 'inForce(state, 6) && freezes(vm);',
     replace: 'false;',
   }),
@@ -42,7 +42,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     find: "if (behind !== undefined) return behind === 'unknown' ? undefined : behind;",
     replace: '',
   }),
-  bug('broken-switch-keeps-vms', 'a host that cannot arm its switch renews its lease', SINGLE, {
+  bug('broken-switch-keeps-vms', 'a host that cannot arm its fencing watchdog renews its lease', SINGLE, {
     find: ' || this.#givesUp(state) ?',
     replace: ' ?',
   }),

@@ -26,7 +26,7 @@ export const PROJECT_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'guarantee-ignored',
-    'VMs give way to more important ones of other projects, whatever their own is guaranteed',
+    'other projects preempt the VMs of a project in spite of its guarantee',
     { budget: 60, workload: 'projects', profile: 'calm', hosts: 3 },
     {
       find: 'if (amounts[resource] === 0 || kept >= guaranteed) continue;',
@@ -84,13 +84,13 @@ export const PROJECT_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'schedule-beyond-quota',
-    'a schedule is set without room for its snapshots',
+    'a schedule is set without quota for its snapshots',
     { budget: 20, ...TIGHT },
     { find: 'if (planned > 0) snapshotMib +=', replace: 'if (planned < 0) snapshotMib +=' },
   ),
   bug(
     'quota-stops-schedule',
-    'a scheduled snapshot is counted again, although its schedule has room',
+    'a scheduled snapshot is counted again, although its schedule has reserved the quota',
     { budget: 100, ...TIGHT },
     { find: "const snapshotMib = purpose === 'user' ?", replace: 'const snapshotMib = isKept ?' },
   ),

@@ -38,7 +38,7 @@ export const RESTART_LEASE_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'restart-over-before-armed',
-    'a daemon that is back says so before its switch is armed anew',
+    'a daemon that is back says so before its fencing watchdog is armed again',
     { ...COMMON, budget: 150 },
     SLOW_TO_RENEW,
     AS_BY_DEFAULT,
@@ -46,7 +46,7 @@ export const RESTART_LEASE_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'restart-lease-not-armed',
-    'a daemon goes without arming its switch for the longer lease',
+    'a daemon goes without arming its fencing watchdog for the longer lease',
     { ...COMMON, budget: 40 },
     { find: 'lease.promised(restarting.index, request.deadlineMs);', replace: "this.#state = 'held';" },
   ),

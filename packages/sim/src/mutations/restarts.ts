@@ -18,7 +18,7 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
     find: 'const again: DriverAction = { ...start, again: true };',
     replace: 'const again: DriverAction = { ...start };',
   }),
-  bug('killed-is-forgiven', 'whatever kills a VM is taken for the switch of its host', COMMON, {
+  bug('killed-is-forgiven', 'whatever kills a VM is taken for the fencing watchdog of its host', COMMON, {
     find: '(managed.startedGeneration ?? 0) >= wishGeneration(vm) ? lastExit : undefined;',
     replace:
       "(managed.startedGeneration ?? 0) >= wishGeneration(vm) && lastExit?.signal !== 'SIGKILL' ? lastExit : undefined;",

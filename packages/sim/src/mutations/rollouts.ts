@@ -30,7 +30,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
   }),
   bug(
     'second-hook-only-if-kept',
-    'a host that went back runs no second hook',
+    'a host that rolled back runs no second hook',
     HOOKS,
     {
       file: 'host/system/hooks',
@@ -96,7 +96,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     find: 'if (found !== undefined && found.token !== change?.token) return cleanUp(found);',
     replace: 'if (found?.isOver === false && found.token !== change?.token) return cleanUp(found);',
   }),
-  bug('rollout-goes-on-after-failure', 'a rollout goes on although a host went back', COMMON, {
+  bug('rollout-goes-on-after-failure', 'a rollout goes on although a host rolled back', COMMON, {
     find: "back !== true && (step === 'returned' || step === 'failed' || ill === true)",
     replace: "back !== true && (step === 'failed' || ill === true)",
   }),
@@ -106,7 +106,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
   }),
   bug(
     'returned-before-it-holds',
-    'a host reports that it went back while it still does',
+    'a host reports that it has rolled back before it has finished',
     { ...COMMON, budget: 120 },
     {
       find: "if (found.isOver)\n    return ended(found.decision === 'keep' && found.message === '',",
@@ -123,7 +123,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
   }),
   bug(
     'way-back-skips-silent-hosts',
-    'a host that is away does not go back when the others do',
+    'a host that is away does not roll back when the others do',
     { ...COMMON, profile: 'leases', budget: 400 },
     { find: 'const mayWait = one.back === true || (', replace: 'const mayWait = (' },
     {

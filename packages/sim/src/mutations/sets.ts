@@ -57,7 +57,7 @@ export const SET_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'rollback-to-the-failed',
-    'a VM goes back to the build before, whatever became of that',
+    'a VM rolls back to the build before, whatever became of that',
     { budget: 60, ...SETS, profile: 'calm' },
     { find: "return past.findLast(({ outcome }) => outcome === 'ready');", replace: 'return past.at(-1);' },
   ),

@@ -62,7 +62,7 @@ export class Reinstalls extends Recurring {
     const host = candidates[random.below(Math.max(1, candidates.length))];
     if (host === undefined) return;
     const kind = random.below(3);
-    trace.record({ type: 'note', text: `${host.name} is set up anew, its VMs' disks are kept` });
+    trace.record({ type: 'note', text: `${host.name} is reinstalled, its VMs' disks are kept` });
     operators.reinstall(host, (done) => {
       if (kind === 0) this.#join({ name: host.name, former: host }, done);
       else if (kind === 1) this.#giveAway(host, done);

@@ -141,7 +141,7 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
   },
   services: {
     name: 'services',
-    summary: "as sets, with a name on a network and a port of the cluster's address",
+    summary: 'as sets, with a name on a network and a port of the virtual IP',
     clients: 1,
     pauseMs: 500,
     membership: false,
@@ -573,7 +573,7 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
   },
   live: {
     name: 'live',
-    summary: 'guests that write while they move live, with faults at each stage on either side',
+    summary: 'guests that write during live migrations, with faults at each stage on either side',
     clients: 1,
     pauseMs: 3_000,
     membership: false,

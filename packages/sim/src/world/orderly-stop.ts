@@ -13,9 +13,9 @@ import { rule } from './rule.ts';
 export const RESTART_UNDISTURBED = rule('S3 restart-undisturbed', {
   summary: 'VMs keep running during an orderly restart of n3xd, until the lease for it ends',
   promise:
-    "A daemon that stops in an orderly way gets a longer lease, and sets its dead-man's switch to the end of that lease before it exits. VMs under the switch keep running until then.",
+    'A daemon that stops in an orderly way gets a longer lease, and sets its fencing watchdog to the end of that lease before it exits. Fenced VMs keep running until then.',
   broken:
-    "The dead-man's switch fired earlier. Look at when the daemon asked for the lease, at the last deadline that it set, and at whether something shortened it later.",
+    'The fencing watchdog fired earlier. Look at when the daemon asked for the lease, at the last deadline that it set, and at whether something shortened it later.',
   shows: ['entries', 'applies'],
 });
 

@@ -386,7 +386,7 @@ export class SimulatedDriver {
       case 'send':
       case 'resume': {
         const vm = this.#own(action.name, action.uid);
-        return (vm && this.transfers?.perform(vm, action)) ?? refusal('Unsupported', 'it cannot move live');
+        return (vm && this.transfers?.perform(vm, action)) ?? refusal('Unsupported', 'it cannot migrate live');
       }
       case 'stop': {
         const vm = this.#own(action.name, action.uid);

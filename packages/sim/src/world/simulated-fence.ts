@@ -74,7 +74,7 @@ export class SimulatedFence {
           if (!fails) this.#arm(deadlineMs);
           done(
             deadlineMs,
-            fails ? { ok: false, message: 'the simulated dead-man’s switch could not be armed' } : { ok: true },
+            fails ? { ok: false, message: 'the simulated fencing watchdog could not be armed' } : { ok: true },
           );
         });
       },
