@@ -73,6 +73,6 @@ t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
   const throne = await until('others have made room', 60_000, async () => (await seen('king')).hostName ?? undefined);
   t.not(throne, 'n2', 'there are two VMs on n2, and one on the others');
   const events = await one.ctl(['events', '--kind', 'vm', '--lines', '100']);
-  t.match(events.stdout, new RegExp(`Preempted.*makes room on ${throne} for king, of priority 5 against 0`));
-  t.match(events.stdout, new RegExp(`Displaced.*made room on ${throne} for king, and waits for a host`));
+  t.match(events.stdout, new RegExp(`Preempted.*preempted for king on ${throne}: its priority 0 is below 5`));
+  t.match(events.stdout, new RegExp(`Displaced.*was preempted for king on ${throne}, and waits for a host`));
 });

@@ -57,7 +57,7 @@ for (const other of ['shop.treasure-chest-one', 'treasure-chest-one']) {
     lab.vm(`${other}-disk`, DISK);
     lab.vm(`${other}-low`, large(0, 'n2'), 2);
     t.match(await inspect('vms/plan', { name: 'blog.new', spec: inline(port) }), /in use by \(hidden\)/);
-    t.match(await inspect('vms/plan', { name: 'blog.new', spec: large(9, 'n2') }), /once \(hidden\) made room/);
+    t.match(await inspect('vms/plan', { name: 'blog.new', spec: large(9, 'n2') }), /after preempting \(hidden\)/);
     t.match(await inspect('sets/plan', { name: 'blog.new', template: large(9, 'n2'), replicas: 1 }), /hidden/);
     t.match(await inspect('vms', { name: 'blog.new', spec: address }), /VM \(hidden\) has it/);
     lab.must({ type: 'vmDelete', name: `${other}-address` });

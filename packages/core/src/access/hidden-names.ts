@@ -9,17 +9,18 @@ export const HIDDEN = '(hidden)';
 const NAME = '[a-z][a-z0-9-]*(?:\\.[a-z][a-z0-9-]*)?';
 const NAMES = `${NAME}(?:, ${NAME})*`;
 
-/** Every place in a text where another project's VM can stand. If you write such a text, add it here. */
+/** Every place in a text where another project's VM can stand. If you write such a text, add it here. Old words stay: the state may have them. */
 const PLACES = new RegExp(
   [
     `(?<=(?:preempted|ma(?:kes|de) room(?: on ${NAME})?) for )${NAME}`,
     `(?<=waits until |once )${NAMES}(?= (?:has |have )?made room)`,
+    `(?<=after preempting )${NAMES}`,
     `(?<=in use by )${NAME}`,
     `(?<=VM )${NAME}(?= has it\\.| had it,)`,
   ].join('|'),
   'g',
 );
-const MAY_HAVE_PLACE = /preempted| room|in use by| ha[sd] it/;
+const MAY_HAVE_PLACE = /preempt| room|in use by| ha[sd] it/;
 
 /** Fields that hold names of VMs and nothing else. */
 const NAME_FIELDS: ReadonlySet<string> = new Set(['for', 'displaces', 'usedBy']);

@@ -55,7 +55,7 @@ t.test('who would make room, and who makes it, is told', (t) => {
     priority: 7,
     choice: 'n2',
     displaces: ['b'],
-    summary: 'will be placed on n2, once b made room',
+    summary: 'will be placed on n2, after preempting b',
     hosts: [{ fits: false }, { fits: false, score: null }],
   });
   pass(cluster);

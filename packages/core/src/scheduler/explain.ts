@@ -106,9 +106,9 @@ export function explainPlacement(state: ClusterState, vm: Vm): PlacementExplanat
     if (best === undefined && waits.length > 0) return `waits for capacity on ${waits.join(', ')}`;
     if (byHand) return placedByHand(vm).message;
     if (choice === undefined) return explainUnplaceable(vm, hosts, loads)?.message ?? 'fits nowhere';
-    const first = displaces.length === 0 ? '' : `, once ${displaces.join(', ')} made room`;
+    const first = displaces.length === 0 ? '' : `, after preempting ${displaces.join(', ')}`;
     return vm.power === 'running'
       ? `will be placed on ${choice.name}${first}`
-      : `would be placed on ${choice.name}${first}, if it were started`;
+      : `would be placed on ${choice.name}, if it were started${first}`;
   }
 }

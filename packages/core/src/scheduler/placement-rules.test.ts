@@ -215,7 +215,7 @@ t.test('a more important VM displaces the fewest, least important and youngest, 
     { type: 'vmUnplaceable' },
   ]);
   t.match(lower.state.vm('king')?.status, { reason: 'WaitsForRoom', message: /fourth, third have made room on n1/ });
-  t.match(lower.state.vm('third')?.status, { reason: 'Preempted', message: /priority 10 against 0/ });
+  t.match(lower.state.vm('third')?.status, { reason: 'Preempted', message: /priority 0 is below 10/ });
   removed(lower, 'third');
   t.match(lower.state.vm('third'), { assignment: null, status: { phase: 'pending', reason: 'Preempted' } });
   pass(lower);

@@ -46,7 +46,7 @@ export function placeTogether(state: ClusterState, vms: readonly Vm[], by: numbe
       case 'vmPreempt': {
         const choice = named(command.hostId);
         const displaces = command.victims.map((victim) => victim.name);
-        const summary = `${first} on ${choice}${then}, once ${displaces.join(', ')} made room`;
+        const summary = `${first} on ${choice}${then}, after preempting ${displaces.join(', ')}`;
         return { name, host: null, choice, displaces, summary };
       }
       case 'vmUnplaceable':

@@ -88,7 +88,7 @@ export class WatchdogUnit implements DeadMansSwitch {
     const made = await this.#run([
       ...(['systemd-run', '--quiet', '--collect', '--no-ask-password'] as const),
       `--unit=${unit}`,
-      `--description=Dead-man's switch of n3xd`,
+      '--description=Fencing watchdog of n3xd',
       '--property=DefaultDependencies=no',
       '--property=IgnoreOnIsolate=yes',
       '--property=OOMScoreAdjust=-1000',

@@ -140,7 +140,7 @@ export function dropClusterPort(claim: PortClaim, why: string): Drop {
     const forwards = source.forwards.map((one, at) => (at === claim.at ? omit(one, 'clusterPort') : one));
     return { ...rest, source: { ...source, forwards } };
   };
-  return { rule: 'forward', what: `port ${claimText(claim)} of the cluster's address`, why, apply };
+  return { rule: 'forward', what: `port ${claimText(claim)} of the virtual IP`, why, apply };
 }
 
 function withoutNetwork({ source, ...rest }: VmSpec, network: string): VmSpec {

@@ -89,7 +89,7 @@ t.test('what is refused, and what to do instead', (t) => {
   });
   t.match(
     other.apply(cancel),
-    refused('VM web makes room for db, which is more important: it gets another host once it has left'),
+    refused('VM web is being preempted for db, which is more important: it gets another host once it has left'),
   );
   t.end();
 });

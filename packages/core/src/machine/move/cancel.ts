@@ -21,7 +21,7 @@ export function applyVmMigrateCancel(
   if (late !== undefined) return late;
   const room = displacedBy(vm);
   if (room !== undefined) {
-    const message = `VM ${name} makes room for ${room}, which is more important: it gets another host once it has left`;
+    const message = `VM ${name} is being preempted for ${room}, which is more important: it gets another host once it has left`;
     return no(ERROR_CODES.refused, message, { name, for: room });
   }
   const move = moveOf(vm);

@@ -63,9 +63,12 @@ function alreadyMoving(state: ClusterState, vm: Vm, command: MoveRequest): Verdi
   }
   if (targetId !== undefined && moveTargetId(vm) === targetId && isSameMode) return unchanged({ hostId: targetId });
   const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(state, moveTargetId(vm))}`;
-  const what = displacedBy(vm) === undefined ? moves : 'makes room';
+  const what = displacedBy(vm) === undefined ? moves : 'is being preempted';
   const canCancel = vm.moving.cause === 'migrate';
-  return refused(vm, `${what} already: ${canCancel ? 'wait, or end that move with --cancel' : 'wait until it has'}`);
+  return refused(
+    vm,
+    `${what} already: ${canCancel ? 'wait, or end that move with --cancel' : 'wait until it has left'}`,
+  );
 }
 
 /** Why the VM cannot leave its host now. */
@@ -259,7 +262,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   const room = displacedBy(vm);
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   const phase = waits ? 'pending' : 'stopped';
-  const off = `${room === undefined ? `left ${from}` : `made room on ${from} for ${room}`}`;
+  const off = `${room === undefined ? `left ${from}` : `was preempted for ${room} on ${from}`}`;
   const isOutgrown = vm.moving?.cause === 'outgrown';
   const message = `${off}${isOutgrown ? ', where it has no room' : ''}${waits ? ', and waits for a host' : ''}`;
   const reason = isOutgrown ? 'Outgrown' : room === undefined ? 'Moving' : 'Preempted';

@@ -88,7 +88,7 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
     const other = tx.state.vm(victim.name);
     const why = keeps(other, vm, victim, host.id);
     if (why !== undefined || other === undefined) {
-      const message = `VM ${victim.name} cannot make room for ${vm.name}: it ${why}. Decide again`;
+      const message = `VM ${victim.name} cannot be preempted for ${vm.name}: it ${why}. Decide again`;
       return no(ERROR_CODES.conflict, message, { name: vm.name, victim: victim.name });
     }
     victims.set(other.name, other);
@@ -97,13 +97,13 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
   const guarantee = guaranteeAgainst(tx.state, vm, others);
   if (guarantee !== undefined) {
     const names = others.map(({ name }) => name).join(', ');
-    const message = `VM ${names} cannot make room for ${vm.name}: ${guarantee}. Decide again`;
+    const message = `VM ${names} cannot be preempted for ${vm.name}: ${guarantee}. Decide again`;
     return no(ERROR_CODES.refused, message, { name: vm.name, rules: ['guarantee'] });
   }
   const refusal = unfit(vm, host, misfits(vm, host, withoutVms(tx.state.indexes, host.id, hostZone(host), others)));
   if (refusal !== undefined) return refusal;
   for (const other of others) {
-    const message = `makes room on ${host.name} for ${vm.name}, of priority ${vmPriority(vm)} against ${vmPriority(other)}`;
+    const message = `is being preempted for ${vm.name} on ${host.name}: its priority ${vmPriority(other)} is below ${vmPriority(vm)}`;
     tx.putVmStatus(
       { ...other, moving: { cause: 'preempted', for: vm.name } },
       { ...other.status, reason: 'Preempted', message },
@@ -111,6 +111,7 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
     tx.event(aboutVm(other.name), 'Preempted', message, 'warning');
   }
   const names = others.map(({ name }) => name).join(', ');
+  // Released builds hide the names of other projects by these words, and can get this text with a Raft snapshot.
   const message = `waits until ${names} ${others.length === 1 ? 'has' : 'have'} made room on ${host.name}`;
   tx.putVmStatus(vm, { ...vm.status, phase: 'pending', reason: 'WaitsForRoom', message });
   tx.event(aboutVm(vm.name), 'Preempting', message);

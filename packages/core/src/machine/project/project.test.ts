@@ -219,7 +219,7 @@ t.test('VMs that a guarantee covers do not give way to other projects, whatever 
     error: {
       code: 'N3X_REFUSED',
       message:
-        'VM shop.a, shop.b cannot make room for db: project shop is guaranteed 4 vcpu and would keep 2. Decide again',
+        'VM shop.a, shop.b cannot be preempted for db: project shop is guaranteed 4 vcpu and would keep 2. Decide again',
     },
   });
   t.match(preempt('db', 'shop.a'), { ok: true });
