@@ -45,7 +45,7 @@ async function firstVm(t: Test, manner: { width: number; keyboard: boolean }): P
   t.notMatch((await me.submit('target', /Write the password down/, PASSWORD)).lines.join(), 'sesame');
 
   await prints('n3x-guest-ready');
-  await me.follow('Screen', '.tabs');
+  await me.follow('VNC console', '.tabs');
   await me.sees('.display .badge', 'connected');
   // Only `login` sets LOGNAME. It drops what is typed before its prompt, which this test cannot read.
   await until('root is logged in', 2 * PATIENCE_MS, async () => {

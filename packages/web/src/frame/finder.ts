@@ -21,8 +21,9 @@ function Finder(): View {
   const [text, setText] = useState('');
   const [position, setPosition] = useState(0);
   const words = text.toLowerCase().trim().split(/\s+/);
+  const tabWords = words.includes('vnc') ? ['screen'] : words;
   const objects = (kind: string, all: readonly { name: string }[] = []) => {
-    const tab = words.length > 1 ? TABS[kind]?.find((one) => words.includes(one)) : undefined;
+    const tab = words.length > 1 ? TABS[kind]?.find((one) => tabWords.includes(one)) : undefined;
     return all.map(({ name }) => ({
       title: name,
       kind: `${kind} ${tab ?? ''}`,

@@ -194,8 +194,14 @@ export function VmPage({ name }: { name: string }): View {
   };
   const [tab, tabs] = useTabs<VmView>([
     { title: 'Overview', command: ctl('vm show', name), draw: overview },
-    { title: 'Screen', command: ctl('vm screen', name), draw: screenTab, hidden: !(data && hasScreen(data.spec)) },
-    { title: 'Console', command: ctl('vm console', name), draw: consoleTab },
+    {
+      title: 'VNC console',
+      name: 'screen',
+      command: ctl('vm screen', name),
+      draw: screenTab,
+      hidden: !(data && hasScreen(data.spec)),
+    },
+    { title: 'Serial console', name: 'console', command: ctl('vm console', name), draw: consoleTab },
     {
       title: 'Logs',
       command: ctl(kind === 'build' ? 'vm logs --build' : 'vm logs -f', name),
