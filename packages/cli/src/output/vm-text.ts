@@ -179,7 +179,7 @@ function inlineFields(vm: ShownVm): (readonly [string, string])[] {
       `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)}${volume.fsType === 'none' ? '' : ` ${volume.fsType}`}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
     ]),
     ...(source.boot === undefined
-      ? [['Files', filesText(source, `\`n3xctl volume create ${vm.name} root:SIZE:/\``)] as const]
+      ? [['Files', filesText(source, [], `\`n3xctl volume create ${vm.name} root:SIZE:/\``)] as const]
       : machineFields(vm, source.boot)),
     ...hardwareFields(vm).map(([name, text]) => [name, printable(text)] as const),
     ...builtFrom(vm),

@@ -115,14 +115,18 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
         ...(flags.image && { disk: flags.disk ?? '10G', cloudInit: flags.cloudInit ?? 'on' }),
       };
       const body = await requestOf(values.file ? { ...flags, ...blank } : flags);
-      const { vm, notes = [] } = await namingFlags(body, () => call('createVm', { body, dryRun: true }, signal));
+      const {
+        vm,
+        notes = [],
+        noteCodes,
+      } = await namingFlags(body, () => call('createVm', { body, dryRun: true }, signal));
       const { choice, summary } = await call('planVm', { body }, signal);
       const { source } = vm.spec;
       const place = `Placement: ${summary}`;
       return {
         effects: [
           ...(choice ? [place] : []),
-          ...(source.kind === 'inline' ? [`Files: ${filesText(source, 'a disk')}`] : []),
+          ...(source.kind === 'inline' ? [`Files: ${filesText(source, noteCodes, 'a disk')}`] : []),
         ],
         warnings: [...(choice ? [] : [place]), ...notes],
       };

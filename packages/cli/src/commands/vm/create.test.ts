@@ -319,6 +319,18 @@ t.test('refusals of the cluster have their exit codes', async (t) => {
   }
 });
 
+t.test('beside the note PoolInMemory, the answer does not promise that files last', async (t) => {
+  const api = await ApiDouble.start(t);
+  api.on('createVm', ({ body }) => {
+    const { spec } = vmCreateRequestSchema.parse(body);
+    const notes = ['pool default of n1 is in memory'];
+    return { vm: makeVm({ spec }), changed: true, index: 12, notes, noteCodes: ['PoolInMemory'] };
+  });
+  const run = (...flags: string[]) => runCli(['vm', 'create', 'web', '--no-ssh', ...flags, '--socket', api.socket]);
+  t.match(await run('--disk', '20G'), { stdout: /, its files last only in a pool on a disk,/, stderr: /is in memory/ });
+  t.match((await run('--volume', 'data:1G:/data')).stdout, ', files in /data last only in a pool on a disk, the rest');
+});
+
 t.test('--disk is a volume at /, and the answer says which files last', async (t) => {
   const api = await ApiDouble.start(t);
   api.on('createVm', ({ body }) => {

@@ -83,14 +83,19 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
   const { changed, index, notes, noteCodes } = answer;
   await context.show(
     { vm, changed, index, ...(notes === undefined ? {} : { notes, noteCodes }) },
-    { names: [name], text: () => createdLine(vm, changed, options) },
+    { names: [name], text: () => createdLine(vm, changed, options, noteCodes) },
   );
 }
 
 /** What was done, what the VM has, and last how to log in. Of a flake of the user's only its author knows that. */
-function createdLine(vm: VmView, changed: boolean, { sshKey = [] }: VmCreateOptions): string {
+function createdLine(
+  vm: VmView,
+  changed: boolean,
+  { sshKey = [] }: VmCreateOptions,
+  noteCodes?: readonly string[],
+): string {
   const line = vmLine(vm, changed ? 'created' : 'unchanged');
-  const guest = guestText(vm);
+  const guest = guestText(vm, noteCodes);
   if (guest === '') return line;
   // ssh does not find a key that has its own place.
   const [, key] = (sshKey.length === 1 && /^([\w./~-]+)\.pub$/.exec(sshKey[0] ?? '')) || [];
@@ -153,6 +158,8 @@ async function createSet(
   const answer = await asked(context, request, options, deadlines.request, ask);
   const { source } = answer.set.template;
   context.showNotes(answer);
-  if (source.kind === 'inline' && !keepsAllFiles(source)) context.tell(`each of its VMs: ${filesText(source)}`);
+  if (source.kind === 'inline' && !keepsAllFiles(source)) {
+    context.tell(`each of its VMs: ${filesText(source, answer.noteCodes)}`);
+  }
   await showSet(context, answer, options.wait === true ? deadlines.whole : undefined, 'create');
 }

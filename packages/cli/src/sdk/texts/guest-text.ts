@@ -1,6 +1,8 @@
 /** What a guest that is described by flags has, and the way into it. */
+
 import type { VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import type { NoteCode } from '@n3x/core/model/note';
 import { keysText } from '@n3x/core/model/ssh-key';
 import { isImported } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
@@ -30,21 +32,28 @@ export function keepsAllFiles({ volumes, boot }: InlineSource): boolean {
   return volumes.some(({ mountPoint }) => mountPoint === '/');
 }
 
-/** Which files of a guest outlast a stop. `remedy` is what would give it a disk. */
-export function filesText(source: InlineSource, remedy = '--disk SIZE'): string {
-  if (keepsAllFiles(source)) return 'all its files last';
+/**
+ * Which files of a guest outlast a stop. `noteCodes` are those of the answer that has the guest: the text promises nothing
+ * that a note denies. `remedy` is what would give the guest a disk.
+ */
+export function filesText(source: InlineSource, noteCodes: readonly string[] = [], remedy = '--disk SIZE'): string {
+  const isInMemory = noteCodes.includes('PoolInMemory' satisfies NoteCode);
+  if (keepsAllFiles(source)) return isInMemory ? 'its files last only in a pool on a disk' : 'all its files last';
   const { volumes, modules } = source;
   const paths = volumes.flatMap(({ mountPoint }) => mountPoint ?? []);
   const own = modules.length === 0 ? '' : ', except for what its modules mount';
   if (paths.length === 0) return `starts empty each time${own} (${remedy} keeps its files)`;
-  return printable(`only files in ${paths.join(', ')} last, the rest starts empty each time${own}`);
+  const last = isInMemory ? 'last only in a pool on a disk' : 'last';
+  return printable(
+    `${isInMemory ? '' : 'only '}files in ${paths.join(', ')} ${last}, the rest starts empty each time${own}`,
+  );
 }
 
 /** Sizes, network, volumes and login in one line that ends with the command to log in; empty for a VM with a flake of the user's. */
-export function guestText({ name, spec }: Pick<VmView, 'name' | 'spec'>): string {
+export function guestText({ name, spec }: Pick<VmView, 'name' | 'spec'>, noteCodes?: readonly string[]): string {
   const { source, vcpu, memoryMib } = spec;
   if (source.kind === 'flake') return '';
-  const has = `${vcpu} vcpu, ${formatMemory(memoryMib)}, ${networkText(source)}${volumesText(source)}, ${filesText(source)}`;
+  const has = `${vcpu} vcpu, ${formatMemory(memoryMib)}, ${networkText(source)}${volumesText(source)}, ${filesText(source, noteCodes)}`;
   if (source.sshKeys === undefined && source.boot !== undefined)
     return `${has}; its VNC console: n3xctl vm screen ${name}`;
   if (source.sshKeys === undefined)
