@@ -43,7 +43,7 @@ async function benchFromFlags(host: Host): Promise<Figure> {
     if (i > 0) times.push(ms);
     await host.json(['vm', 'delete', `flags${i}`, '--wait', '--timeout', '60s']);
   }
-  const name = 'vm create of a further VM from flags to the start of its process, median';
+  const name = 'vm create of a further generated NixOS VM to the start of its process, median';
   return { name, value: round(median(times), 0), unit: 'ms', aim: 'under 1000' };
 }
 

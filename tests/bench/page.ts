@@ -31,7 +31,8 @@ const HEAD = `# Measurements
 root on Debian, and \`etcd\` on \`PATH\`. Without \`--write\` it only prints. \`${FILES.data}\` has more figures.
 
 *Load* is the number of cores that other programs kept busy. The command writes nothing if the load before, during or after
-a part is above ${LOAD_MAX}. In a section with a higher load, compare figures only with each other.
+a part is above ${LOAD_MAX}. Each section ends with its command, machine, load and commit. The machines differ, so compare
+figures only within a section.
 `;
 
 function valueText({ value, unit, aim }: Figure): string {

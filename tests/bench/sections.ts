@@ -26,13 +26,15 @@ export const SECTIONS = {
   },
   failover: {
     title: 'Loss of the leader, compared with etcd',
-    about: 'The leader of three members is killed five times, during 200 writes per second.',
+    about:
+      'The leader of three members is killed five times, during 200 writes per second. Failed writes are summed over the five gaps.',
     hidden: /waited over/,
     needsEtcd: true,
   },
   commits: {
     title: 'Writes and reads, compared with etcd',
-    about: 'Three members on one machine, values of 256 bytes, every commit synced. Medians of three.',
+    about:
+      'Three members on one machine, values of 256 bytes, every commit synced. "X to etcd" is the rate of X divided by the rate of etcd. "Only HTTP, transport and store" are members with just these parts of n3x, which gives an upper bound. Medians of three.',
     hidden: /: .* at (16|256) in flight(?!, failed)|^only(?!.*failed)|processor time/,
     needsEtcd: true,
   },
@@ -111,12 +113,13 @@ export const SECTIONS = {
   guests: {
     title: "Guests with KVM, compared with Proxmox's options",
     about:
-      "**All of this is nested**: three guests share [an emulated machine with KVM](../internals/lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The old runner is from commit e5356626, with the page cache and without vhost-net. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
+      "**All of this is nested**: three guests share [an emulated machine with KVM](../internals/lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The third has the page cache and no vhost-net, and only the data file has its figures. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
+    hidden: /old runner/,
   },
   live: {
-    title: 'Live moves',
+    title: 'Live migration',
     about:
-      'An idle, emulated guest with 256 MiB of memory and 512 MiB of data moves between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three.',
+      'An idle, emulated guest with 256 MiB of memory and 512 MiB of data migrates between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three.',
   },
   copying: {
     title: 'Copies of volumes',
