@@ -349,7 +349,7 @@ export function addVmFiles(add: AddVerb): void {
       description: 'create a VM from a file of `vm export`, or of Proxmox, libvirt or Incus',
       examples: [
         'n3xctl vm import web.tar --as web2',
-        'n3xctl vm import 101.conf --from proxmox --disk scsi0=disk.raw --net network=lan',
+        'n3xctl vm import 101.conf --from proxmox --disk scsi0=disk.raw --net network=backend',
       ],
       notes: `From \`vm export\`:\n${NEW_VM}\n\n${FOREIGN_VM}`,
       load: async () => (await import('./files.ts')).importVm,

@@ -22,7 +22,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   add({
     name: 'show',
     description: 'show a network, its VMs and the addresses they released',
-    examples: ['n3xctl network show lan'],
+    examples: ['n3xctl network show backend'],
     load: async () => (await import('./verbs.ts')).show,
   }).argument(...NETWORK);
   add({
@@ -30,11 +30,11 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     description: 'create a network',
     work: APPLIED,
     examples: [
-      'n3xctl network create lan --ipv4 10.7.0.0/24 --vxlan auto',
+      'n3xctl network create backend --ipv4 10.7.0.0/24 --vxlan auto',
       'n3xctl network create home --bridge br0 --dhcp external',
       'n3xctl network create office --ipv4 172.20.0.0/16 --vlan 20 --gateway external --exclude 172.20.0.0/17',
-      'n3xctl network create lan --ipv4 10.0.0.0/24 --gateway 10.0.0.1 --dns 10.0.0.1',
-      'n3xctl network create lan --ipv4 10.0.0.0/24 --exclude 10.0.0.2-10.0.0.99',
+      'n3xctl network create static --ipv4 10.0.0.0/24 --gateway 10.0.0.1 --dns 10.0.0.1',
+      'n3xctl network create static --ipv4 10.0.0.0/24 --exclude 10.0.0.2-10.0.0.99',
     ],
     load: async () => (await import('./verbs.ts')).create,
   })
@@ -65,9 +65,9 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     description: 'change a network; VMs keep their addresses',
     work: APPLIED,
     examples: [
-      'n3xctl network set lan --dns 10.0.0.2 --hold 1h',
-      'n3xctl network set lan --exclude none',
-      'n3xctl network set lan --allow from=role=web,to=role=db,port=5432',
+      'n3xctl network set backend --dns 10.0.0.2 --hold 1h',
+      'n3xctl network set backend --exclude none',
+      'n3xctl network set backend --allow from=role=web,to=role=db,port=5432',
     ],
     load: async () => (await import('./verbs.ts')).set,
   })
@@ -86,7 +86,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     name: 'shape',
     description: 'give a network the delay, loss and bandwidth of a profile',
     work: APPLIED,
-    examples: ['n3xctl network shape lan lossy', 'n3xctl network shape lan default'],
+    examples: ['n3xctl network shape backend lossy', 'n3xctl network shape backend default'],
     notes: 'This shapes every packet on its way to a VM. `network check` names hosts that cannot do so.',
     load: async () => (await import('./shape.ts')).shape,
   })
@@ -96,7 +96,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   add({
     name: 'check',
     description: 'check whether all hosts reach each other over a network',
-    examples: ['n3xctl network check lan'],
+    examples: ['n3xctl network check backend'],
     notes:
       'Each host sends pings to all others. On a VLAN it also looks for the router, duplicate addresses\nand other DHCP servers. The exit code is 1 if there is a problem.',
     load: async () => (await import('./check.ts')).check,
@@ -106,7 +106,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     description: 'delete a network without VMs and reserved addresses',
     destructive: true,
     work: APPLIED,
-    examples: ['n3xctl network delete lan'],
+    examples: ['n3xctl network delete backend'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...NETWORK);
 }
@@ -115,7 +115,7 @@ function addRules(add: AddVerb): void {
   add({
     name: 'list',
     description: 'list the rules of a network',
-    examples: ['n3xctl network acl list lan'],
+    examples: ['n3xctl network acl list backend'],
     load: async () => (await import('./acl.ts')).list,
   }).argument(...NETWORK);
   add({
@@ -124,9 +124,9 @@ function addRules(add: AddVerb): void {
     means: 'create',
     work: APPLIED,
     examples: [
-      'n3xctl network acl allow lan from=label:role=web to=label:role=db port=5432/tcp',
-      'n3xctl network acl allow lan from=project:shop to=project:shop',
-      'n3xctl network acl allow lan from=vm:web to=outside:internet port=443',
+      'n3xctl network acl allow backend from=label:role=web to=label:role=db port=5432/tcp',
+      'n3xctl network acl allow backend from=project:shop to=project:shop',
+      'n3xctl network acl allow backend from=vm:web to=outside:internet port=443',
     ],
     notes: `VMS is label:KEY=VALUE, project:NAME, vm:NAME or any. PORT is a number or FIRST-LAST, with /tcp
 (default) or /udp. A part that you leave out matches everything.
@@ -142,7 +142,10 @@ internet, an address, a subnet, any or none.`,
     description: 'delete a rule',
     destructive: true,
     work: APPLIED,
-    examples: ['n3xctl network acl delete lan 2', 'n3xctl network acl delete lan from=project:shop to=project:shop'],
+    examples: [
+      'n3xctl network acl delete backend 2',
+      'n3xctl network acl delete backend from=project:shop to=project:shop',
+    ],
     load: async () => (await import('./acl.ts')).remove,
   })
     .argument(...NETWORK)
@@ -151,7 +154,7 @@ internet, an address, a subnet, any or none.`,
     name: 'default',
     description: 'allow or forbid the connections that no rule names',
     work: APPLIED,
-    examples: ['n3xctl network acl default lan closed'],
+    examples: ['n3xctl network acl default backend closed'],
     notes: 'An open network keeps its rules. So you can add several, and then close it.',
     load: async () => (await import('./acl.ts')).setDefault,
   })

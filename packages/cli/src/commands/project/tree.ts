@@ -43,7 +43,7 @@ export function addProjects(program: Command, terminal: Terminal): void {
     description: 'change the quotas, strategy and approvals of a project',
     examples: [
       'n3xctl project set shop vcpu=16 disk-',
-      'n3xctl project set shop --source github:acme/vms --network lan',
+      'n3xctl project set shop --source github:acme/vms --network backend',
     ],
     notes: `${SETTINGS}\n\nEveryone who can push to an approved flake can become root on the hosts.`,
     load: async () => (await import('./verbs.ts')).set,
