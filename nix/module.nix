@@ -20,12 +20,6 @@ let
   cfg = config.services.n3x;
   toml = pkgs.formats.toml { };
 
-  # NixOS 25.05 and older have no such type.
-  externalPath =
-    types.externalPath or (types.addCheck types.str (
-      path: lib.hasPrefix "/" path && !lib.hasPrefix builtins.storeDir path
-    ));
-
   # microvm.nix's host module has a unit for each VM. Without it n3xd supervises them itself.
   hasHostModule = options ? microvm && options.microvm ? host && config.microvm.host.enable;
   separateUnits =
@@ -135,6 +129,7 @@ in
 {
   imports = [
     ./block-pools.nix
+    ./collisions.nix
     ./hooks.nix
     ./host-network.nix
     ./k3s.nix
@@ -253,7 +248,7 @@ in
     };
 
     joinTokenFile = mkOption {
-      type = types.nullOr externalPath;
+      type = types.nullOr types.externalPath;
       default = null;
       example = "/run/secrets/n3x-token";
       description = ''
@@ -281,7 +276,7 @@ in
       description = "Address and port that serve `/metrics`.";
     };
     metrics.tokenFile = mkOption {
-      type = types.nullOr externalPath;
+      type = types.nullOr types.externalPath;
       default = null;
       example = "/run/secrets/n3x-metrics";
       description = "File with a token that Prometheus must send. It is required once the cluster has users or keys.";
@@ -300,6 +295,15 @@ in
         kernel only once, so the restart brings the previous system back. Without this option, such a host waits until
         somebody restarts it. To cover a kernel that hangs, also turn on a hardware watchdog, with systemd's setting
         `RuntimeWatchdogSec`.
+      '';
+    };
+
+    allowAutoUpgrade = mkOption {
+      type = types.bool;
+      default = false;
+      description = ''
+        Whether `system.autoUpgrade` may be on without a warning. Set it if you use no rollouts, and each host upgrades
+        at another time.
       '';
     };
 
@@ -433,6 +437,8 @@ in
         createHome = true;
       };
       users.groups.${nixUser} = { };
+      # Adds to `allowed-users`, whose default is `*`. It must be last in nix.conf, since a later `allowed-users` would undo it.
+      nix.extraOptions = lib.mkAfter "extra-allowed-users = ${nixUser}";
       # Git refuses repositories of other users, such as root's in /etc/nixos.
       environment.etc."n3x/gitconfig".text = "[safe]\n\tdirectory = *\n";
       systemd.tmpfiles.settings."10-n3x"."${nixHome}/.gitconfig".L.argument = "/etc/n3x/gitconfig";

@@ -44,7 +44,7 @@ in
     interface = lib.mkOption {
       type = lib.types.str;
       example = "eno1";
-      description = "The interface on the network of the new machines. Its ports for DHCP, TFTP and HTTP are opened.";
+      description = "The interface on the network of the new machines: the bridge or bond, if there is one. Its ports for DHCP, TFTP and HTTP are opened.";
     };
     systems = lib.mkOption {
       type = lib.types.listOf (lib.types.enum (lib.attrNames files));

@@ -47,7 +47,8 @@ const FIREWALLD = `{
   };
 }`;
 
-function host(modules: string): string {
+/** The expression for a host of n3x with these further modules. */
+export function host(modules: string): string {
   const n3x = 'n3x.nixosModules.default { services.n3x = { enable = true; openFirewall = true; }; }';
   return `lib.nixosSystem { modules = [ (${MACHINE}) ${n3x} ${modules} ]; }`;
 }

@@ -1,5 +1,5 @@
 /** One thing to evaluate, and the rules that hold for all of them. */
-import { evaluate, type Files, type Setup } from './nix.ts';
+import { evaluate, type Files, type Setup, shell } from './nix.ts';
 import { oversized, type Store } from './store.ts';
 
 /** The architectures of n3x. */
@@ -9,6 +9,8 @@ export const SYSTEMS = ['x86_64-linux', 'aarch64-linux'] as const;
 export interface Nix {
   /** The value of `evaluate` in nix.ts. Warnings fail the item, and so do derivations in the value that cannot start. */
   evaluate(expression: string, files?: Files): Promise<unknown>;
+  /** What `shell` in nix.ts gives. */
+  shell(script: string, files?: Files): Promise<string>;
   readonly store: Store;
 }
 
@@ -39,6 +41,7 @@ export async function runItem(setup: Setup, item: Item): Promise<Outcome> {
   const notes = new Set<string>();
   const nix: Nix = {
     store: setup.store,
+    shell: (script, files) => shell(setup, script, files),
     evaluate: async (expression, files) => {
       const { value, warnings } = await evaluate(setup, expression, files);
       for (const warning of warnings) {

@@ -1,4 +1,5 @@
 /** Everything that `npm run nix:eval` evaluates. */
+import { collisionItems } from './collisions.ts';
 import { exampleItems } from './examples.ts';
 import { flakeItems } from './flake.ts';
 import { guestItems } from './guests.ts';
@@ -12,6 +13,7 @@ import { webItems } from './web.ts';
 const PROVIDERS: readonly (() => readonly Item[])[] = [
   flakeItems,
   hostItems,
+  collisionItems,
   k3sItems,
   machineItems,
   exampleItems,

@@ -1,7 +1,7 @@
 /** Evaluates Nix expressions with nixpkgs, microvm.nix and this repository as flakes. Builds and fetches nothing. */
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, isAbsolute, join } from 'node:path';
 import type { Store } from './store.ts';
 
 /** The oldest Nix that nixpkgs accepts. */
@@ -53,6 +53,47 @@ export function nixString(text: string): string {
   return `"${text.replace(/[\\"$]/g, '\\$&')}"`;
 }
 
+function write(folder: string, files: Files): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+}
+
+/**
+ * Runs a script with `bash -e` in a new home folder that has `files`. Its `nix` has flakes, no caches, and a store in that
+ * folder. `$NIXPKGS`, `$MICROVM_NIX` and `$N3X` are the folders of the flakes. Returns the output, or rejects with the errors.
+ */
+export async function shell(setup: Setup, script: string, files: Files = {}): Promise<string> {
+  const { program, directory, flakes, signal } = setup;
+  const home = mkdtempSync(join(directory, 'item-'));
+  const settings = [
+    'experimental-features = nix-command flakes',
+    'flake-registry =',
+    'substituters =',
+    'build-users-group =',
+    'fsync-metadata = false',
+  ];
+  write(home, files);
+  const env = {
+    PATH: [...(isAbsolute(program) ? [dirname(program)] : []), process.env['PATH']].join(':'),
+    HOME: home,
+    NIX_CONF_DIR: directory,
+    NIX_CONFIG: settings.join('\n'),
+    NIX_REMOTE: `local?root=${home}/store`,
+    NIXPKGS: flakes.nixpkgs,
+    MICROVM_NIX: flakes.microvm,
+    N3X: flakes.n3x,
+    GC_INITIAL_HEAP_SIZE: HEAP,
+  };
+  const options = { cwd: home, env, timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX, ...(signal && { signal }) };
+  return await new Promise((resolve, reject) => {
+    execFile('bash', ['-ec', script], options, (error, stdout, stderr) =>
+      error === null ? resolve(stdout) : reject(new Error(stderr.trim() || `the script ended with ${error.code}`)),
+    );
+  });
+}
+
 /**
  * Evaluates an expression in a process of its own, and writes its derivations into the store. The expression can use
  * the flakes `nixpkgs`, `microvm` and `n3x`, nixpkgs's `lib`, and `callFlake FOLDER`. `files` are in its folder, so
@@ -65,10 +106,7 @@ export async function evaluate(setup: Setup, expression: string, files: Files = 
   const folders = Object.entries(flakes).map(([name, folder]) => `${name} = /. + ${nixString(folder)};`);
   const inputs = `import ${nixString(join(import.meta.dirname, 'inputs.nix'))} { ${folders.join(' ')} }`;
   const main = `let inherit (${inputs}) nixpkgs microvm n3x lib callFlake; in\n${expression}\n`;
-  for (const [path, text] of Object.entries({ ...files, 'evaluated.nix': main })) {
-    mkdirSync(dirname(join(here, path)), { recursive: true });
-    writeFileSync(join(here, path), text);
-  }
+  write(here, { ...files, 'evaluated.nix': main });
   const settings = {
     // Forbids downloads, variables of the environment, and files outside the folders of `-I`.
     'restrict-eval': 'true',

@@ -9,8 +9,6 @@
   nftables ? false,
   # The variables that NixOS derives from `networking.proxy`.
   proxy ? { },
-  # Types that an older nixpkgs does not have.
-  missingTypes ? [ ],
 }:
 let
   package = name: {
@@ -42,6 +40,7 @@ let
     "grub2"
     "grub2_efi"
     "iproute2"
+    "ipmitool"
     "iputils"
     "kmod"
     "nftables"
@@ -73,7 +72,6 @@ let
       "boot"
       "environment"
       "hardware"
-      "nix"
       "security"
       "system"
       "systemd"
@@ -81,18 +79,27 @@ let
       "virtualisation"
     ] (_: tree) // {
       assertions = list;
+      warnings = list;
+      nix = {
+        enable = lib.mkEnableOption "Nix";
+        package = lib.mkOption { };
+        extraOptions = lib.mkOption { default = ""; };
+      };
       services.drbd = tree;
       services.k3s = tree;
       services.lvm = tree;
       services.udev.packages = list;
       # The module reads some of these, and sets others.
       networking = {
+        bonds = tree;
+        bridges = tree;
         dhcpcd = tree;
         firewall = {
           allowedTCPPorts = list;
           allowedTCPPortRanges = list;
           allowedUDPPorts = list;
           interfaces = tree;
+          extraCommands = lib.mkOption { default = ""; };
           extraInputRules = lib.mkOption { default = ""; };
           extraForwardRules = lib.mkOption { default = ""; };
         };
@@ -114,12 +121,7 @@ let
   };
   inherit
     (lib.evalModules {
-      specialArgs = {
-        inherit pkgs;
-        lib = lib // {
-          types = removeAttrs lib.types missingTypes;
-        };
-      };
+      specialArgs = { inherit pkgs; };
       modules = [
         ../../nix/module.nix
         system
@@ -132,6 +134,7 @@ let
 in
 {
   failed = map (one: one.message) (builtins.filter (one: !one.assertion) config.assertions);
+  inherit (config) warnings;
   inherit (config.services.n3x) settings;
   unit = config.systemd.services.n3xd or null;
   nixDaemon = config.systemd.services.nix-daemon.serviceConfig or null;

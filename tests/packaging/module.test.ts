@@ -244,11 +244,9 @@ else
       remote('settings.api.sockets = [ { path = "/run/n3x/ci.sock"; group = "ci"; user = "ci"; } ];')['ports'],
       [],
     );
-    for (const release of ['', 'missingTypes = [ "externalPath" "pathWith" ];']) {
-      const withToken = (path: string) => module(`{ enable = true; joinTokenFile = "${path}"; }`, release);
-      t.match(withToken('/run/token'), { unit: { serviceConfig: { LoadCredential: 'join-token:/run/token' } } });
-      t.throws(() => withToken('/nix/store/00000000000000000000000000000000-token'));
-    }
+    const withToken = (path: string) => module(`{ enable = true; joinTokenFile = "${path}"; }`);
+    t.match(withToken('/run/token'), { unit: { serviceConfig: { LoadCredential: 'join-token:/run/token' } } });
+    t.throws(() => withToken('/nix/store/00000000000000000000000000000000-token'));
     t.match(module('{ enable = true; }', 'proxy.https_proxy = "http://proxy.example.org:3128";'), {
       unit: { environment: { https_proxy: 'http://proxy.example.org:3128', NIX_REMOTE: 'daemon' } },
     });
