@@ -49,6 +49,14 @@
       nixosModules.profile-intel-n100 = ./nix/hardware/intel-n100.nix;
       nixosModules.profile-jetson-orin-nano = ./nix/hardware/jetson-orin-nano.nix;
 
+      templates = rec {
+        homelab = {
+          path = ./examples/homelab;
+          description = "Three NixOS hosts with n3x, a bridge to the LAN, the web UI, and a NAS for backups";
+        };
+        default = homelab;
+      };
+
       packages = forEach (pkgs: rec {
         n3x = pkgs.callPackage ./nix/package.nix { };
         default = n3x;

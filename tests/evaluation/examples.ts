@@ -2,6 +2,7 @@
 import { deepEqual, ok } from 'node:assert/strict';
 import { allFiles, read } from '../architecture/sources.ts';
 import { MODULE_SOURCES } from './flake.ts';
+import { evaluateHomelab } from './homelab.ts';
 import type { Item, Nix } from './item.ts';
 import { evaluateLonghorn } from './k3s.ts';
 import { nixBlocks } from './markdown.ts';
@@ -75,6 +76,7 @@ const FOLDERS: Readonly<Record<string, Item['run']>> = {
     ok(Array.isArray(objects), 'n3xctl apply needs a list');
     deepEqual(objects[0], { collection: 'demo' });
   },
+  homelab: evaluateHomelab,
   longhorn: evaluateLonghorn,
   'tiny-guest': async (nix) => {
     const flake = 'callFlake (/. + builtins.unsafeDiscardStringContext n3x.outPath + "/examples/tiny-guest")';
@@ -86,7 +88,8 @@ function folderItem(folder: string): Item {
   const run = FOLDERS[folder];
   if (run === undefined)
     throw new Error(`nothing evaluates examples/${folder}: add it to tests/evaluation/examples.ts`);
-  return { name: `example/examples/${folder}`, sources: [`examples/${folder}/`], run };
+  const sources = [`examples/${folder}/`, ...(folder === 'homelab' ? MODULE_SOURCES : [])];
+  return { name: `example/examples/${folder}`, sources, run };
 }
 
 /** The modules for guests from users' flakes. */
