@@ -60,5 +60,11 @@ in
     ++ lib.optional pkgs.stdenv.hostPlatform.isx86_64 firmware;
     # A VM's unit shuts its guest down with it, also without n3xd.
     environment.systemPackages = [ pkgs.socat ];
+    # `n3xctl cluster test` makes its guest with these. They stay off PATH, where BusyBox would add hundreds of commands.
+    environment.etc = lib.mkIf pkgs.stdenv.hostPlatform.isx86_64 {
+      "n3x/test-guest/busybox".source = "${pkgs.busybox}/bin/busybox";
+      "n3x/test-guest/mcopy".source = "${pkgs.mtools}/bin/mcopy";
+      "n3x/test-guest/mformat".source = "${pkgs.mtools}/bin/mformat";
+    };
   };
 }

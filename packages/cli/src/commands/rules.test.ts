@@ -139,6 +139,7 @@ const WITHOUT_WAITING: Record<string, string> = {
     vm resolve-volumes, volume attach, volume detach, volume set`,
   'it changes nothing, but must ask a host': 'host diff, host drift, host generations, host orphans, network check',
   'n3xctl itself carries the data, so it cannot return earlier': 'vm export, vm import',
+  'n3xctl itself does the work, so it cannot return earlier': 'cluster test',
   '--wait takes a duration there, and --no-wait is the default': 'lock run, lock acquire',
 };
 

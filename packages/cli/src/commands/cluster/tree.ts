@@ -1,8 +1,8 @@
 /** The verbs of the cluster. */
 import { type Command, Option } from 'commander';
-import { STRATEGIES } from '../../sdk/requests/choices.ts';
+import { STRATEGIES, TEST_PARTS } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
-import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';
+import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { addClusterRestore } from '../backup/tree.ts';
 
 const SETTINGS = `Settings:
@@ -16,6 +16,8 @@ const SETTINGS = `Settings:
   clock-error=PERCENT       how wrong the clocks of hosts may be, 0.1% to 20%
   fence-margin=DURATION     time to freeze VMs when a lease ends, 100ms to 10s
   address=ADDRESS           address that always leads to a working host, or none`;
+
+const TEST_FLAGS = ['host', 'pool', 'network', 'target', 'only', 'nixos', 'failover', 'withoutKvm'];
 
 /** Adds the noun. */
 export function addCluster(program: Command, terminal: Terminal): void {
@@ -62,6 +64,7 @@ It also works without a quorum, but then frozen VMs are killed without a shutdow
 The VMs that ran start again by themselves when the hosts are back.`,
     load: async () => (await import('./shutdown.ts')).shutdown,
   }).option(...YES);
+  addTest(add);
   addBackup(add);
   addClusterRestore(add);
 }
@@ -99,6 +102,33 @@ function addMembership(add: AddVerb): void {
     examples: ['n3xctl cluster leave n3', 'n3xctl cluster leave'],
     load: async () => (await import('./verbs.ts')).leave,
   }).argument('[host]', 'name of the host (default: the host that answers)');
+}
+
+function addTest(add: AddVerb): void {
+  add({
+    name: 'test',
+    description: 'try the hosts, pools, networks and backup targets with small test VMs',
+    examples: [
+      'n3xctl cluster test',
+      'n3xctl cluster test --host n1 --host n2 --only network,migration',
+      'n3xctl cluster test --only failover --failover n3',
+    ],
+    notes: `It needs an admin and no internet. Run it on a host: the test guest is made from that host's kernel.
+Its VMs are in the project n3x-test, which it deletes afterwards. It does not touch other VMs.
+--timeout limits each check (default: 5m, or 30m with --nixos). The exit code is 1 if a check fails.`,
+    load: async () => (await import('../cluster-test/verb.ts')).test,
+  })
+    .addOption(repeated('--host <name>', 'test only this host'))
+    .addOption(repeated('--pool <name>', 'test only this pool'))
+    .addOption(repeated('--network <name>', 'test only this network'))
+    .addOption(repeated('--target <name>', 'test only this backup target'))
+    .option('--only <checks>', `run only these checks, with commas between them: ${TEST_PARTS.join(', ')}`)
+    .option('--nixos', 'also build and boot a generated NixOS VM on each host, which needs a Nix cache')
+    .option('--failover <host>', 'also test a failover: you cut the power of this host, which must have no VMs')
+    .option('--without-kvm', 'accept hosts that emulate their guests')
+    .option('--report <file>', 'write or replace this report', 'n3x-cluster-test.txt')
+    .addOption(new Option('--clean', 'test nothing, and delete what an earlier test has left').conflicts(TEST_FLAGS))
+    .addOption(new Option('--holder <name>').hideHelp());
 }
 
 function addBackup(add: AddVerb): void {

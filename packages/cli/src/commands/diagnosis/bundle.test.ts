@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
+import { StandIns } from '../../output/stand-ins.ts';
 import { archive } from './archive.ts';
 import { makeBundle } from './bundle.ts';
-import { StandIns } from './stand-ins.ts';
 
 t.test('a bundle leaves out its largest files, and says so', async (t) => {
   const files = [

@@ -4,10 +4,10 @@ import { readFile } from 'node:fs/promises';
 import { addEnvironment, allowedFields, mapTexts } from '@n3x/core/api/support-fields';
 import { Redactor } from '@n3x/core/base/redaction';
 import { contextsPath } from '../../contexts/file.ts';
+import { StandIns } from '../../output/stand-ins.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { ownVersion } from '../general/version.ts';
 import type { Gathered } from './gather.ts';
-import { StandIns } from './stand-ins.ts';
 
 /** Most bytes of all files before compression. The rest of 50 MB is for the manifest. */
 const BYTES_MAX = 48_000_000;

@@ -1,4 +1,4 @@
-/** Runs ssh and tar on the user's computer. */
+/** Runs ssh, ssh-keygen and tar on the user's computer. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { CommandFailure } from '../../output/error-report.ts';
@@ -9,7 +9,7 @@ import { signalExitCode } from '../../verbs/until-stopped.ts';
 
 /** Exit code of ssh for its own errors, such as a refused key (ssh(1)). */
 export const SSH_FAILED = 255;
-const PACKAGES = { ssh: 'OpenSSH', tar: 'GNU tar or bsdtar' };
+const PACKAGES = { ssh: 'OpenSSH', 'ssh-keygen': 'OpenSSH', tar: 'GNU tar or bsdtar' };
 /** Characters that are kept of a program's messages. */
 const KEPT_LENGTH = 600;
 

@@ -76,6 +76,9 @@ export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export const PROBE_FORMS =
   'process, notify, agent, console:REGEX, tcp:PORT, http:PORT[/PATH], command:PROGRAM [ARGUMENT...]';
 
+/** The checks of `cluster test` that `--only` can name. */
+export const TEST_PARTS = ['boot', 'disk', 'snapshot', 'backup', 'migration', 'network', 'nixos', 'failover'] as const;
+
 /** `text` as one of `words`. Throws `UsageError` that lists them. */
 export function parseChoice<T extends string>(flag: string, text: string, words: readonly T[]): T {
   const found = words.find((word) => word === text);

@@ -1,6 +1,6 @@
-/** Replaces names and addresses. The same one gets the same stand-in in all files of a bundle. */
+/** Replaces names and addresses. The same one gets the same stand-in in all files of a support bundle or a report. */
 import { isIP } from 'node:net';
-import { isRecord } from '../../sdk/client/answers.ts';
+import { isRecord } from '../sdk/client/answers.ts';
 
 /** Names that say nothing about their owner. */
 const COMMON: ReadonlySet<string> = new Set(['default', 'n3x', 'root', 'localhost', 'socket', 'zone', 'true', 'false']);
@@ -32,7 +32,7 @@ const FORMS: readonly (readonly [kind: string, form: RegExp])[] = [
 ];
 const ADDRESS = /\b\d{1,3}(?:\.\d{1,3}){3}\b|(?<![\w:])[0-9a-f]{0,4}(?:::?[0-9a-f]{1,4}){1,7}(?:::)?|\b[0-9a-f]{4}::/gi;
 
-/** The stand-ins of one bundle. */
+/** The stand-ins of one bundle or report. */
 export class StandIns {
   readonly #known = new Map<string, string>();
   readonly #counts = new Map<string, number>();

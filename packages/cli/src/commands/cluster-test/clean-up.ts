@@ -1,0 +1,98 @@
+/** The project of a cluster test: it is made at the start, and deleted with all that the test has put into it. */
+import type { JobView } from '@n3x/core/api/vm-backup-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { follow } from '../../wait/poll.ts';
+import { stateText } from '../../wait/vm-goal.ts';
+import { repositoryLimits, waitForJob } from '../backup/jobs.ts';
+import { isTestVm, PROJECT_MARK, TEST_IMAGE, TEST_PROJECT } from './names.ts';
+import { isClusterError } from './results.ts';
+
+const params = { name: TEST_PROJECT };
+const query = { project: TEST_PROJECT };
+
+function unlessGone(error: unknown): undefined {
+  if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
+  return undefined;
+}
+
+/** Makes the project. */
+export async function createProject(context: Context): Promise<void> {
+  await context.call('createProject', { body: params });
+  const set = { [PROJECT_MARK]: 'made by n3xctl cluster test, and deleted by it' };
+  await context.call('annotateProject', { params, body: { set } });
+}
+
+/** Whether the project exists. Rejects with `N3X_CONFLICT` if a user has made it. */
+export async function hasProject(context: Context): Promise<boolean> {
+  const project = await context.call('getProject', { params }).catch(unlessGone);
+  if (project === undefined || project.annotations?.[PROJECT_MARK] !== undefined) return project !== undefined;
+  const wayOut = `delete it with \`n3xctl project delete ${TEST_PROJECT}\``;
+  throw new N3xError(ERROR_CODES.conflict, `the test needs the name of the project ${TEST_PROJECT}: ${wayOut}`);
+}
+
+/** Cancels the jobs that still run, and gives the targets that may have a backup of the test. */
+async function endJobs(context: Context): Promise<Set<string>> {
+  const jobs = (await context.call('listBackupJobs', { query })).items.filter(({ vm }) => isTestVm(vm ?? null));
+  const isActive = ({ endedAtMs }: JobView) => endedAtMs === undefined;
+  for (const { name } of jobs.filter(isActive)) await context.call('cancelBackupJob', { params: { name } });
+  return new Set(jobs.flatMap(({ type, starts, target = [] }) => (type === 'backup' && starts > 0 ? target : [])));
+}
+
+/** Deletes this cluster's backups of test VMs. Gives a note if some may stay, as they do in an append-only target. */
+async function deleteBackups(context: Context, target: string): Promise<string[]> {
+  const { cluster } = await context.call('getCluster');
+  try {
+    const list = await context.call('listBackups', { ...repositoryLimits(context), query: { ...query, target } });
+    if (list.problems.length > 0) throw new N3xError(ERROR_CODES.driver, list.problems.join('; '));
+    for (const { id } of list.items.filter(({ vm, clusterId }) => isTestVm(vm) && clusterId === cluster.id)) {
+      const body = { backup: id, ...query, target };
+      await waitForJob(context, (await context.call('deleteBackup', { ...repositoryLimits(context), body })).job);
+    }
+    return [];
+  } catch (error) {
+    if (!isClusterError(error)) throw error;
+    return [`target ${target} may keep backups of the test, which "n3xctl backup list -A" shows: ${error.message}`];
+  }
+}
+
+/** Asks for the deletion of the VMs and their former volumes. Gives the first one that is worth waiting for. */
+async function deleteVms(context: Context): Promise<string | undefined> {
+  const vms = (await context.call('listVms', { query })).items.filter(({ name }) => isTestVm(name));
+  for (const { name } of vms.filter(({ deleting }) => !deleting)) {
+    await context.call('deleteVm', { params: { name }, query: {} }).catch(unlessGone);
+  }
+  const volumes = (await context.call('listVolumes')).items.filter((one) => one.vm === null && isTestVm(one.formerVm));
+  for (const { uid } of volumes.filter(({ state }) => state !== 'deleting')) {
+    await context.call('deleteVolume', { params: { ref: uid } }).catch(unlessGone);
+  }
+  const [vm] = vms;
+  if (vm !== undefined) return `the deletion of VM ${vm.name} (${stateText(vm)})`;
+  // n3x removes a volume on a lost host or in a failed pool after the repair, and needs no project for that.
+  const failed = (await context.call('listPools')).items.filter(({ failure }) => failure !== undefined);
+  const volume = volumes.find(
+    ({ reachable, host, pool }) => reachable && !failed.some((one) => one.host === host && one.name === pool),
+  );
+  return volume && `the deletion of volume ${volume.uid} on ${volume.host}`;
+}
+
+/** Deletes all that a test has made, and gives notes for the user. Rejects if something stays in the cluster. */
+export async function cleanUp(context: Context): Promise<string[]> {
+  if (!(await hasProject(context))) return [];
+  const targets = await endJobs(context);
+  let what = (await deleteVms(context)) ?? '';
+  const notes: string[] = [];
+  for (const target of targets) {
+    context.restartClock();
+    notes.push(...(await deleteBackups(context, target)));
+  }
+  context.restartClock();
+  const waitStatus = () => ({ what, show: `n3xctl vm list --project ${TEST_PROJECT}` });
+  await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
+    what = (await deleteVms(context)) ?? '';
+    return what === '' || undefined;
+  });
+  await context.call('deleteImage', { params: { name: `${TEST_PROJECT}.${TEST_IMAGE}` }, query: {} }).catch(unlessGone);
+  await context.call('deleteProject', { params });
+  return notes;
+}

@@ -1,0 +1,135 @@
+/** The check of a failover. The user cuts the power or the network of a host, because only that is a real failure. */
+import type { ClusterStatus, HostView, VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { INTERVAL_MIN_SECONDS } from '@n3x/core/model/protection';
+import { snapshotIndex } from '@n3x/core/model/snapshot';
+import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { follow } from '../../wait/poll.ts';
+import { stateText } from '../../wait/vm-goal.ts';
+import { DATA_VOLUME, type Guest } from './guests.ts';
+import { failed, isClusterError, type Outcome, ok, secondsText } from './results.ts';
+import { bootPools, guestHosts, hostsAfter, type Scope } from './scope.ts';
+import type { Trial } from './trial.ts';
+
+/** Time in ms for the user to cut a host off, and to bring it back. */
+const USER_MS = 900_000;
+/** Time in ms between two looks at the guest, and so the precision of the measured outage. */
+const LOOK_MS = 1_000;
+const MAX_LOSS_SECONDS = 3_600;
+
+/** Why the loss of a host would harm more than the test. `ownVms` is the number of VMs that the test has there. */
+function harmOf({ local, quorum }: ClusterStatus, host: HostView, ownVms: number): string | undefined {
+  if (host.name === local.name) return 'it is the host that answers this command: run the test on another host';
+  if (host.vms > ownVms) return `it has other VMs: move them away first, or choose a host without VMs`;
+  const isNeeded = host.membership === 'voter' && quorum.reachable <= quorum.needed;
+  return isNeeded ? 'the cluster would lose its quorum without this host' : undefined;
+}
+
+function poolsWithPeer(scope: Scope, host: HostView): string[] {
+  return bootPools(scope, host).filter((pool) => hostsAfter(scope, host, pool).length > 0);
+}
+
+/** The host of `--failover`, if it is given. Throws `N3X_REFUSED` if its failover cannot be tested without harm. */
+export function failoverHost(scope: Scope): HostView | undefined {
+  const name = scope.flags.failover;
+  if (name === undefined) return undefined;
+  const refusal = (why: string) => new N3xError(ERROR_CODES.refused, `--failover ${name}: ${why}`);
+  const hosts = guestHosts(scope);
+  const host = hosts.find((one) => one.name === name);
+  if (host === undefined) {
+    const names = hosts.slice(0, 16).map((one) => one.name);
+    throw refusal(`name a tested host that runs image-based VMs: ${names.join(', ') || 'there is none'}`);
+  }
+  const harm = harmOf(scope.cluster, host, 0);
+  if (harm !== undefined) throw refusal(harm);
+  if (poolsWithPeer(scope, host).length === 0) throw refusal('no other tested host has one of its pools');
+  return host;
+}
+
+/** Waits for a state of the guest's VM. */
+function until(
+  { context }: Trial,
+  guest: Guest,
+  what: string,
+  deadline: Deadline,
+  isReached: (vm: VmView) => boolean | Promise<boolean>,
+): Promise<VmView> {
+  const waitStatus = () => {
+    const { replicas, standby } = guest.vm;
+    const problem = replicas?.problem ?? replicas?.hosts.find((one) => one.problem)?.problem ?? standby?.warning;
+    return { what: `${what} (${problem ?? stateText(guest.vm)})`, show: 'n3xctl events' };
+  };
+  const check = async () => {
+    guest.vm = await context.call('getVm', { params: guest.params, deadline: new Deadline(5 * LOOK_MS) });
+    return (await isReached(guest.vm)) ? guest.vm : undefined;
+  };
+  return follow(context, deadline, waitStatus, check, { pauseMs: LOOK_MS });
+}
+
+/** Lets the guest write, waits until another host has a replica of that, and gives its checksum. */
+async function replicate(trial: Trial, guest: Guest): Promise<string> {
+  const { context } = trial;
+  const written = await guest.askWord('write');
+  const params = { ref: guest.vm.volumes?.find(({ name }) => name === DATA_VOLUME)?.uid ?? '' };
+  const { index } = await context.call('setVolume', { params, body: { replicateSeconds: INTERVAL_MIN_SECONDS } });
+  const isReplicated = ({ replicas }: VmView) => snapshotIndex(replicas?.newest?.snapshot ?? 's0') > index;
+  await until(trial, guest, 'a replica on another host', context.deadline(WAIT_TIMEOUT_MS), isReplicated);
+  return written;
+}
+
+/** Waits until the host is lost, and gives the time of the guest's last answer there. */
+async function lossOf(trial: Trial, host: HostView, guest: Guest): Promise<number> {
+  let answeredAtMs = performance.now();
+  await until(trial, guest, `you to cut ${host.name} off`, new Deadline(USER_MS), async ({ phase, hostName }) => {
+    if (phase === 'lost' || hostName !== host.name) return true;
+    try {
+      await guest.ask('boot', new Deadline(LOOK_MS));
+      answeredAtMs = performance.now();
+    } catch (error) {
+      if (!isClusterError(error)) throw error;
+    }
+    return false;
+  });
+  guest.hangUp();
+  return answeredAtMs;
+}
+
+/** Waits until a lost host is back, because only it can delete what the test has left there. */
+export async function returnOf({ context, checks }: Trial, { name }: HostView): Promise<void> {
+  const waitStatus = () => ({ what: `${name} to come back`, show: `n3xctl host show ${name}` });
+  const check = async () => (await context.call('getHost', { params: { name } })).reachable || undefined;
+  if (await check()) return;
+  checks.instruct(`bring ${name} back now`);
+  await follow(context, new Deadline(USER_MS), waitStatus, check, { pauseMs: LOOK_MS });
+}
+
+/** Runs a guest on a host, has the user cut that host off, and asks the guest on its new host. */
+export async function checkFailover(trial: Trial, host: HostView): Promise<Outcome> {
+  const { context, scope, checks, guests } = trial;
+  const pools = poolsWithPeer(scope, host);
+  const replicated = host.pools.find(({ name, can }) => pools.includes(name) && can?.snapshots === 'instant')?.name;
+  const data = replicated === undefined ? { disposable: true } : { maxLossSeconds: MAX_LOSS_SECONDS };
+  const guest = await guests.boot(
+    { host: host.name, pool: replicated ?? pools[0] ?? '' },
+    { ...data, failover: 'restart', placement: { strategy: 'most-available' }, restart: { policy: 'always' } },
+  );
+  const written = replicated === undefined ? undefined : await replicate(trial, guest);
+  const cluster = await context.call('getCluster');
+  const harm = harmOf(cluster, cluster.hosts.find(({ id }) => id === host.id) ?? host, 1);
+  if (harm !== undefined) return failed(harm);
+  checks.instruct(`cut the power or the network of ${host.name} now`);
+  const lostAtMs = await lossOf(trial, host, guest);
+  context.restartClock();
+  try {
+    const runsElsewhere = ({ phase, hostName }: VmView) => phase === 'running' && hostName !== host.name;
+    const { hostName } = await until(trial, guest, 'the failover', context.deadline(WAIT_TIMEOUT_MS), runsElsewhere);
+    const found = await guest.askWord('read');
+    const outageMs = Math.round(performance.now() - lostAtMs);
+    if (written !== undefined && found !== written) return failed(`the guest has other data on ${hostName}`);
+    const disk = written === undefined ? 'a new disk, because the pool has no replicas' : 'its data';
+    return ok(`answered on ${hostName} after ${secondsText(outageMs)}, with ${disk}`, { outageMs });
+  } finally {
+    await guest.discard();
+  }
+}

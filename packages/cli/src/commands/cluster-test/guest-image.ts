@@ -1,0 +1,20 @@
+/** The disk image of the test guest. It is made on this machine, so the test needs no internet. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import type { Terminal } from '../../terminal/terminal.ts';
+
+const MAKE_MS = 120_000;
+
+/** Writes the image into a directory, and gives its path. Rejects with `N3X_REFUSED` and what this machine lacks. */
+export function makeGuestImage({ env }: Terminal, directory: string): Promise<string> {
+  const path = join(directory, 'guest.raw');
+  const script = join(import.meta.dirname, 'make-guest.sh');
+  return new Promise((resolve, reject) => {
+    execFile('sh', [script, path], { env, timeout: MAKE_MS }, (cause, _, stderr) => {
+      if (cause === null) return resolve(path);
+      const why = stderr.trim().split('\n').at(-1) || cause.message;
+      reject(new N3xError(ERROR_CODES.refused, `cannot make the test guest: ${why}`, { cause }));
+    });
+  });
+}

@@ -1,0 +1,202 @@
+/** The VMs of a cluster test. */
+import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { ROOT_VOLUME } from '@n3x/core/model/boot-limits';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
+import { waitForMove } from '../../wait/move-wait.ts';
+import { waitForVm } from '../../wait/vm-wait.ts';
+import { uploadImage } from '../image/upload.ts';
+import { GuestConsole } from './guest-console.ts';
+import { TEST_IMAGE, TEST_PROJECT, testVmName } from './names.ts';
+import { isClusterError } from './results.ts';
+
+type Spec = VmCreateRequest['spec'];
+
+/** The lowest priority, so that a test preempts no VM. */
+export const TEST_PRIORITY = -1000;
+/** The volume that the guest writes to. */
+export const DATA_VOLUME = 'data';
+const MEMORY_MIB = 256;
+const ROOT_MIB = 64;
+const DATA_MIB = 32;
+/** Time in ms for the deletion of a VM between two checks. The clean-up at the end waits longer. */
+const DISCARD_MS = 30_000;
+
+/** Where a test guest runs. */
+export interface Place {
+  readonly host: string;
+  /** The pool of its boot disk. */
+  readonly pool: string;
+  /** Default: `pool`. */
+  readonly dataPool?: string;
+  readonly network?: string;
+}
+
+/** A VM of the test. Each wait has the time limit of the current check. */
+export class Guest {
+  /** Its last known state. */
+  vm: VmView;
+  /** Time in ms from its last start until it was ready. */
+  bootMs = 0;
+  readonly #context: Context;
+  readonly #console: GuestConsole;
+
+  constructor(context: Context, vm: VmView) {
+    this.vm = vm;
+    this.#context = context;
+    this.#console = new GuestConsole(context, vm.name);
+  }
+
+  get #deadline(): Deadline {
+    return this.#context.deadline(WAIT_TIMEOUT_MS);
+  }
+
+  /** The parameters of requests about it. */
+  get params(): { readonly name: string } {
+    return { name: this.vm.name };
+  }
+
+  /** Sends a request of `guest-init.sh`, and gives the words of the answer. */
+  ask(request: string, deadline = this.#deadline): Promise<string[]> {
+    return this.#console.ask(request, deadline);
+  }
+
+  /** The first word of the answer. */
+  async askWord(request: string): Promise<string> {
+    const [word = ''] = await this.ask(request);
+    return word;
+  }
+
+  /** Waits until it is ready. `vm` is its state after the request that starts it. */
+  async boots(vm: VmView): Promise<void> {
+    const began = performance.now();
+    this.vm = await waitForVm(this.#context, { goal: 'running', vm, deadline: this.#deadline });
+    this.bootMs = Math.round(performance.now() - began);
+  }
+
+  /** Starts it, and waits until it is ready. */
+  async start(): Promise<void> {
+    await this.boots((await this.#context.call('startVm', { params: this.params })).vm);
+  }
+
+  /** Shuts it down. */
+  async stop(): Promise<void> {
+    this.hangUp();
+    const { vm } = await this.#context.call('stopVm', { params: this.params });
+    this.vm = await waitForVm(this.#context, { goal: 'stopped', vm, deadline: this.#deadline });
+  }
+
+  /** Moves it, live if that is possible. Gives the reason if it has moved offline. */
+  async migrate(host: string): Promise<string | undefined> {
+    this.hangUp();
+    const { vm } = await this.#context.call('migrateVm', { params: this.params, body: { host } });
+    const move = vm.moving !== undefined && 'step' in vm.moving ? vm.moving : undefined;
+    this.vm = await waitForMove(this.#context, vm, this.#deadline);
+    return move?.live === undefined ? (move?.whyCold ?? 'it cannot migrate live') : undefined;
+  }
+
+  /** Closes its console. */
+  hangUp(): void {
+    this.#console.close();
+  }
+
+  /** Deletes it, to free its memory. If that fails, the clean-up at the end tries again and tells. */
+  async discard(): Promise<void> {
+    this.hangUp();
+    if (this.#context.terminal.interrupted.aborted) return;
+    const deadline = new Deadline(DISCARD_MS);
+    try {
+      const { index } = await this.#context.call('deleteVm', { deadline, params: this.params, query: {} });
+      await waitForVm(this.#context, { goal: 'gone', vm: { ...this.vm, modifiedIndex: index }, deadline });
+    } catch (error) {
+      if (!isClusterError(error)) throw error;
+    }
+  }
+}
+
+function specOf({ pool, dataPool = pool, network }: Place): Spec {
+  return {
+    memoryMib: MEMORY_MIB,
+    priority: TEST_PRIORITY,
+    placement: { strategy: 'manual' },
+    readyTimeoutSeconds: 3600,
+    // A crash must fail the check.
+    restart: { policy: 'never' },
+    source: {
+      kind: 'inline',
+      boot: { cloudInit: false },
+      volumes: [
+        { name: ROOT_VOLUME, sizeMib: ROOT_MIB, image: TEST_IMAGE, pool },
+        { name: DATA_VOLUME, sizeMib: DATA_MIB, fsType: 'none', pool: dataPool },
+      ],
+      interfaces: network === undefined ? [] : [{ type: 'tap', network }],
+    },
+  };
+}
+
+/** Makes the VMs of one test. */
+export class Guests {
+  readonly #context: Context;
+  readonly #imageFile: string | undefined;
+  readonly #all: Guest[] = [];
+  #names = 0;
+  #upload: Promise<unknown> | undefined;
+
+  /** Without the file of the image, it makes only NixOS guests. */
+  constructor(context: Context, imageFile: string | undefined) {
+    this.#context = context;
+    this.#imageFile = imageFile;
+  }
+
+  /** A name that no VM of this test has. */
+  nextName(): string {
+    this.#names += 1;
+    return testVmName(this.#names);
+  }
+
+  /** Takes charge of a VM. */
+  adopt(vm: VmView): Guest {
+    const guest = new Guest(this.#context, vm);
+    this.#all.push(guest);
+    return guest;
+  }
+
+  /** Boots a test guest. `more` replaces parts of its spec. */
+  async boot(place: Place, more: Partial<Spec> = {}): Promise<Guest> {
+    if (this.#imageFile === undefined) throw new N3xError(ERROR_CODES.internal, 'the test guest has no image');
+    const image = { name: `${TEST_PROJECT}.${TEST_IMAGE}`, from: this.#imageFile };
+    this.#upload ??= uploadImage(this.#context, { ...image, format: 'raw', spares: false });
+    await this.#upload;
+    const guest = await this.create({ name: this.nextName(), spec: { ...specOf(place), ...more }, power: 'stopped' });
+    return await this.#placed(guest, place.host, () => guest.start());
+  }
+
+  /** Boots a VM whose spec has manual placement. */
+  async bootOn(host: string, request: VmCreateRequest): Promise<Guest> {
+    const guest = await this.create(request);
+    return await this.#placed(guest, host, () => guest.boots(guest.vm));
+  }
+
+  /** Creates a VM, and does not wait for it. */
+  async create(body: VmCreateRequest): Promise<Guest> {
+    return this.adopt((await this.#context.call('createVm', { body })).vm);
+  }
+
+  /** Closes all consoles. */
+  hangUp(): void {
+    for (const guest of this.#all) guest.hangUp();
+  }
+
+  /** A host that does not fit refuses at once, with the reason. A pinned VM would wait for it, and could not migrate. */
+  async #placed(guest: Guest, host: string, boot: () => Promise<void>): Promise<Guest> {
+    try {
+      guest.vm = (await this.#context.call('placeVm', { params: guest.params, body: { host } })).vm;
+      await boot();
+      return guest;
+    } catch (error) {
+      await guest.discard();
+      throw error;
+    }
+  }
+}

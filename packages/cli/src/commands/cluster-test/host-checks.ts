@@ -1,0 +1,189 @@
+/** The checks of one host and its pools: boot, KVM, disk, snapshot, backup and migration. */
+import type { HostView, PoolView } from '@n3x/core/api/schemas';
+import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { formatBytes } from '../../sdk/texts/memory.ts';
+import { arrivalOf } from '../../sdk/texts/move-text.ts';
+import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
+import { repositoryLimits, waitForJob } from '../backup/jobs.ts';
+import type { Guest, Place } from './guests.ts';
+import { TEST_PROJECT } from './names.ts';
+import { failed, type Outcome, ok, type Subject, secondsText, skipped } from './results.ts';
+import { bootPools, hostsAfter, isMirrored, type Part, poolsOf } from './scope.ts';
+import type { Trial } from './trial.ts';
+
+/** The parts that need a guest in each pool. */
+const PARTS: readonly Part[] = ['boot', 'disk', 'snapshot', 'backup', 'migration'];
+
+async function checkKvm({ scope }: Trial, host: HostView, guest: Guest): Promise<Outcome> {
+  const [, hypervisor] = await guest.ask('boot');
+  if (hypervisor === 'kvm') return ok('the guest has found KVM');
+  if (scope.flags.withoutKvm) return skipped('the guest is emulated');
+  const why = host.facts?.doubt?.message ?? 'KVM does not work on this host: enable virtualization in its firmware';
+  return failed(`the guest is emulated, because ${why}, or add --without-kvm`);
+}
+
+async function checkDisk(guest: Guest): Promise<Outcome> {
+  const written = await guest.askWord('write');
+  const [writeBytesPerSecond = 0, readBytesPerSecond = 0] = (await guest.ask('disk_speed')).map(Number);
+  if ((await guest.askWord('read')) !== written) return failed('the guest reads other data than it has written');
+  const details = `writes ${formatBytes(writeBytesPerSecond)}/s, reads ${formatBytes(readBytesPerSecond)}/s`;
+  return ok(details, { writeBytesPerSecond, readBytesPerSecond });
+}
+
+async function checkSnapshot({ context }: Trial, { can }: PoolView, guest: Guest): Promise<Outcome> {
+  const { params } = guest;
+  const before = await guest.askWord('write');
+  const { snapshot } = await context.call('snapshotVm', { params, body: {} });
+  await waitForSnapshot(context, snapshot, context.deadline(WAIT_TIMEOUT_MS));
+  const after = await guest.askWord('write');
+  await guest.stop();
+  await context.call('restoreVm', { params, body: { snapshot: snapshot.id } });
+  await guest.start();
+  const found = await guest.askWord('read');
+  if (found === before)
+    return ok(`${can?.snapshots === 'instant' ? 'instant' : 'a full copy'}, restored with its data`);
+  return failed(`the restored disk has ${found === after ? 'the data from after the snapshot' : 'damaged data'}`);
+}
+
+async function checkBackup({ context, guests }: Trial, place: Place, target: string, guest: Guest): Promise<Outcome> {
+  const written = await guest.askWord('write');
+  const { job } = await context.call('createBackup', { params: guest.params, body: { target } });
+  const { backup = '' } = await waitForJob(context, job);
+  const as = guests.nextName();
+  const body = { backup, project: TEST_PROJECT, target, as, host: place.host, pool: place.pool, strict: true };
+  await waitForJob(context, (await context.call('restoreBackup', { ...repositoryLimits(context), body })).job);
+  const restored = guests.adopt(await context.call('getVm', { params: { name: as } }));
+  try {
+    await restored.boots(restored.vm);
+    const isWhole = (await restored.askWord('read')) === written;
+    return isWhole ? ok('restored as a new VM with its data') : failed('the restored VM has other data');
+  } finally {
+    await restored.discard();
+  }
+}
+
+async function checkMigration(to: string, guest: Guest): Promise<Outcome> {
+  const bootId = await guest.askWord('boot');
+  const written = await guest.askWord('write');
+  const whyOffline = await guest.migrate(to);
+  if ((await guest.askWord('read')) !== written) return failed(`the disk has other data on ${to}`);
+  if (whyOffline !== undefined) return ok(`offline to ${to}, because ${whyOffline}`);
+  if ((await guest.askWord('boot')) !== bootId) return failed(`the guest has rebooted in the live migration to ${to}`);
+  if ((await guest.askWord('memory')) !== written) return failed(`the guest's memory has other data on ${to}`);
+  const pauseMs = arrivalOf(guest.vm)?.pauseMs;
+  return pauseMs === undefined ? ok(`live to ${to}`) : ok(`live to ${to}, paused for ${pauseMs} ms`, { pauseMs });
+}
+
+/** The checks of one pool. They share a guest, until one of them fails and may have left it stopped or damaged. */
+class PoolChecks {
+  readonly #trial: Trial;
+  readonly #host: HostView;
+  readonly #pool: PoolView;
+  readonly #place: Place;
+  #guest: Guest | undefined;
+
+  constructor(trial: Trial, host: HostView, pool: PoolView, bootPool: string) {
+    this.#trial = trial;
+    this.#host = host;
+    this.#pool = pool;
+    this.#place = { host: host.name, pool: bootPool, dataPool: pool.name };
+  }
+
+  /** Gives whether the guest has booted. */
+  boot(): Promise<boolean> {
+    return this.#check({ check: 'boot', pool: this.#pool.name }, async (guest) => {
+      await guest.ask('boot');
+      return ok(`ready after ${secondsText(guest.bootMs)}`, { bootMs: guest.bootMs });
+    });
+  }
+
+  async kvm(): Promise<void> {
+    const subject = { host: this.#host.name, check: 'kvm' } as const;
+    await this.#trial.checks.run(subject, async () => checkKvm(this.#trial, this.#host, await this.#running()));
+  }
+
+  async storage(): Promise<void> {
+    const { name: pool, can } = this.#pool;
+    if (this.#wants('disk')) await this.#check({ check: 'disk', pool }, checkDisk);
+    if (!this.#wants('snapshot')) return;
+    if (this.hasSnapshots)
+      await this.#check({ check: 'snapshot', pool }, (guest) => checkSnapshot(this.#trial, this.#pool, guest));
+    else this.#skip({ check: 'snapshot', pool }, can?.note ?? 'the pool has no snapshots');
+  }
+
+  async backups(): Promise<void> {
+    if (!this.#wants('backup')) return;
+    const { targets } = this.#trial.scope;
+    if (targets.length === 0) this.#skip({ check: 'backup' }, 'the cluster has no backup target');
+    for (const { name: target } of targets) {
+      await this.#check({ check: 'backup', target }, (guest) => checkBackup(this.#trial, this.#place, target, guest));
+    }
+  }
+
+  /** It comes last, because the guest then runs on another host. */
+  async migration(): Promise<void> {
+    if (!this.#wants('migration')) return;
+    const subject = { check: 'migration', pool: this.#pool.name } as const;
+    const [to] = hostsAfter(this.#trial.scope, this.#host, this.#pool.name);
+    if (isMirrored(this.#host, this.#pool.name)) this.#skip(subject, 'the pool is mirrored');
+    else if (to === undefined) this.#skip(subject, 'no other tested host has this pool');
+    else await this.#check(subject, (guest) => checkMigration(to.name, guest));
+  }
+
+  get hasSnapshots(): boolean {
+    return this.#pool.can?.snapshots !== 'none' && !isMirrored(this.#host, this.#pool.name);
+  }
+
+  async discard(): Promise<void> {
+    await this.#guest?.discard();
+    this.#guest = undefined;
+  }
+
+  #wants(part: Part): boolean {
+    return this.#trial.scope.parts.includes(part);
+  }
+
+  async #running(): Promise<Guest> {
+    this.#guest ??= await this.#trial.guests.boot(this.#place);
+    return this.#guest;
+  }
+
+  #skip(subject: Omit<Subject, 'host'>, reason: string): void {
+    this.#trial.checks.add({ host: this.#host.name, ...subject }, skipped(reason));
+  }
+
+  async #check(subject: Omit<Subject, 'host'>, check: (guest: Guest) => Promise<Outcome>): Promise<boolean> {
+    const { checks } = this.#trial;
+    const hasPassed = await checks.run({ host: this.#host.name, ...subject }, async () => check(await this.#running()));
+    if (!hasPassed) await this.discard();
+    return hasPassed;
+  }
+}
+
+/** Whether any of these checks is wanted. */
+export function checksHosts(parts: readonly Part[]): boolean {
+  return PARTS.some((part) => parts.includes(part));
+}
+
+/** Checks each pool of a host. KVM and backups are checked once, with the first pool that works for them. */
+export async function checkHost(trial: Trial, host: HostView): Promise<void> {
+  const { scope, checks } = trial;
+  let lacksKvmCheck = true;
+  let lacksBackupCheck = true;
+  for (const pool of poolsOf(scope, host)) {
+    const subject = { host: host.name, check: 'disk', pool: pool.name } as const;
+    const [bootPool] = isMirrored(host, pool.name) ? bootPools(scope, host) : [pool.name];
+    if (pool.failure !== undefined) checks.add(subject, failed(`the pool has failed: ${pool.failure.message}`));
+    else if (bootPool === undefined) checks.add(subject, skipped('the guest needs a pool that is not mirrored too'));
+    if (pool.failure !== undefined || bootPool === undefined) continue;
+    const ofPool = new PoolChecks(trial, host, pool, bootPool);
+    if (!(await ofPool.boot())) continue;
+    if (lacksKvmCheck) await ofPool.kvm();
+    lacksKvmCheck = false;
+    await ofPool.storage();
+    if (lacksBackupCheck && ofPool.hasSnapshots) await ofPool.backups();
+    lacksBackupCheck &&= !ofPool.hasSnapshots;
+    await ofPool.migration();
+    await ofPool.discard();
+  }
+}

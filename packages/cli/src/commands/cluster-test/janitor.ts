@@ -1,0 +1,33 @@
+/** A process that cleans up after a cluster test if n3xctl is killed. */
+import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import type { Context } from '../../invocation/context.ts';
+
+/** A line on its input dismisses it. The end of its input without a line means that n3xctl has died. */
+const SCRIPT = 'read -r _ && exit; rm -rf "$1"; shift; exec "$@"';
+
+/** The n3xctl of this installation, or else the one on PATH. */
+function ownCommand(): string[] {
+  const own = import.meta.dirname.replace(/^(.*\/packages\/cli)\/.*/, '$1/bin/n3xctl.mjs');
+  return own.endsWith('.mjs') && existsSync(own) ? [process.execPath, own] : ['n3xctl'];
+}
+
+/** Starts it in a session of its own. It takes over the lock of `holder`, and deletes `scratch`. Disposal dismisses it. */
+export function startJanitor({ terminal, options }: Context, holder: string, scratch: string): Disposable {
+  const cluster = [
+    ...(options.socket === undefined ? [] : ['--socket', options.socket]),
+    ...(options.context === undefined ? [] : ['--context', options.context]),
+  ];
+  const command = [...ownCommand(), ...cluster, 'cluster', 'test', '--clean', '--holder', holder];
+  const { env, cwd } = terminal;
+  const janitor = spawn('sh', ['-c', SCRIPT, 'n3x-test-janitor', scratch, ...command], {
+    env,
+    cwd,
+    detached: true,
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
+  // Without a janitor, the next test cleans up.
+  for (const source of [janitor, janitor.stdin]) source.on('error', () => undefined);
+  janitor.unref();
+  return { [Symbol.dispose]: () => void janitor.stdin.end('\n') };
+}

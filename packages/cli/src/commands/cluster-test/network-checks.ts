@@ -1,0 +1,146 @@
+/** The checks of one network: the links between its hosts, and the traffic between guests on them. */
+import type { HostView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { bridgeProblem } from '@n3x/core/model/bridge';
+import type { Network } from '@n3x/core/model/network';
+import { DEFAULT_VLAN_MTU } from '@n3x/core/model/network-limits';
+import { opensAll } from '@n3x/core/model/network-rule';
+import { trunkProblem } from '@n3x/core/model/trunk';
+import { formatBytes } from '../../sdk/texts/memory.ts';
+import type { Guest } from './guests.ts';
+import { failed, type Outcome, ok, skipped } from './results.ts';
+import { bootPools, guestHosts, hostObstacle } from './scope.ts';
+import type { Trial } from './trial.ts';
+
+/** A guest with an address on the network. */
+interface Member {
+  readonly guest: Guest;
+  readonly host: HostView;
+  readonly pool: string;
+  readonly address: string;
+  readonly mtu: number;
+}
+
+/** What a host says about its bridge, its trunk and its packets to the other tested hosts. */
+async function checkLink(
+  { context, scope }: Trial,
+  { name: network, spec }: Network,
+  host: HostView,
+): Promise<Outcome> {
+  const { bridge, vlan, mtu = DEFAULT_VLAN_MTU } = spec.link ?? {};
+  const lack =
+    (bridge === undefined ? undefined : bridgeProblem(host.facts?.bridges, bridge)) ??
+    (vlan === undefined ? undefined : trunkProblem(host.facts?.trunk, vlan, mtu));
+  if (lack !== undefined) return failed(`${lack.why}: ${lack.wayOut}`);
+  const found = await context.call('checkNetwork', { params: { name: host.name, network }, pinned: true });
+  const ways = found.items.filter(({ to }) => scope.hosts.some((one) => one.name === to && !hostObstacle(one)));
+  const broken = Map.groupBy(ways, ({ problem }) => problem);
+  broken.delete('');
+  const problems = [
+    ...[host.facts?.firewall ?? [], host.facts?.shaping ?? [], found.problems].flat(),
+    ...[...broken].map(([problem, all]) => `to ${all.map(({ to }) => to).join(', ')}: ${problem}`),
+  ];
+  if (problems.length > 0) return failed(problems.join('; '));
+  if (bridge !== undefined) return ok(`has the bridge ${bridge}`);
+  return ok(ways.length === 0 ? 'is set up' : `reaches the other hosts with packets of ${ways[0]?.bytes} bytes`);
+}
+
+/** Boots a guest on the network. Rejects if it gets no address. */
+async function join({ guests, scope }: Trial, network: Network, host: HostView): Promise<Member> {
+  const [pool] = bootPools(scope, host);
+  if (pool === undefined) throw new N3xError(ERROR_CODES.refused, 'the host has no working pool for a guest');
+  const guest = await guests.boot({ host: host.name, pool, network: network.name });
+  try {
+    const [given] = guest.vm.allocation.addresses ?? [];
+    const fixed = given?.ipv4 ?? given?.ipv6;
+    const settings = fixed === undefined ? '' : ` ${fixed.address}/${fixed.prefix} ${given?.mtu}`;
+    const [address = 'none', mtu] = await guest.ask(`address${settings}`);
+    if (address !== 'none') return { guest, host, pool, address, mtu: Number(mtu) };
+    const wayOut = `check that ${network.spec.link?.bridge} leads to your router`;
+    throw new N3xError(ERROR_CODES.unreachable, `no DHCP server has answered the guest: ${wayOut}`);
+  } catch (error) {
+    await guest.discard();
+    throw error;
+  }
+}
+
+/** Why packets from one guest do not reach the other. Undefined if the largest ones do. */
+async function pathProblem({ spec }: Network, from: Member, to: Member, where: string): Promise<string | undefined> {
+  const bytes = Number(await from.guest.askWord(`largest_packet ${to.address}`));
+  if (bytes >= from.mtu) return undefined;
+  if (bytes > 0) {
+    return `only packets of up to ${bytes} bytes reach the guest on ${where}, and VMs send up to ${from.mtu}: correct the MTU between these hosts`;
+  }
+  const carrier = spec.link?.vxlan === undefined ? 'the switch and the firewalls' : 'that UDP port 7421 is open';
+  return `no packet reaches the guest on ${where}: check ${carrier} between these hosts`;
+}
+
+async function checkTraffic(network: Network, from: Member, to: Member): Promise<Outcome> {
+  const problem = await pathProblem(network, from, to, to.host.name);
+  if (problem !== undefined) return failed(problem);
+  const networkBytesPerSecond = Number(await from.guest.askWord(`network_speed ${to.address}`));
+  const details = `${formatBytes(networkBytesPerSecond)}/s from a guest on ${to.host.name}, with packets of ${from.mtu} bytes`;
+  return ok(details, { networkBytesPerSecond, largestPacket: from.mtu });
+}
+
+/** Moves a guest to the host of another, which pings it meanwhile. */
+async function checkMigration(network: Network, moved: Member, watcher: Member): Promise<Outcome> {
+  const to = watcher.host.name;
+  await watcher.guest.ask(`watch ${moved.address}`);
+  const whyOffline = await moved.guest.migrate(to);
+  if (whyOffline !== undefined) return skipped(`it has moved offline, because ${whyOffline}`);
+  const problem = await pathProblem(network, watcher, moved, to);
+  if (problem !== undefined) return failed(`after the live migration, ${problem}`);
+  const pauseMs = Number(await watcher.guest.askWord('silence'));
+  return ok(`live to ${to}, and pings waited up to ${pauseMs} ms`, { pauseMs });
+}
+
+function isClosed({ spec: { rules, open } }: Network): boolean {
+  return rules !== undefined && open !== true && !rules.some(opensAll);
+}
+
+/** The guest that all others talk to, on the first host where it gets an address. Removes the tried hosts from the list. */
+async function findServer(trial: Trial, network: Network, hosts: HostView[]): Promise<Member | undefined> {
+  let server: Member | undefined;
+  for (let host = hosts.shift(); host !== undefined; host = server === undefined ? hosts.shift() : undefined) {
+    const here = host;
+    await trial.checks.run({ host: here.name, check: 'network', network: network.name }, async () => {
+      const member = await join(trial, network, here);
+      await member.guest.ask('serve');
+      server = member;
+      return ok(`a guest has the address ${member.address}`);
+    });
+  }
+  return server;
+}
+
+/** Checks the links of all hosts, and then a guest on each host with a sound link. Only two guests run at a time. */
+export async function checkNetwork(trial: Trial, network: Network): Promise<void> {
+  const { scope, checks } = trial;
+  const subject = (host: HostView) => ({ host: host.name, network: network.name });
+  const linked: HostView[] = [];
+  for (const host of scope.hosts.filter((one) => hostObstacle(one) === undefined)) {
+    const isSound = await checks.run({ ...subject(host), check: 'link' }, () => checkLink(trial, network, host));
+    if (isSound && guestHosts(scope).includes(host)) linked.push(host);
+  }
+  if (isClosed(network)) {
+    const reason = 'its firewall rules keep the guests of the test apart';
+    for (const host of linked) checks.add({ ...subject(host), check: 'network' }, skipped(reason));
+    return;
+  }
+  const server = await findServer(trial, network, linked);
+  if (server === undefined) return;
+  for (const host of linked) {
+    let member: Member | undefined;
+    const hasPassed = await checks.run({ ...subject(host), check: 'network' }, async () => {
+      member = await join(trial, network, host);
+      return await checkTraffic(network, member, server);
+    });
+    const moved = hasPassed && host === linked.at(-1) && scope.parts.includes('migration') ? member : undefined;
+    if (moved !== undefined && bootPools(scope, server.host).includes(moved.pool)) {
+      await checks.run({ ...subject(host), check: 'migration' }, () => checkMigration(network, moved, server));
+    }
+    await member?.guest.discard();
+  }
+  await server.guest.discard();
+}

@@ -1,0 +1,71 @@
+/** The report of a cluster test, for others to read. It has no secret, and stand-ins for names and addresses. */
+import type { HostView } from '@n3x/core/api/schemas';
+import { Redactor } from '@n3x/core/base/redaction';
+import { StandIns } from '../../output/stand-ins.ts';
+import { renderFields } from '../../output/table.ts';
+import { formatMemory } from '../../sdk/texts/memory.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { painter } from '../../terminal/terminal.ts';
+import { ownVersion } from '../general/version.ts';
+import { type Result, resultsText } from './results.ts';
+import type { Scope } from './scope.ts';
+
+/** Words of a repository's address that say only its kind. */
+const REPOSITORY_KINDS = /^(?:sftp|s3|rest|https?)$/;
+
+function standInsOf({ cluster, networks, targets }: Scope): StandIns {
+  const standIns = new StandIns();
+  for (const { name } of cluster.hosts) standIns.add('host', name);
+  for (const { name } of networks) standIns.add('network', name);
+  for (const { name } of targets) standIns.add('target', name);
+  for (const { name, path } of cluster.hosts.flatMap(({ pools }) => pools)) {
+    standIns.add('pool', name);
+    standIns.add('path', path ?? '');
+  }
+  for (const { repository = '', ...files } of targets.map(({ settings }) => ({ ...settings }))) {
+    for (const path of Object.values(files)) standIns.add('path', path ?? '');
+    const pieces = repository.startsWith('/') ? [repository] : repository.split(/[:@/]+/);
+    for (const piece of pieces.filter((one) => !REPOSITORY_KINDS.test(one))) standIns.add('repository', piece);
+  }
+  standIns.add('cluster', cluster.cluster.name);
+  return standIns;
+}
+
+/** The hardware of a host, without serial numbers and MACs. */
+function hostText({ name, facts, pools }: HostView, shown: (text: string) => string): string {
+  const { model, cpu, disks = [] } = facts?.hardware ?? {};
+  const fields = renderFields([
+    ['Host', shown(name)],
+    ['Model', model],
+    ['CPU', facts && `${cpu || facts.system}, ${facts.vcpu} threads`],
+    ['Memory', facts && formatMemory(facts.memoryMib)],
+    ['Disks', disks.map((disk) => `${disk.model} ${formatMemory(disk.sizeMib)}`.trim()).join(', ')],
+    ['Pools', pools.map((pool) => `${shown(pool.name)} on ${pool.can?.backend ?? 'unknown'}`).join(', ')],
+    ['Kernel', facts?.kernel],
+    ['QEMU', facts?.qemu?.newest],
+    ['n3xd', facts?.n3xVersion],
+    ['Features', facts?.features.join(', ')],
+  ]);
+  return fields.split('\n').map(printable).join('\n');
+}
+
+/** The text of the report. `isWhole` is false if the test was stopped. */
+export function reportText(scope: Scope, results: readonly Result[], isWhole: boolean): string {
+  const standIns = standInsOf(scope);
+  const redactor = new Redactor();
+  const shown = (text: string) => standIns.text(redactor.clean(text));
+  const rows = results.map(({ host, pool, network, target, details, ...rest }) => ({
+    ...rest,
+    host: shown(host),
+    details: shown(details),
+    ...(pool !== undefined && { pool: shown(pool) }),
+    ...(network !== undefined && { network: shown(network) }),
+    ...(target !== undefined && { target: shown(target) }),
+  }));
+  const day = new Date().toISOString().slice(0, 10);
+  return [
+    `n3xctl cluster test, version ${ownVersion()}, on ${day}${isWhole ? '' : ', stopped before its end'}\n`,
+    ...scope.hosts.map((host) => hostText(host, shown)),
+    resultsText(rows, painter(false)),
+  ].join('\n');
+}

@@ -1,0 +1,16 @@
+/** What all checks of a cluster test work with. */
+import type { Context } from '../../invocation/context.ts';
+import type { Guests } from './guests.ts';
+import type { Checks } from './results.ts';
+import type { Scope } from './scope.ts';
+
+/** One run of the test. */
+export interface Trial {
+  /** For requests and waits. It prints nothing. */
+  readonly context: Context;
+  readonly scope: Scope;
+  readonly checks: Checks;
+  readonly guests: Guests;
+  /** A directory on this machine that is deleted after the test. */
+  readonly scratch: string;
+}

@@ -1,0 +1,48 @@
+/** `cluster test` passes on a sound cluster, and leaves it as it was. */
+import type { VmView } from '@n3x/core/api/schemas';
+import t from 'tap';
+import { startScene, timeoutMs } from './scene.ts';
+
+t.setTimeout(2 * timeoutMs);
+const { lab, n1, ctl, test, state, destroy } = await startScene();
+t.teardown(destroy);
+const bystander = () => n1.ask<VmView>('/v1/vms/bystander');
+await ctl('vm create bystander --memory 160M --net home --no-ssh --priority=-999 --wait');
+const { pid } = (await bystander()).status;
+const before = await state();
+
+await t.test('it tries each host, pool, network and target, and measures them', { timeout: timeoutMs }, async (t) => {
+  const { code, stderr, rows, failures } = await test('--without-kvm --nixos');
+  t.same([code, failures], [0, []], stderr);
+  const passed = rows.flatMap(({ host, check, pool, network, result }) =>
+    result === 'ok' ? `${host} ${check} ${pool ?? network ?? ''}`.trim() : [],
+  );
+  const ofPool = (host: string, pool: string) =>
+    ['boot', 'disk', 'snapshot', 'migration'].map((check) => `${host} ${check} ${pool}`);
+  const ofHost = (host: string) => [
+    ...ofPool(host, 'default'),
+    ...['backup', 'nixos', 'link backend', 'link home', 'network backend', 'network home'].map(
+      (one) => `${host} ${one}`,
+    ),
+  ];
+  const others = [...ofPool('n2', 'bulk'), ...ofPool('n3', 'bulk'), 'n3 migration backend', 'n3 migration home'];
+  t.same(passed.sort(), [...['n1', 'n2', 'n3'].flatMap(ofHost), ...others].sort());
+  for (const { check, details, figures = {} } of rows) {
+    if (check === 'migration') t.match(details, /^live to n\d/);
+    if (['boot', 'disk', 'migration'].includes(check)) t.ok(Math.min(...Object.values(figures)) < Infinity, details);
+    for (const figure of Object.values(figures)) t.ok(figure > 0, details);
+  }
+});
+
+await t.test('the report has the hardware and the results, and no name or address', async (t) => {
+  const report = await n1.read('srv/report.txt');
+  t.match(report, /Pools: +default on xfs, pool-1 on ext4/);
+  t.match(report, /\nhost-1 +backup +target target-1 +ok /);
+  t.notMatch(report, /\bn[123]\b|10\.77?\.0\.|vault|bulk|backend|\/mnt/);
+});
+
+await t.test('nothing stays, and the other VM has noticed nothing', async (t) => {
+  t.equal(await state(), before);
+  t.has(await bystander(), { phase: 'running', status: { pid } });
+  t.same(lab.watch.violations, []);
+});
