@@ -49,7 +49,7 @@ in
       default = { };
       example = {
         "wiki.example.org" = 3000;
-        "shop.example.org" = "shop.lan.n3x.internal:80";
+        "shop.example.org" = "shop.backend.n3x.internal:80";
       };
       description = "Where each domain leads: to a port of this guest, or to HOST:PORT. Each gets a certificate.";
     };
@@ -91,7 +91,7 @@ in
           ".domains: \"${domain}\" is no domain: write it like shop.example.org, in lower case and without a wildcard"
         )
         (demand (isTarget to)
-          ".domains: ${domain} cannot lead to ${builtins.toJSON to}: write a port like 3000, or a full name like \"shop.lan.n3x.internal:80\""
+          ".domains: ${domain} cannot lead to ${builtins.toJSON to}: write a port like 3000, or a full name like \"shop.backend.n3x.internal:80\""
         )
         (demand (to != 80 && to != 443)
           ".domains: ${domain} leads to port ${toString to}, which is the proxy itself: give the service another port"

@@ -67,7 +67,7 @@ export function NetworksPage(): View {
       empty: empty(
         'No networks yet',
         'A network gives addresses to VMs.',
-        ctl('network create lan --ipv4 10.0.0.0/24'),
+        ctl('network create backend --ipv4 10.0.0.0/24'),
       ),
       columns: [
         { head: 'Name', cell: (one) => link(`/networks?name=${one.name}`, one.name) },
