@@ -6,7 +6,7 @@ import { until } from '../../e2e/until.ts';
 import { startScene, timeoutMs } from './scene.ts';
 
 t.setTimeout(2 * timeoutMs);
-const { lab, n1, bulk3, test, state, destroy } = await startScene();
+const { lab, n1, bulk3, ctl, test, state, destroy } = await startScene();
 t.teardown(destroy);
 const before = await state();
 const onN3 = (script: string) => lab.host('n3').must(['sh', '-ec', script]);
@@ -15,13 +15,13 @@ const n3Has = (what: string, holds: (host: HostView) => unknown) =>
 
 /** Runs the test, which must fail with these rows and no others. */
 async function fails(t: Test, flags: string, causes: Readonly<Record<string, RegExp>>): Promise<void> {
-  const exported = await n1.must(['n3xctl', 'export']);
+  const exported = await ctl('export');
   const { code, stderr, failures } = await test(flags);
   const found = Object.fromEntries(failures.map(({ host, check, details }) => [`${host} ${check}`, details]));
   t.equal(code, 1, stderr);
   t.same(Object.keys(found), Object.keys(causes));
   t.match(found, causes);
-  t.equal(await n1.must(['n3xctl', 'export']), exported);
+  t.equal(await ctl('export'), exported);
 }
 
 await t.test('a host without KVM', { timeout: timeoutMs }, (t) =>
@@ -57,10 +57,20 @@ await t.test('a bridge that does not lead to the router', { timeout: timeoutMs }
   await fails(t, '--host n3 --only network --network home', { 'n3 network': /^no DHCP server has answered the guest/ });
 });
 
+await t.test('a path that carries pings, but no TCP', { timeout: timeoutMs }, async (t) => {
+  await onN3(
+    "echo 'table bridge block { chain in { type filter hook forward priority -10; tcp dport 80 tcp dport set 81; }; }' | nft -f -",
+  );
+  t.teardown(() => onN3('nft delete table bridge block'));
+  await fails(t, '--host n1 --host n3 --only network --network home', {
+    'n3 network': /a download from it by TCP fails/,
+  });
+});
+
 await t.test('a missing bridge', { timeout: timeoutMs }, async (t) => {
-  for (const name of ['n1', 'n2']) await lab.host(name).must('ip link add br9 up type bridge'.split(' ') as ['ip']);
-  await n1.must(['n3xctl', ...'network create office --bridge br9 --dhcp external'.split(' ')]);
-  t.teardown(() => n1.must(['n3xctl', 'network', 'delete', 'office', '--yes']));
+  await n1.must(['sh', '-c', 'ip link add br9 up type bridge']);
+  await until('n1 has told of its bridge', timeoutMs, () => ctl('network create office --bridge br9 --dhcp external'));
+  t.teardown(() => ctl('network delete office --yes'));
   await fails(t, '--host n3 --only network --network office', { 'n3 link': /^it has no bridge br9: make the bridge/ });
 });
 

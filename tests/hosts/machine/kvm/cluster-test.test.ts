@@ -16,7 +16,7 @@ await lab.host('n1').must(['sh', '-c', 'umask 077; echo password >/etc/vault-key
 await cluster.ctl('backup target create vault /var/lib/vault --key-file /etc/vault-key');
 const before = await cluster.ctl('export');
 
-/** The rows of a test that passes, without their figures. */
+/** The rows of a test that passes, in short. */
 async function test(flags: string): Promise<string[]> {
   const output = await cluster.ctl(`cluster test ${flags} --report ${join(lab.place.directory, 'report.txt')} -o json`);
   const { results } = JSON.parse(output) as { results: Row[] };

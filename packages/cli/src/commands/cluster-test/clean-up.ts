@@ -33,7 +33,9 @@ export async function hasProject(context: Context): Promise<boolean> {
 
 /** Cancels the jobs that still run, and gives the targets that may have a backup of the test. */
 async function endJobs(context: Context): Promise<Set<string>> {
-  const jobs = (await context.call('listBackupJobs', { query })).items.filter(({ vm }) => isTestVm(vm ?? null));
+  const jobs = (await context.call('listBackupJobs', { query })).items.filter(
+    ({ vm }) => vm === undefined || isTestVm(vm),
+  );
   const isActive = ({ endedAtMs }: JobView) => endedAtMs === undefined;
   for (const { name } of jobs.filter(isActive)) await context.call('cancelBackupJob', { params: { name } });
   return new Set(jobs.flatMap(({ type, starts, target = [] }) => (type === 'backup' && starts > 0 ? target : [])));
@@ -46,6 +48,7 @@ async function deleteBackups(context: Context, target: string): Promise<string[]
     const list = await context.call('listBackups', { ...repositoryLimits(context), query: { ...query, target } });
     if (list.problems.length > 0) throw new N3xError(ERROR_CODES.driver, list.problems.join('; '));
     for (const { id } of list.items.filter(({ vm, clusterId }) => isTestVm(vm) && clusterId === cluster.id)) {
+      context.restartClock();
       const body = { backup: id, ...query, target };
       await waitForJob(context, (await context.call('deleteBackup', { ...repositoryLimits(context), body })).job);
     }
@@ -87,6 +90,8 @@ export async function cleanUp(context: Context): Promise<string[]> {
     notes.push(...(await deleteBackups(context, target)));
   }
   context.restartClock();
+  // A deletion may still wait for a long job of the user.
+  await endJobs(context);
   const waitStatus = () => ({ what, show: `n3xctl vm list --project ${TEST_PROJECT}` });
   await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
     what = (await deleteVms(context)) ?? '';

@@ -3,7 +3,7 @@ import type { ClusterStatus, HostView, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { INTERVAL_MIN_SECONDS } from '@n3x/core/model/protection';
 import { snapshotIndex } from '@n3x/core/model/snapshot';
-import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { follow } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
@@ -27,7 +27,9 @@ function harmOf({ local, quorum }: ClusterStatus, host: HostView, ownVms: number
 }
 
 function poolsWithPeer(scope: Scope, host: HostView): string[] {
-  return bootPools(scope, host).filter((pool) => hostsAfter(scope, host, pool).length > 0);
+  return bootPools(scope, host).filter(
+    (pool) => scope.pools.includes(pool) && hostsAfter(scope, host, pool).length > 0,
+  );
 }
 
 /** The host of `--failover`, if it is given. Throws `N3X_REFUSED` if its failover cannot be tested without harm. */
@@ -45,6 +47,10 @@ export function failoverHost(scope: Scope): HostView | undefined {
   if (harm !== undefined) throw refusal(harm);
   if (poolsWithPeer(scope, host).length === 0) throw refusal('no other tested host has one of its pools');
   return host;
+}
+
+async function isReachable(context: Context, name: string): Promise<boolean> {
+  return (await context.call('getHost', { params: { name }, deadline: new Deadline(REQUEST_TIMEOUT_MS) })).reachable;
 }
 
 /** Waits for a state of the guest's VM. */
@@ -98,8 +104,8 @@ async function lossOf(trial: Trial, host: HostView, guest: Guest): Promise<numbe
 /** Waits until a lost host is back, because only it can delete what the test has left there. */
 export async function returnOf({ context, checks }: Trial, { name }: HostView): Promise<void> {
   const waitStatus = () => ({ what: `${name} to come back`, show: `n3xctl host show ${name}` });
-  const check = async () => (await context.call('getHost', { params: { name } })).reachable || undefined;
-  if (await check()) return;
+  const check = async () => (await isReachable(context, name)) || undefined;
+  if (await check().catch(() => undefined)) return;
   checks.instruct(`bring ${name} back now`);
   await follow(context, new Deadline(USER_MS), waitStatus, check, { pauseMs: LOOK_MS });
 }
@@ -122,6 +128,8 @@ export async function checkFailover(trial: Trial, host: HostView): Promise<Outco
   const lostAtMs = await lossOf(trial, host, guest);
   context.restartClock();
   try {
+    if (guest.vm.phase !== 'lost' && (await isReachable(context, host.name)))
+      return failed('the guest has left the host while that was up: cut its power or network, and do not drain it');
     const runsElsewhere = ({ phase, hostName }: VmView) => phase === 'running' && hostName !== host.name;
     const { hostName } = await until(trial, guest, 'the failover', context.deadline(WAIT_TIMEOUT_MS), runsElsewhere);
     const found = await guest.askWord('read');

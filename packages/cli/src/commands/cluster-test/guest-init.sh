@@ -24,7 +24,9 @@ sum() { md5sum | cut -c 1-32; }
 new_data() { dd if=/dev/urandom of=/www/data bs=1M count=$DATA_MIB iflag=fullblock status=none; }
 to_disk() { dd if=/www/data of=$DISK bs=1M conv=fsync status=none; }
 from_disk() { echo 1 >/proc/sys/vm/drop_caches && dd if=$DISK of="$1" bs=1M count=$DATA_MIB status=none; }
-arrives() { ping -q -c 1 -W 1 -s "$2" "$1" >/dev/null 2>&1 || ping -q -A -c 3 -w 3 -s "$2" "$1" >/dev/null 2>&1; }
+# One answer of four is enough, because packets get lost.
+arrives() { ping -q -c 1 -W 1 -s "$2" "$1" || ping -q -c 4 -i 0.2 -W 1 -s "$2" "$1"; } >/dev/null 2>&1
+url_of() { case $1 in *:*) echo "http://[$1]" ;; *) echo "http://$1" ;; esac; }
 
 # Repeats a command for two seconds, and prints the bytes per second.
 speed_of() {
@@ -84,13 +86,17 @@ request_largest_packet() {
   echo $((good + headers))
 }
 
-# Offers random data by HTTP.
-request_serve() { new_data && httpd -p 80 -h /www </dev/null >/dev/null 2>&1; }
+# Offers random data by HTTP, and prints the checksum of a sample.
+request_serve() {
+  new_data && head -c 131072 /www/data >/www/sample && httpd -p 80 -h /www >/dev/null 2>&1 && sum </www/sample
+}
+
+# The checksum of the sample from the guest at `ADDRESS`.
+request_sample() { timeout 60 wget -q -O - "$(url_of "$1")/sample" 2>/dev/null | sum; }
 
 # Bytes per second that arrive from the guest at `ADDRESS`.
 request_network_speed() {
-  case $1 in *:*) url="http://[$1]/data" ;; *) url="http://$1/data" ;; esac
-  began=$(now_ms) before=$(cat $NIC/statistics/rx_bytes)
+  url=$(url_of "$1")/data began=$(now_ms) before=$(cat $NIC/statistics/rx_bytes)
   while wget -q -O /dev/null "$url"; do :; done >/dev/null 2>&1 &
   sleep 3
   echo $((($(cat $NIC/statistics/rx_bytes) - before) * 1000 / ($(now_ms) - began)))

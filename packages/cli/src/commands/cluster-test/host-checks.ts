@@ -46,6 +46,10 @@ async function checkSnapshot({ context }: Trial, { can }: PoolView, guest: Guest
 }
 
 async function checkBackup({ context, guests }: Trial, place: Place, target: string, guest: Guest): Promise<Outcome> {
+  // The test would wait for such a job, and its restore would call off a scheduled check.
+  const { items: jobs } = await context.call('listBackupJobs', { query: {} });
+  const other = jobs.find((one) => [one.target, one.source].includes(target) && one.endedAtMs === undefined);
+  if (other !== undefined) return skipped(`a ${other.type} job is using the target: repeat the test later`);
   const written = await guest.askWord('write');
   const { job } = await context.call('createBackup', { params: guest.params, body: { target } });
   const { backup = '' } = await waitForJob(context, job);

@@ -9,7 +9,7 @@ import { trunkProblem } from '@n3x/core/model/trunk';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import type { Guest } from './guests.ts';
 import { failed, type Outcome, ok, skipped } from './results.ts';
-import { bootPools, guestHosts, hostObstacle } from './scope.ts';
+import { bootPools, guestHosts, hostObstacle, type Scope } from './scope.ts';
 import type { Trial } from './trial.ts';
 
 /** A guest with an address on the network. */
@@ -19,6 +19,12 @@ interface Member {
   readonly pool: string;
   readonly address: string;
   readonly mtu: number;
+}
+
+/** The guest that all others talk to. */
+interface Server extends Member {
+  /** The checksum of the sample that it serves. */
+  readonly sample: string;
 }
 
 /** What a host says about its bridge, its trunk and its packets to the other tested hosts. */
@@ -75,43 +81,78 @@ async function pathProblem({ spec }: Network, from: Member, to: Member, where: s
   return `no packet reaches the guest on ${where}: check ${carrier} between these hosts`;
 }
 
-async function checkTraffic(network: Network, from: Member, to: Member): Promise<Outcome> {
+async function checkTraffic(network: Network, from: Member, to: Server): Promise<Outcome> {
   const problem = await pathProblem(network, from, to, to.host.name);
   if (problem !== undefined) return failed(problem);
+  if ((await from.guest.askWord(`sample ${to.address}`)) !== to.sample) {
+    const wayOut = 'check the firewalls, and try without the offloads of the NICs';
+    return failed(`pings reach the guest on ${to.host.name}, but a download from it by TCP fails: ${wayOut}`);
+  }
   const networkBytesPerSecond = Number(await from.guest.askWord(`network_speed ${to.address}`));
   const details = `${formatBytes(networkBytesPerSecond)}/s from a guest on ${to.host.name}, with packets of ${from.mtu} bytes`;
   return ok(details, { networkBytesPerSecond, largestPacket: from.mtu });
 }
 
-/** Moves a guest to the host of another, which pings it meanwhile. */
-async function checkMigration(network: Network, moved: Member, watcher: Member): Promise<Outcome> {
-  const to = watcher.host.name;
+/** Moves a guest along some hosts, while another pings it. It ends on another host than that guest, so switches must follow. */
+async function checkMigration(
+  network: Network,
+  moved: Member,
+  watcher: Member,
+  route: readonly string[],
+): Promise<Outcome> {
   await watcher.guest.ask(`watch ${moved.address}`);
-  const whyOffline = await moved.guest.migrate(to);
-  if (whyOffline !== undefined) return skipped(`it has moved offline, because ${whyOffline}`);
-  const problem = await pathProblem(network, watcher, moved, to);
-  if (problem !== undefined) return failed(`after the live migration, ${problem}`);
+  for (const to of route) {
+    const whyOffline = await moved.guest.migrate(to);
+    if (whyOffline !== undefined) return skipped(`it has moved offline, because ${whyOffline}`);
+    const problem = await pathProblem(network, watcher, moved, to);
+    if (problem !== undefined) return failed(`after the live migration, ${problem}`);
+  }
   const pauseMs = Number(await watcher.guest.askWord('silence'));
-  return ok(`live to ${to}, and pings waited up to ${pauseMs} ms`, { pauseMs });
+  return ok(`live to ${route.join(' and back to ')}, and pings waited up to ${pauseMs} ms`, { pauseMs });
+}
+
+/** The hosts to which a guest moves: a third one, or else the server's and its own again. Empty if none has its pool. */
+function routeOf(scope: Scope, moved: Member, server: Member, others: readonly HostView[]): string[] {
+  const takes = (host: HostView) => host !== moved.host && bootPools(scope, host).includes(moved.pool);
+  const third = others.find(takes);
+  if (third !== undefined) return [third.name];
+  return takes(server.host) ? [server.host.name, moved.host.name] : [];
 }
 
 function isClosed({ spec: { rules, open } }: Network): boolean {
   return rules !== undefined && open !== true && !rules.some(opensAll);
 }
 
-/** The guest that all others talk to, on the first host where it gets an address. Removes the tried hosts from the list. */
-async function findServer(trial: Trial, network: Network, hosts: HostView[]): Promise<Member | undefined> {
-  let server: Member | undefined;
-  for (let host = hosts.shift(); host !== undefined; host = server === undefined ? hosts.shift() : undefined) {
-    const here = host;
-    await trial.checks.run({ host: here.name, check: 'network', network: network.name }, async () => {
-      const member = await join(trial, network, here);
-      await member.guest.ask('serve');
-      server = member;
-      return ok(`a guest has the address ${member.address}`);
-    });
-  }
+/** Undefined if the host gives it no address. */
+async function startServer(trial: Trial, network: Network, host: HostView): Promise<Server | undefined> {
+  let server: Server | undefined;
+  await trial.checks.run({ host: host.name, check: 'network', network: network.name }, async () => {
+    const member = await join(trial, network, host);
+    server = { ...member, sample: await member.guest.askWord('serve') };
+    return ok(`a guest has the address ${member.address}`);
+  });
   return server;
+}
+
+/** Checks a guest on each host against the server. The last one also migrates. */
+async function checkClients(trial: Trial, network: Network, server: Server, hosts: readonly HostView[]): Promise<void> {
+  const { scope, checks } = trial;
+  const sound: HostView[] = [];
+  for (const host of hosts) {
+    const subject = { host: host.name, network: network.name };
+    let member: Member | undefined;
+    const hasPassed = await checks.run({ ...subject, check: 'network' }, async () => {
+      member = await join(trial, network, host);
+      return await checkTraffic(network, member, server);
+    });
+    if (hasPassed) sound.push(host);
+    const moved = hasPassed && host === hosts.at(-1) && scope.parts.includes('migration') ? member : undefined;
+    const route = moved === undefined ? [] : routeOf(scope, moved, server, sound);
+    if (moved !== undefined && route.length > 0) {
+      await checks.run({ ...subject, check: 'migration' }, () => checkMigration(network, moved, server, route));
+    }
+    await member?.guest.discard();
+  }
 }
 
 /** Checks the links of all hosts, and then a guest on each host with a sound link. Only two guests run at a time. */
@@ -128,19 +169,10 @@ export async function checkNetwork(trial: Trial, network: Network): Promise<void
     for (const host of linked) checks.add({ ...subject(host), check: 'network' }, skipped(reason));
     return;
   }
-  const server = await findServer(trial, network, linked);
-  if (server === undefined) return;
-  for (const host of linked) {
-    let member: Member | undefined;
-    const hasPassed = await checks.run({ ...subject(host), check: 'network' }, async () => {
-      member = await join(trial, network, host);
-      return await checkTraffic(network, member, server);
-    });
-    const moved = hasPassed && host === linked.at(-1) && scope.parts.includes('migration') ? member : undefined;
-    if (moved !== undefined && bootPools(scope, server.host).includes(moved.pool)) {
-      await checks.run({ ...subject(host), check: 'migration' }, () => checkMigration(network, moved, server));
-    }
-    await member?.guest.discard();
+  for (const [at, host] of linked.entries()) {
+    const server = await startServer(trial, network, host);
+    if (server === undefined) continue;
+    await checkClients(trial, network, server, linked.slice(at + 1));
+    return await server.guest.discard();
   }
-  await server.guest.discard();
 }

@@ -16,7 +16,10 @@ const REPOSITORY_KINDS = /^(?:sftp|s3|rest|https?)$/;
 function standInsOf({ cluster, networks, targets }: Scope): StandIns {
   const standIns = new StandIns();
   for (const { name } of cluster.hosts) standIns.add('host', name);
-  for (const { name } of networks) standIns.add('network', name);
+  for (const { name, spec } of networks) {
+    standIns.add('network', name);
+    standIns.add('bridge', spec.link?.bridge ?? '');
+  }
   for (const { name } of targets) standIns.add('target', name);
   for (const { name, path } of cluster.hosts.flatMap(({ pools }) => pools)) {
     standIns.add('pool', name);

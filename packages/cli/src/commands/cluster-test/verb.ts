@@ -127,7 +127,9 @@ async function runTest(user: Context, scope: Scope, holder: string): Promise<End
   const scratch = await mkdtemp(join(tmpdir(), 'n3x-test-'));
   await using _files = { [Symbol.asyncDispose]: () => rm(scratch, { recursive: true, force: true }) };
   using _janitor = startJanitor(user, holder, scratch);
-  const image = guestHosts(scope).length === 0 ? undefined : await makeGuestImage(user.terminal, scratch);
+  const needsImage = scope.parts.some((part) => part !== 'nixos') || scope.flags.failover !== undefined;
+  const image =
+    !needsImage || guestHosts(scope).length === 0 ? undefined : await makeGuestImage(user.terminal, scratch);
   await using lock = await takeLock(user, holder);
   const earlier = (await hasProject(user)) ? await tryCleanUp(user, lock.lost) : undefined;
   if (earlier !== undefined) throw earlier;
