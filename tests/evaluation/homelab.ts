@@ -1,11 +1,15 @@
 /** The template `examples/homelab`. */
-import { deepEqual, rejects } from 'node:assert/strict';
+import { deepEqual, match, ok, rejects } from 'node:assert/strict';
 import { allFiles, read } from '../architecture/sources.ts';
-import type { Nix } from './item.ts';
+import { fits, type Step, stepsOf } from '../hosts/tutorial/transcript.ts';
+import { MODULE_SOURCES } from './flake.ts';
+import type { Item, Nix } from './item.ts';
 import { evaluateSystem } from './systems.ts';
 
 const FOLDER = 'examples/homelab/';
 const HOSTS = ['n1', 'n2', 'n3'];
+/** The line that a script prints after each command. */
+const END = '-- end --';
 
 /** What a host has in /etc/nixos after NixOS's installer. It has no manuals, which are slow to evaluate. */
 const INSTALLED = `{ lib, ... }: {
@@ -51,4 +55,52 @@ export async function evaluateHomelab(nix: Nix): Promise<void> {
       ports: [22, 7443, 7420],
     });
   }
+}
+
+/** The tutorial's commands up to the commit of the finished flake. */
+function firstSteps(): Step[] {
+  const [, section = ''] = read('docs/start/homelab.md').split(/^## .*/m);
+  // The tools are there already, and the settings of Nix too.
+  return stepsOf(section).filter(({ command }) => !/^(?:nix-shell|export NIX_CONFIG)\b/.test(command));
+}
+
+/** Without a network, the lock file gets the local nixpkgs and microvm.nix, and all hosts have the /etc/nixos of `~/installed`. */
+function offline(command: string): string {
+  const inputs = '--override-input nixpkgs "path:$NIXPKGS" --override-input microvm "path:$MICROVM_NIX"';
+  return command
+    .replace(/(?:scp -rq \S+:|cp -rL )\/etc\/nixos/, 'cp -r ~/installed')
+    .replace('nix flake lock', `$& ${inputs}`);
+}
+
+const CLONE = `cp -r "$N3X" n3x
+git -C n3x init -q -b main
+git -C n3x add .
+git -C n3x -c user.name=n3x -c user.email=n3x@example.org commit -qm n3x`;
+
+/** Another host has only the pushed repository: no clone, and nothing in its store or its caches. */
+const ELSEWHERE = `git init -q --bare -b main ~/nas.git
+git push -q ~/nas.git main
+cd
+chmod -R u+w store
+rm -rf n3x homelab store .cache
+nix eval --offline --no-update-lock-file --raw "git+file://$HOME/nas.git?ref=main#nixosConfigurations.n2.config.system.build.toplevel.drvPath"`;
+
+/** The repository that the tutorial makes must evaluate on a host without a clone of n3x. It needs Nix 2.26 or later. */
+export function templateItem(): Item {
+  const steps = firstSteps();
+  const lines = steps.map(({ command }) => `{ ${offline(command)}; } 2>&1 || exit; echo '${END}'`);
+  const script = [CLONE, ...lines, ELSEWHERE].join('\n');
+  return {
+    name: 'template/homelab',
+    sources: [FOLDER, ...MODULE_SOURCES],
+    text: script + steps.map(({ shown }) => shown).join(''),
+    run: async (nix) => {
+      const printed = (await nix.shell(script, { 'installed/configuration.nix': INSTALLED })).split(`${END}\n`);
+      match(printed.pop() ?? '', /-nixos-system-n2-.*\.drv$/);
+      for (const [index, { command, shown }] of steps.entries()) {
+        const text = printed[index] ?? '';
+        ok(fits(shown, text), `${command} prints:\n${text}`);
+      }
+    },
+  };
 }

@@ -89,7 +89,7 @@ export async function shell(setup: Setup, script: string, files: Files = {}): Pr
   const options = { cwd: home, env, timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX, ...(signal && { signal }) };
   return await new Promise((resolve, reject) => {
     execFile('bash', ['-ec', script], options, (error, stdout, stderr) =>
-      error === null ? resolve(stdout) : reject(new Error(stderr.trim() || `the script ended with ${error.code}`)),
+      error === null ? resolve(stdout) : reject(new Error(`the script failed: ${stdout}${stderr}`)),
     );
   });
 }

@@ -4,9 +4,12 @@ import { NETWORK_FILE } from '../host-root.ts';
 import type { Lab } from '../lab.ts';
 import { filesOf, planned } from '../machine/network-plan.ts';
 
+/** The first three bytes of the lab's addresses. */
+const LAN = '10.77.0';
+
 /** The files of a host with the bridge that the NixOS module describes. */
-export async function withBridge(number: number) {
-  const cluster = { address: `10.77.0.${number}/24`, bridge: 'br0' };
+export async function withBridge(number: number, lan = LAN) {
+  const cluster = { address: `${lan}.${number}/24`, bridge: 'br0' };
   const [plan = { problems: [] }] = await planned([{ profile: 'simple', links: ['host0'], interfaces: { cluster } }]);
   return {
     ...filesOf(plan),
@@ -17,12 +20,12 @@ export async function withBridge(number: number) {
 }
 
 /** Starts dnsmasq as the router. */
-export function startRouter(lab: Lab): void {
+export function startRouter(lab: Lab, lan = LAN): void {
   const [nsenter, ...inLab] = lab.enter();
   // With sequential addresses, a guest that came as another client would get another one. It ends with the lab's processes.
   const ROUTER =
     '--no-daemon --conf-file=/dev/null --port=0 --interface=lab --leasefile-ro --no-ping --dhcp-sequential-ip';
-  spawn(nsenter, [...inLab, '--pid', 'dnsmasq', ...ROUTER.split(' '), '--dhcp-range=10.77.0.100,10.77.0.150'], {
+  spawn(nsenter, [...inLab, '--pid', 'dnsmasq', ...ROUTER.split(' '), `--dhcp-range=${lan}.100,${lan}.150`], {
     stdio: 'ignore',
   }).unref();
 }
