@@ -62,6 +62,9 @@ let
 
   upgrade = config.system.autoUpgrade or { };
   rebootsVoter = upgrade.allowReboot or false && (cfg.settings.role or "auto") != "agent";
+
+  gdm = config.services.displayManager.gdm or { };
+  suspends = gdm.enable or false && gdm.autoSuspend && config.systemd.targets.suspend.enable or true;
 in
 {
   config = lib.mkIf cfg.enable {
@@ -78,6 +81,10 @@ in
         + lib.optionalString rebootsVoter "With allowReboot, all voters may reboot together, and the cluster loses its quorum. "
         + "Turn it off, and update with `n3xctl rollout start`. Or, if you use no rollouts, give each host its own "
         + "system.autoUpgrade.dates, and set services.n3x.allowAutoUpgrade = true."
+      ))
+      (lib.optional suspends (
+        "GNOME's login screen suspends an idle machine, which stops the VMs of n3x and its vote. "
+        + "Set systemd.targets.suspend.enable = false."
       ))
     ];
   };

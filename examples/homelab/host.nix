@@ -42,6 +42,9 @@ in
     options = [ "nofail" "x-systemd.automount" ];
   };
 
+  # A desktop would suspend the host when it is idle.
+  systemd.targets.suspend.enable = false;
+
   services.openssh.enable = true;
   users.users.${settings.user} = {
     isNormalUser = true;

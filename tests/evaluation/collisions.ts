@@ -51,6 +51,12 @@ const UPGRADES: readonly Case[] = [
   [`${REBOOTS} services.n3x.enable = lib.mkForce false;`],
 ];
 
+const GNOME = 'services.displayManager.gdm.enable = true;';
+const DESKTOPS: readonly Case[] = [
+  [GNOME, /^GNOME's login screen suspends .* Set systemd\.targets\.suspend\.enable = false\.$/],
+  [`${GNOME} systemd.targets.suspend.enable = false;`],
+];
+
 async function checkWarnings(nix: Nix, cases: readonly Case[]): Promise<void> {
   for (const [lines, expected] of cases) {
     const module = `{ networking.useDHCP = false; ${lines} }`;
@@ -86,6 +92,7 @@ export function collisionItems(): Item[] {
   return [
     item('interfaces', INTERFACES, (nix) => checkWarnings(nix, INTERFACES)),
     item('auto-upgrade', UPGRADES, (nix) => checkWarnings(nix, UPGRADES)),
+    item('suspend', DESKTOPS, (nix) => checkWarnings(nix, DESKTOPS)),
     item('allowed-users', ALLOWED, checkAllowedUsers),
   ];
 }
