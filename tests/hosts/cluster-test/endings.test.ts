@@ -14,11 +14,7 @@ const TEST = 'n3xctl.mjs cluster test --without-kvm';
 
 /** Starts the test on n1, and collects what it prints. */
 async function begin(flags: string) {
-  const [program, ...args] = await n1.enter([
-    'sh',
-    '-c',
-    `cd /srv; exec n3xctl cluster test --without-kvm ${flags} 2>&1`,
-  ]);
+  const [program, ...args] = await n1.enter(['sh', '-c', `cd /srv; n3xctl cluster test --without-kvm ${flags} 2>&1`]);
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let output = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -71,6 +67,47 @@ await t.test('if the janitor dies too, the next test cleans up', { timeout: time
   t.match(await ctl('export'), 'n3x-test');
   t.has(await test('--host n1 --only network --network backend'), { code: 0 });
   t.equal(await state(), before);
+});
+
+await t.test(
+  'Ctrl-C ends a reader of its output too, and the report is still written',
+  { timeout: timeoutMs },
+  async (t) => {
+    const run = await begin('--host n1 --report piped.txt 2>&1 | tee log');
+    await hasGuests(1);
+    await n1.must(['pkill', '-INT', '-f', `${TEST}|^tee log`]);
+    await run.ended;
+    t.match(await n1.read('srv/piped.txt'), 'stopped before its end');
+    t.equal(await state(), before);
+  },
+);
+
+await t.test(
+  'a host that dies fails its check, and the others can still be tested',
+  { timeout: timeoutMs },
+  async (t) => {
+    const run = await begin('--host n3 --pool default --only disk,snapshot');
+    await hasGuests(1);
+    await lab.host('n3').crash();
+    const stays = /project n3x-test stays: its VM n3x-test.guest-1 is on n3, which is unreachable/;
+    const { code, output } = await run.ended;
+    t.equal(code, 1);
+    t.match(output, /\nn3 +boot +pool default +failed +the host became unreachable.*\n\n0 passed, 1 failed/);
+    t.match(output, stays);
+    const next = await test('--without-kvm --host n1 --only boot');
+    t.match(next, { code: 1, stderr: stays, rows: [{ check: /^boot$/, result: /^ok$/ }] });
+    await lab.host('n3').boot();
+    await lab.isWhole();
+    t.equal(await ctl('cluster test --clean'), 'project n3x-test: deleted\n');
+    t.equal(await state(), before);
+  },
+);
+
+await t.test('a check that was asked for and skipped is no pass', { timeout: timeoutMs }, async (t) => {
+  t.match(await test('--without-kvm --host n1 --only migration'), {
+    code: 7,
+    stderr: /--only migration: this check could not run/,
+  });
 });
 
 await t.test('a failover is refused on a host with a VM, and on the host that answers', async (t) => {

@@ -1,11 +1,12 @@
 /** The project of a cluster test: it is made at the start, and deleted with all that the test has put into it. */
+import type { VmView } from '@n3x/core/api/schemas';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { follow } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
 import { repositoryLimits, waitForJob } from '../backup/jobs.ts';
-import { isTestVm, PROJECT_MARK, TEST_IMAGE, TEST_PROJECT } from './names.ts';
+import { isTestName, PROJECT_MARK, TEST_PROJECT, testNumber } from './names.ts';
 import { isClusterError } from './results.ts';
 
 const params = { name: TEST_PROJECT };
@@ -16,11 +17,18 @@ function unlessGone(error: unknown): undefined {
   return undefined;
 }
 
-/** Makes the project. */
-export async function createProject(context: Context): Promise<void> {
+/** Makes the project, unless an earlier test has left it. Gives the highest number among the names in it. */
+export async function createProject(context: Context): Promise<number> {
   await context.call('createProject', { body: params });
   const set = { [PROJECT_MARK]: 'made by n3xctl cluster test, and deleted by it' };
   await context.call('annotateProject', { params, body: { set } });
+  const [vms, images] = await Promise.all([context.call('listVms', { query }), context.call('listImages', { query })]);
+  return Math.max(0, ...[...vms.items, ...images.items].map(({ name }) => testNumber(name)));
+}
+
+/** Rejects if the caller may not make the project, or if a user has one with its name. Changes nothing. */
+export async function checkProject(context: Context): Promise<void> {
+  if (!(await hasProject(context))) await context.call('createProject', { body: params, dryRun: true });
 }
 
 /** Whether the project exists. Rejects with `N3X_CONFLICT` if a user has made it. */
@@ -34,7 +42,7 @@ export async function hasProject(context: Context): Promise<boolean> {
 /** Cancels the jobs that still run, and gives the targets that may have a backup of the test. */
 async function endJobs(context: Context): Promise<Set<string>> {
   const jobs = (await context.call('listBackupJobs', { query })).items.filter(
-    ({ vm }) => vm === undefined || isTestVm(vm),
+    ({ vm }) => vm === undefined || isTestName(vm),
   );
   const isActive = ({ endedAtMs }: JobView) => endedAtMs === undefined;
   for (const { name } of jobs.filter(isActive)) await context.call('cancelBackupJob', { params: { name } });
@@ -47,7 +55,7 @@ async function deleteBackups(context: Context, target: string): Promise<string[]
   try {
     const list = await context.call('listBackups', { ...repositoryLimits(context), query: { ...query, target } });
     if (list.problems.length > 0) throw new N3xError(ERROR_CODES.driver, list.problems.join('; '));
-    for (const { id } of list.items.filter(({ vm, clusterId }) => isTestVm(vm) && clusterId === cluster.id)) {
+    for (const { id } of list.items.filter(({ vm, clusterId }) => isTestName(vm) && clusterId === cluster.id)) {
       context.restartClock();
       const body = { backup: id, ...query, target };
       await waitForJob(context, (await context.call('deleteBackup', { ...repositoryLimits(context), body })).job);
@@ -59,45 +67,62 @@ async function deleteBackups(context: Context, target: string): Promise<string[]
   }
 }
 
-/** Asks for the deletion of the VMs and their former volumes. Gives the first one that is worth waiting for. */
-async function deleteVms(context: Context): Promise<string | undefined> {
-  const vms = (await context.call('listVms', { query })).items.filter(({ name }) => isTestVm(name));
+/** What the clean-up has asked to be deleted, and is still there. */
+interface Remains {
+  /** The first VM or volume that is worth waiting for. */
+  readonly awaited: string | undefined;
+  /** A VM on an unreachable host. */
+  readonly lost: VmView | undefined;
+}
+
+/** Asks for the deletion of the VMs and their former volumes. */
+async function deleteVms(context: Context): Promise<Remains> {
+  const vms = (await context.call('listVms', { query })).items.filter(({ name }) => isTestName(name));
   for (const { name } of vms.filter(({ deleting }) => !deleting)) {
     await context.call('deleteVm', { params: { name }, query: {} }).catch(unlessGone);
   }
-  const volumes = (await context.call('listVolumes')).items.filter((one) => one.vm === null && isTestVm(one.formerVm));
+  const volumes = (await context.call('listVolumes')).items.filter(
+    (one) => one.vm === null && isTestName(one.formerVm),
+  );
   for (const { uid } of volumes.filter(({ state }) => state !== 'deleting')) {
     await context.call('deleteVolume', { params: { ref: uid } }).catch(unlessGone);
   }
-  const [vm] = vms;
-  if (vm !== undefined) return `the deletion of VM ${vm.name} (${stateText(vm)})`;
+  const lost = vms.find(({ phase }) => phase === 'lost');
+  const vm = vms.find(({ phase }) => phase !== 'lost');
+  if (vm !== undefined) return { lost, awaited: `the deletion of VM ${vm.name} (${stateText(vm)})` };
   // n3x removes a volume on a lost host or in a failed pool after the repair, and needs no project for that.
   const failed = (await context.call('listPools')).items.filter(({ failure }) => failure !== undefined);
   const volume = volumes.find(
     ({ reachable, host, pool }) => reachable && !failed.some((one) => one.host === host && one.name === pool),
   );
-  return volume && `the deletion of volume ${volume.uid} on ${volume.host}`;
+  return { lost, awaited: volume && `the deletion of volume ${volume.uid} on ${volume.host}` };
 }
 
-/** Deletes all that a test has made, and gives notes for the user. Rejects if something stays in the cluster. */
-export async function cleanUp(context: Context): Promise<string[]> {
-  if (!(await hasProject(context))) return [];
+/** Deletes all that a test has made, and tells `onNotes` of backups that may stay. Rejects if something stays in the cluster. */
+export async function cleanUp(context: Context, onNotes: (notes: readonly string[]) => void): Promise<void> {
+  if (!(await hasProject(context))) return;
   const targets = await endJobs(context);
-  let what = (await deleteVms(context)) ?? '';
-  const notes: string[] = [];
+  let remains = await deleteVms(context);
   for (const target of targets) {
     context.restartClock();
-    notes.push(...(await deleteBackups(context, target)));
+    onNotes(await deleteBackups(context, target));
   }
   context.restartClock();
   // A deletion may still wait for a long job of the user.
   await endJobs(context);
-  const waitStatus = () => ({ what, show: `n3xctl vm list --project ${TEST_PROJECT}` });
-  await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
-    what = (await deleteVms(context)) ?? '';
-    return what === '' || undefined;
+  const waitStatus = () => ({
+    what: remains.awaited ?? 'the cluster',
+    show: `n3xctl vm list --project ${TEST_PROJECT}`,
   });
-  await context.call('deleteImage', { params: { name: `${TEST_PROJECT}.${TEST_IMAGE}` }, query: {} }).catch(unlessGone);
+  await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
+    remains = await deleteVms(context);
+    return remains.awaited === undefined || undefined;
+  });
+  const { lost } = remains;
+  if (lost !== undefined)
+    throw new N3xError(ERROR_CODES.unreachable, `its VM ${lost.name} is on ${lost.hostName}, which is unreachable`);
+  for (const { name } of (await context.call('listImages', { query })).items.filter((one) => isTestName(one.name))) {
+    await context.call('deleteImage', { params: { name }, query: {} }).catch(unlessGone);
+  }
   await context.call('deleteProject', { params });
-  return notes;
 }

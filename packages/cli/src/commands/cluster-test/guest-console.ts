@@ -28,8 +28,11 @@ export class GuestConsole {
     this.#name = name;
   }
 
-  /** The words of the guest's answer. Rejects with `N3xError` if the request fails there, or gets no answer in time. */
-  async ask(request: string, deadline: Deadline): Promise<string[]> {
+  /**
+   * The words of the guest's answer. Rejects with `N3xError` if the request fails there, or gets no answer in time.
+   * `onSilence` runs before each repeat, and may end the wait by rejecting.
+   */
+  async ask(request: string, deadline: Deadline, onSilence?: () => Promise<void>): Promise<string[]> {
     const { interrupted } = this.#context.terminal;
     const id = randomBytes(4).toString('hex');
     const answer = new RegExp(`n3x-test ${id} (ok|failed) (.*) ;`);
@@ -43,6 +46,7 @@ export class GuestConsole {
     while (found.length === 0 && !deadline.passed && !interrupted.aborted) {
       problem = await this.#send(`${id} ${request}\n`);
       await pause(Math.min(REPEAT_MS, deadline.remainingMs()), AbortSignal.any([answered.signal, interrupted]));
+      if (found.length === 0 && !deadline.passed && !interrupted.aborted) await onSilence?.();
     }
     const [, result, text = ''] = found;
     const [verb] = request.split(' ');

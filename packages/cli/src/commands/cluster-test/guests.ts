@@ -5,10 +5,11 @@ import { ROOT_VOLUME } from '@n3x/core/model/boot-limits';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { waitForMove } from '../../wait/move-wait.ts';
+import { stateText } from '../../wait/vm-goal.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { uploadImage } from '../image/upload.ts';
 import { GuestConsole } from './guest-console.ts';
-import { TEST_IMAGE, TEST_PROJECT, testVmName } from './names.ts';
+import { localTestName, testName } from './names.ts';
 import { isClusterError } from './results.ts';
 
 type Spec = VmCreateRequest['spec'];
@@ -22,6 +23,8 @@ const ROOT_MIB = 64;
 const DATA_MIB = 32;
 /** Time in ms for the deletion of a VM between two checks. The clean-up at the end waits longer. */
 const DISCARD_MS = 30_000;
+
+const ENDED: readonly VmView['phase'][] = ['stopped', 'failed', 'lost'];
 
 /** Where a test guest runs. */
 export interface Place {
@@ -59,7 +62,7 @@ export class Guest {
 
   /** Sends a request of `guest-init.sh`, and gives the words of the answer. */
   ask(request: string, deadline = this.#deadline): Promise<string[]> {
-    return this.#console.ask(request, deadline);
+    return this.#console.ask(request, deadline, () => this.#throwIfEnded());
   }
 
   /** The first word of the answer. */
@@ -107,15 +110,22 @@ export class Guest {
     if (this.#context.terminal.interrupted.aborted) return;
     const deadline = new Deadline(DISCARD_MS);
     try {
+      const { phase } = await this.#context.call('getVm', { deadline, params: this.params });
       const { index } = await this.#context.call('deleteVm', { deadline, params: this.params, query: {} });
+      if (phase === 'lost') return;
       await waitForVm(this.#context, { goal: 'gone', vm: { ...this.vm, modifiedIndex: index }, deadline });
     } catch (error) {
       if (!isClusterError(error)) throw error;
     }
   }
+
+  async #throwIfEnded(): Promise<void> {
+    const vm = await this.#context.call('getVm', { params: this.params });
+    if (ENDED.includes(vm.phase)) throw new N3xError(ERROR_CODES.driver, `the guest is ${stateText(vm)}`);
+  }
 }
 
-function specOf({ pool, dataPool = pool, network }: Place): Spec {
+function specOf({ pool, dataPool = pool, network }: Place, image: string): Spec {
   return {
     memoryMib: MEMORY_MIB,
     priority: TEST_PRIORITY,
@@ -127,7 +137,7 @@ function specOf({ pool, dataPool = pool, network }: Place): Spec {
       kind: 'inline',
       boot: { cloudInit: false },
       volumes: [
-        { name: ROOT_VOLUME, sizeMib: ROOT_MIB, image: TEST_IMAGE, pool },
+        { name: ROOT_VOLUME, sizeMib: ROOT_MIB, image, pool },
         { name: DATA_VOLUME, sizeMib: DATA_MIB, fsType: 'none', pool: dataPool },
       ],
       interfaces: network === undefined ? [] : [{ type: 'tap', network }],
@@ -140,19 +150,22 @@ export class Guests {
   readonly #context: Context;
   readonly #imageFile: string | undefined;
   readonly #all: Guest[] = [];
-  #names = 0;
-  #upload: Promise<unknown> | undefined;
+  readonly #imageNumber: number;
+  #lastNumber: number;
+  #hasImage = false;
 
-  /** Without the file of the image, it makes only NixOS guests. */
-  constructor(context: Context, imageFile: string | undefined) {
+  /** Without the file of the image, it makes only NixOS guests. An earlier test may have left names up to `lastNumber`. */
+  constructor(context: Context, imageFile: string | undefined, lastNumber: number) {
+    this.#imageNumber = lastNumber + 1;
+    this.#lastNumber = lastNumber;
     this.#context = context;
     this.#imageFile = imageFile;
   }
 
   /** A name that no VM of this test has. */
   nextName(): string {
-    this.#names += 1;
-    return testVmName(this.#names);
+    this.#lastNumber += 1;
+    return testName(this.#lastNumber);
   }
 
   /** Takes charge of a VM. */
@@ -165,27 +178,27 @@ export class Guests {
   /** Boots a test guest. `more` replaces parts of its spec. */
   async boot(place: Place, more: Partial<Spec> = {}): Promise<Guest> {
     if (this.#imageFile === undefined) throw new N3xError(ERROR_CODES.internal, 'the test guest has no image');
-    const image = { name: `${TEST_PROJECT}.${TEST_IMAGE}`, from: this.#imageFile };
-    this.#upload ??= uploadImage(this.#context, { ...image, format: 'raw', spares: false });
-    await this.#upload;
-    const guest = await this.create({ name: this.nextName(), spec: { ...specOf(place), ...more }, power: 'stopped' });
+    const image = { name: testName(this.#imageNumber), from: this.#imageFile };
+    if (!this.#hasImage) await uploadImage(this.#context, { ...image, format: 'raw', spares: false });
+    this.#hasImage = true;
+    const spec = { ...specOf(place, localTestName(this.#imageNumber)), ...more };
+    const guest = await this.#create({ name: this.nextName(), spec, power: 'stopped' });
     return await this.#placed(guest, place.host, () => guest.start());
   }
 
   /** Boots a VM whose spec has manual placement. */
   async bootOn(host: string, request: VmCreateRequest): Promise<Guest> {
-    const guest = await this.create(request);
+    const guest = await this.#create(request);
     return await this.#placed(guest, host, () => guest.boots(guest.vm));
-  }
-
-  /** Creates a VM, and does not wait for it. */
-  async create(body: VmCreateRequest): Promise<Guest> {
-    return this.adopt((await this.#context.call('createVm', { body })).vm);
   }
 
   /** Closes all consoles. */
   hangUp(): void {
     for (const guest of this.#all) guest.hangUp();
+  }
+
+  async #create(body: VmCreateRequest): Promise<Guest> {
+    return this.adopt((await this.#context.call('createVm', { body })).vm);
   }
 
   /** A host that does not fit refuses at once, with the reason. A pinned VM would wait for it, and could not migrate. */

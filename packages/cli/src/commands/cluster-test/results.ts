@@ -1,11 +1,8 @@
-/** The results of a cluster test, and the running of one check. */
+/** The results of a cluster test. */
 import { N3xError } from '@n3x/core/base/errors';
-import type { Context } from '../../invocation/context.ts';
-import { Interrupted } from '../../output/error-report.ts';
 import { renderTable } from '../../output/table.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { type Progress, startProgress } from '../../terminal/progress.ts';
 import type { Paint } from '../../terminal/terminal.ts';
 
 /** What is checked. */
@@ -79,61 +76,11 @@ export function isClusterError(error: unknown): error is Error {
   return error instanceof N3xError || error instanceof ConnectionError;
 }
 
-function objectOf({ pool, network, target }: Subject): string {
+/** The pool, network or target of a check, such as `pool fast`. Empty without one. */
+export function objectOf({ pool, network, target }: Subject): string {
   if (target !== undefined) return `target ${target}`;
   if (network !== undefined) return `network ${network}`;
   return pool === undefined ? '' : `pool ${pool}`;
-}
-
-/** Runs checks one after another, and keeps their results. */
-export class Checks {
-  readonly results: Result[] = [];
-  readonly #user: Context;
-  readonly #steps: Context;
-  #progress: Progress | undefined;
-
-  /** `user` shows the progress. `steps` does the work, and its `--timeout` begins again with each check. */
-  constructor(user: Context, steps: Context) {
-    this.#user = user;
-    this.#steps = steps;
-  }
-
-  /** Records a result that needed no work. */
-  add(subject: Subject, outcome: Outcome): void {
-    this.results.push({ ...subject, ...outcome });
-  }
-
-  /** Says what comes next. */
-  announce(text: string): void {
-    if (!this.#user.quiet && !this.#user.structured) this.#user.note(text);
-  }
-
-  /** Tells the user what to do, also with `--quiet`. */
-  instruct(text: string): void {
-    this.#progress?.stop();
-    this.#progress = undefined;
-    this.#user.note(text);
-  }
-
-  /** Runs a check, and gives whether it has passed. An error of the cluster fails it. Throws `Interrupted` at Ctrl-C. */
-  async run(subject: Subject, check: () => Promise<Outcome>): Promise<boolean> {
-    const { interrupted } = this.#steps.terminal;
-    this.#progress = startProgress(this.#user.terminal.stderr, this.#user.hidesProgress);
-    this.#progress.update(`${subject.host}: ${subject.check} ${objectOf(subject)}`.trimEnd());
-    this.#steps.restartClock();
-    try {
-      const outcome = await check().catch((error: unknown) => {
-        if (!isClusterError(error) && !interrupted.aborted) throw error;
-        return failed(error instanceof Error ? error.message : '');
-      });
-      if (interrupted.aborted) throw new Interrupted('stopped the test', 'the table has the checks that had ended');
-      this.add(subject, outcome);
-      return outcome.result === 'ok';
-    } finally {
-      this.#progress?.stop();
-      this.#progress = undefined;
-    }
-  }
 }
 
 const TONES = { ok: 'good', failed: 'bad', skipped: 'faint' } as const;

@@ -1,7 +1,7 @@
 /** What all checks of a cluster test work with. */
 import type { Context } from '../../invocation/context.ts';
+import type { Checks } from './checks.ts';
 import type { Guests } from './guests.ts';
-import type { Checks } from './results.ts';
 import type { Scope } from './scope.ts';
 
 /** One run of the test. */

@@ -82,6 +82,18 @@ t.test('a cluster in which nothing can be tested does not pass', async (t) => {
   t.match(await plain.run('--only network'), { code: 7, stderr: /nothing to test: the cluster has no network/ });
 });
 
+t.test('a caller who is no admin hears that first', async (t) => {
+  const { api, run, changes } = await cluster(t);
+  api.on('createProject', () => {
+    throw new N3xError('N3X_FORBIDDEN', 'that needs the role admin');
+  });
+  t.match(await run('--without-kvm'), { code: 10, stderr: /needs the role admin/ });
+  t.same(
+    changes().map(({ operation }) => operation),
+    ['createProject'],
+  );
+});
+
 t.test("a user's project with the same name is never touched", async (t) => {
   const { api, run, changes } = await cluster(t);
   api.on('getProject', () => project({})).on('acquireLock', () => claimAnswer());
@@ -104,6 +116,7 @@ t.test(
     const ownVms = () => (isAsked('deleteVm') ? [] : [makeVm({ name: 'n3x-test.guest-2' })]);
     api.on('getProject', () => project({ [PROJECT_MARK]: 'yes' })).on('acquireLock', () => claimAnswer());
     api.on('releaseLock', done);
+    api.on('listImages', () => list([]));
     api.on('listBackupJobs', () => list([])).on('listPools', () => list([]));
     api.on('listVms', () => list([makeVm({ name: 'n3x-test.mine' }), ...ownVms()]));
     api.on('listVolumes', () => list([volume('v2-0', 'n3x-test.mine'), volume('v3-0', 'guest-1'), ...ownVolumes()]));

@@ -4,14 +4,15 @@ import { access, constants, mkdtemp, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { Context } from '../../invocation/context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure, Interrupted } from '../../output/error-report.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { defaultHolder } from '../lock/claim.ts';
-import { cleanUp, createProject, hasProject } from './clean-up.ts';
+import { Checks } from './checks.ts';
+import { checkProject, cleanUp, createProject, hasProject } from './clean-up.ts';
 import { checkFailover, failoverHost, returnOf } from './failover-check.ts';
 import { makeGuestImage } from './guest-image.ts';
 import { Guests } from './guests.ts';
@@ -22,9 +23,10 @@ import { TEST_PROJECT } from './names.ts';
 import { checkNetwork } from './network-checks.ts';
 import { checkNixos } from './nixos-check.ts';
 import { reportText } from './report.ts';
-import { Checks, isClusterError, type Result, resultsText } from './results.ts';
-import { guestHosts, guestObstacle, hostObstacle, readScope, type Scope, type ScopeFlags } from './scope.ts';
+import { isClusterError, type Result, resultsText } from './results.ts';
+import { guestHosts, guestObstacle, hostObstacle, type Part, readScope, type Scope, type ScopeFlags } from './scope.ts';
 import type { Trial } from './trial.ts';
+import { workContext } from './work-context.ts';
 
 /** Flags of `cluster test`. */
 export interface TestFlags extends ScopeFlags {
@@ -37,25 +39,21 @@ export interface TestFlags extends ScopeFlags {
 /** Default time limits of a check, of a check that builds a NixOS guest, and of each step of the clean-up. */
 const TIMEOUTS = { check: '5m', nixos: '30m', cleanUp: '2m' } as const;
 
-/** A context for the work, which prints nothing by itself. Disposal closes it. */
-function silentContext({ terminal, options }: Context, timeout: string, interrupted: AbortSignal, state?: string) {
-  // ssh remembers the keys of guests in the state directory.
-  const env = state === undefined ? terminal.env : { ...terminal.env, XDG_STATE_HOME: state };
-  const context = new Context({ ...terminal, env, interrupted }, { timeout, ...options, output: 'json', quiet: true });
-  context.restartClock();
-  return { context, [Symbol.dispose]: () => context.close() };
-}
-
-/** Cleans up, also after Ctrl-C. Gives the error that says what stays. */
-async function tryCleanUp(user: Context, lockLost: AbortSignal): Promise<CommandFailure | undefined> {
-  using work = silentContext(user, TIMEOUTS.cleanUp, lockLost);
+/** Cleans up until `signal` aborts. Gives the error that says what stays. */
+async function tryCleanUp(user: Context, signal: AbortSignal): Promise<CommandFailure | undefined> {
+  const context = workContext(user, { timeout: TIMEOUTS.cleanUp, signal: () => signal });
   try {
-    user.warn((await cleanUp(work.context)).map(printable));
+    await cleanUp(context, (notes) => user.warn(notes.map(printable)));
     return undefined;
   } catch (cause) {
     if (!isClusterError(cause)) throw cause;
+    const message = `project ${TEST_PROJECT} stays: ${cause.message}`;
     const hint = 'repair that, and run: n3xctl cluster test --clean';
-    return new CommandFailure(ERROR_CODES.driver, `project ${TEST_PROJECT} stays: ${cause.message}`, { hint, cause });
+    // After Ctrl-C, n3xctl prints no other kind of error.
+    if (user.terminal.interrupted.aborted) return new Interrupted(message, hint);
+    return new CommandFailure(ERROR_CODES.driver, message, { hint, cause });
+  } finally {
+    context.close();
   }
 }
 
@@ -103,9 +101,8 @@ async function runChecks(trial: Trial): Promise<void> {
     checks.announce(`testing network ${network.name}`);
     await checkNetwork(trial, network);
   }
-  for (const host of scope.parts.includes('nixos')
-    ? scope.hosts.filter((one) => hostObstacle(one) === undefined)
-    : []) {
+  const open = scope.hosts.filter((one) => hostObstacle(one) === undefined);
+  for (const host of scope.parts.includes('nixos') ? open : []) {
     checks.announce(`testing a NixOS guest on ${host.name}`);
     await checks.run({ host: host.name, check: 'nixos' }, () => checkNixos(trial, host));
   }
@@ -131,14 +128,17 @@ async function runTest(user: Context, scope: Scope, holder: string): Promise<End
   const image =
     !needsImage || guestHosts(scope).length === 0 ? undefined : await makeGuestImage(user.terminal, scratch);
   await using lock = await takeLock(user, holder);
-  const earlier = (await hasProject(user)) ? await tryCleanUp(user, lock.lost) : undefined;
-  if (earlier !== undefined) throw earlier;
   const stops = AbortSignal.any([user.terminal.interrupted, lock.lost]);
-  using work = silentContext(user, scope.parts.includes('nixos') ? TIMEOUTS.nixos : TIMEOUTS.check, stops, scratch);
-  const { context } = work;
-  const checks = new Checks(user, context);
-  const guests = new Guests(context, image);
-  await createProject(context);
+  const timeout = scope.parts.includes('nixos') ? TIMEOUTS.nixos : TIMEOUTS.check;
+  using checks = new Checks(user, stops, { timeout, stateDirectory: scratch });
+  const { context } = checks;
+  if (await hasProject(user)) {
+    checks.announce('cleaning up after an earlier test');
+    // What stays does not hinder this test, whose own clean-up tells of it.
+    await tryCleanUp(user, stops);
+  }
+  context.restartClock();
+  const guests = new Guests(context, image, await createProject(context));
   const stop = await runChecks({ context, scope, checks, guests, scratch }).then(
     () => undefined,
     (error: unknown) => (error instanceof Error ? error : new Error(String(error))),
@@ -154,6 +154,13 @@ async function runTest(user: Context, scope: Scope, holder: string): Promise<End
   return { ...ending, error: (await tryCleanUp(user, lock.lost)) ?? stop };
 }
 
+/** The error for a check that `--only` names, and that was always skipped. */
+function untested({ flags, parts }: Scope, results: readonly Result[]): N3xError | undefined {
+  const hasRun = (part: Part) => results.some(({ check, result }) => check === part && result !== 'skipped');
+  const part = flags.only === undefined ? undefined : parts.find((one) => !hasRun(one));
+  return part && new N3xError(ERROR_CODES.refused, `--only ${part}: this check could not run on any host`);
+}
+
 /** `cluster test` */
 export async function test(context: Context, _: readonly string[], flags: TestFlags): Promise<void> {
   context.refuseStale();
@@ -164,17 +171,20 @@ export async function test(context: Context, _: readonly string[], flags: TestFl
   const scope = await readScope(context, flags);
   refuseEmpty(scope);
   failoverHost(scope);
-  await hasProject(context);
+  await checkProject(context);
   using _exit = context.terminal.delayExit?.();
   const { results, isWhole, error } = await runTest(context, scope, holder);
+  // The report comes first, because n3xctl ends at once if the reader of its output has gone.
+  const unwritten = await writeFile(path, reportText(scope, results, isWhole)).catch(
+    (cause: unknown) =>
+      new N3xError(ERROR_CODES.storage, `cannot write the report ${path}: ${reasonOf(cause)}`, { cause }),
+  );
   const failures = results.filter(({ result }) => result === 'failed');
   const names = [...new Set(failures.map(({ host }) => host))];
-  const passed = failures.length === 0 && error === undefined;
+  const problem = error ?? unwritten ?? (failures.length === 0 ? untested(scope, results) : undefined);
+  const passed = failures.length === 0 && problem === undefined;
   await context.show({ passed, results, report: path }, { names, text: () => resultsText(results, context.paint) });
-  await writeFile(path, reportText(scope, results, isWhole)).catch((cause: unknown) => {
-    throw new N3xError(ERROR_CODES.storage, `cannot write the report ${path}: ${reasonOf(cause)}`, { cause });
-  });
-  context.tell(`${flags.report} is a report to send in, with stand-ins for your names and addresses`);
-  if (error !== undefined) throw error;
+  if (!unwritten) context.tell(`${flags.report} is a report to send in, with stand-ins for your names and addresses`);
+  if (problem !== undefined) throw problem;
   if (!passed) throw new ExitWith(EXIT_CODES.failed);
 }

@@ -1,0 +1,97 @@
+/** Runs the checks of a cluster test one after another, and keeps their results. */
+import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
+import { Interrupted } from '../../output/error-report.ts';
+import { Deadline, pause } from '../../sdk/client/deadline.ts';
+import { type Progress, startProgress } from '../../terminal/progress.ts';
+import { failed, isClusterError, type Outcome, objectOf, type Result, type Subject } from './results.ts';
+import { type WorkSettings, workContext } from './work-context.ts';
+
+/** Time in ms between two looks at the host of a check. */
+const LOOK_MS = 2_000;
+
+/** The checks of one test. Disposal closes its context. */
+export class Checks implements Disposable {
+  readonly results: Result[] = [];
+  /** For the requests of checks. Its `--timeout` begins again with each check. */
+  readonly context: Context;
+  readonly #user: Context;
+  readonly #stop: AbortSignal;
+  readonly #lostHosts = new Set<string>();
+  #signal: AbortSignal;
+  #progress: Progress | undefined;
+
+  /** `user` shows the progress, and `stop` ends the test. */
+  constructor(user: Context, stop: AbortSignal, settings: Omit<WorkSettings, 'signal'>) {
+    this.#user = user;
+    this.#stop = stop;
+    this.#signal = stop;
+    this.context = workContext(user, { ...settings, signal: () => this.#signal });
+  }
+
+  /** Records a result that needed no work. */
+  add(subject: Subject, outcome: Outcome): void {
+    this.results.push({ ...subject, ...outcome });
+  }
+
+  /** Says what comes next. */
+  announce(text: string): void {
+    if (!this.#user.quiet && !this.#user.structured) this.#user.note(text);
+  }
+
+  /** Tells the user what to do, also with `--quiet`. */
+  instruct(text: string): void {
+    this.#endProgress();
+    this.#user.note(text);
+  }
+
+  /**
+   * Runs a check, and gives whether it has passed. An error of the cluster fails it. So does the loss of its host, which
+   * then gets no further checks. Throws `Interrupted` once the test is stopped.
+   */
+  async run(subject: Subject, check: () => Promise<Outcome>): Promise<boolean> {
+    const { host } = subject;
+    if (this.#lostHosts.has(host)) return false;
+    const ended = new AbortController();
+    const signal = AbortSignal.any([this.#stop, ended.signal]);
+    this.#signal = signal;
+    this.context.restartClock();
+    this.#progress = startProgress(this.#user.terminal.stderr, this.#user.hidesProgress);
+    this.#progress.update(`${host}: ${subject.check} ${objectOf(subject)}`.trimEnd());
+    const watch = subject.check === 'failover' ? undefined : this.#untilLost(host, signal).then(() => ended.abort());
+    try {
+      const outcome = await check().catch((error: unknown) => {
+        if (!isClusterError(error) && !signal.aborted) throw error;
+        return failed(error instanceof Error ? error.message : '');
+      });
+      if (this.#stop.aborted) throw new Interrupted('stopped the test', 'the table has the checks that had ended');
+      const isLost = this.#lostHosts.has(host);
+      this.add(subject, isLost ? failed('the host became unreachable: see its console and its journal') : outcome);
+      return !isLost && outcome.result === 'ok';
+    } finally {
+      ended.abort();
+      await watch;
+      this.#signal = this.#stop;
+      this.#endProgress();
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.context.close();
+  }
+
+  /** Resolves when the host is unreachable, or at the signal. */
+  async #untilLost(name: string, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && !this.#lostHosts.has(name)) {
+      await pause(LOOK_MS, signal);
+      const request = { params: { name }, deadline: new Deadline(REQUEST_TIMEOUT_MS), signal };
+      // An error of the cluster reaches the check too.
+      const host = signal.aborted ? undefined : await this.context.call('getHost', request).catch(() => undefined);
+      if (host?.reachable === false) this.#lostHosts.add(name);
+    }
+  }
+
+  #endProgress(): void {
+    this.#progress?.stop();
+    this.#progress = undefined;
+  }
+}

@@ -1,0 +1,29 @@
+/** The context in which a cluster test makes its requests. */
+import { Context } from '../../invocation/context.ts';
+
+/** Settings of such a context. */
+export interface WorkSettings {
+  /** The default of `--timeout`. */
+  readonly timeout: string;
+  /** Gives the signal that ends the current waits, in the place of Ctrl-C. */
+  readonly signal: () => AbortSignal;
+  /** Where ssh remembers the keys of guests. */
+  readonly stateDirectory?: string;
+}
+
+/** A context for the user's cluster that prints nothing. The caller closes it. */
+export function workContext(
+  { terminal, options }: Context,
+  { timeout, signal, stateDirectory }: WorkSettings,
+): Context {
+  const own = {
+    ...terminal,
+    env: { ...terminal.env, ...(stateDirectory !== undefined && { XDG_STATE_HOME: stateDirectory }) },
+    get interrupted() {
+      return signal();
+    },
+  };
+  const context = new Context(own, { timeout, ...options, output: 'json', quiet: true });
+  context.restartClock();
+  return context;
+}
