@@ -8,10 +8,13 @@ body:
         This report is public. Read what you paste: it may have the names and addresses of your hosts and VMs.
         For a vulnerability, follow SECURITY.md instead.
   - type: textarea
-    id: hosts
+    id: report
     attributes:
-      label: Hosts
-      description: Their number, model, processor, memory, disks with file systems, and network.
+      label: Report of n3xctl cluster test
+      description: >-
+        The content of n3x-cluster-test.txt. If the test does not run, paste its error, and describe your hosts: their
+        number, model, processor, memory, disks with file systems, and network.
+      render: text
     validations:
       required: true
   - type: textarea
@@ -25,16 +28,12 @@ body:
   - type: checkboxes
     id: worked
     attributes:
-      label: What worked
+      label: What else worked
       description: Tick only what you have seen in the guest itself.
       options:
-        - label: The hosts formed a cluster
-        - label: An image-based VM booted with KVM, and took a login
+        - label: Debian or another cloud image booted, and took a login
         - label: A generated NixOS VM booted with KVM, and took a login
-        - label: A VM got an address from the router
-        - label: A live migration
         - label: A failover with data, after a host lost its power
-        - label: A backup and its restore
         - label: A rollout of a new NixOS configuration
         - label: PCI or USB passthrough
   - type: textarea

@@ -25,6 +25,7 @@ const VARIABLES: Variables = [
   [/\b[0-9a-f]{8,}\b(?:\.\.\.)?/g, 'ID'],
   [/\bv\d+-\d\b/g, 'VOLUME'],
   [/(?:\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\dZ?/g, 'TIME'],
+  [/\b[\d.]+(?: m?s\b|[BKMG]\/s)/g, 'FIGURE'],
   [/\b\d+[sm]\b/g, 'AGE'],
   [/\b\d+(?:\.\d)? [MG]iB/g, 'SIZE'],
   [/\br\d+\b/g, 'ROLLOUT'],
@@ -95,8 +96,6 @@ const STAND_INS: readonly (readonly [RegExp, Action])[] = [
     },
   ],
   [/^sudo systemctl poweroff --force --force$/, (host) => host.crash()],
-  // It has tests of its own.
-  [/^n3xctl cluster test$/, async () => undefined],
 ];
 
 let writtenAt = 0;
@@ -150,7 +149,7 @@ async function take(t: Test, { host: name, command, shown }: Step): Promise<void
   const standIn = STAND_INS.find(([pattern]) => pattern.test(command));
   if (standIn !== undefined) return void (await standIn[1](host, command));
 
-  const line = `cd ${folders.get(name) ?? HOME} && ${command.replace('TOKEN', token)}`;
+  const line = `cd ${folders.get(name) ?? HOME} && ${command.replace('TOKEN', token).replace(/cluster test$/, '$& --without-kvm')}`;
   let last = { code: -1, stdout: '' };
   const attempt = async () => {
     last = await type(host, line, timeoutMs);
@@ -181,7 +180,7 @@ await t.test('the tutorial works as it is written', { timeout: 4 * timeoutMs }, 
     '-o',
     'UserKnownHostsFile=/dev/null',
   ];
-  const guest = await run([...lab.enter(), ...ssh, 'root@192.168.1.100', 'cat note'], { timeoutMs });
+  const guest = await run([...lab.enter(), ...ssh, 'root@192.168.1.103', 'cat note'], { timeoutMs });
   t.equal(guest.stdout, 'precious\n', 'a laptop on the LAN reaches the VM');
   const page = await run([...lab.enter(), 'curl', '--silent', '--insecure', '--noproxy', '*', WEB_UI]);
   t.match(page.stdout, /<title>n3x/, 'the virtual IP serves the web UI');
