@@ -144,7 +144,11 @@ export class ReferenceMachine {
       );
     }
     if (this.#acknowledged.length === 0) return;
-    for (const acknowledged of this.#acknowledged.splice(0)) this.#judge(acknowledged);
+    // A client may ask another host from within an answer. That host then settles before the one that has answered.
+    for (const acknowledged of this.#acknowledged.splice(0)) {
+      if (acknowledged.host === host || acknowledged.result.index <= this.#state.index) this.#judge(acknowledged);
+      else this.#acknowledged.push(acknowledged);
+    }
   }
 
   /** Recounts the whole state. */
