@@ -73,6 +73,26 @@ await t.test('what tofu cannot create again is not replaced', async (t) => {
   for (const noun of ['image', 'secret']) t.match(await ctl(`${noun} list -q`), /^only$/m);
 });
 
+await t.test('a VM joins a new network, and follows its replacement, with the same disk', async (t) => {
+  const network = (name: string, subnet: string) =>
+    resource(
+      'network',
+      name,
+      `spec {\n ipv4 { subnet = "${subnet}" }\n}`,
+      'lifecycle { create_before_destroy = true }',
+    );
+  const disk = 'volumes {\n name = "data"\n size_mib = 16\n}';
+  const joined = vm('joiner', '', `${disk}\ninterfaces {\n type = "tap"\n network = n3x_network.it.id\n}`);
+  const tofu = await applied(vm('joiner', '', disk));
+  const { uid, volumes } = await host.vm('joiner');
+  await tofu.write('main.tf', HEAD + network('first', '10.5.0.0/24') + joined);
+  t.match(await tofu.ok('apply'), '1 added, 1 changed, 0 destroyed');
+  await tofu.write('main.tf', HEAD + network('second', '10.6.0.0/24') + joined);
+  t.match(await tofu.ok('apply'), '1 added, 1 changed, 1 destroyed');
+  t.has(await host.vm('joiner'), { uid, volumes, allocation: { addresses: [{ network: 'second' }] } });
+  t.match(await tofu.ok('plan'), 'No changes.');
+});
+
 await t.test('a typo in a replacement deletes nothing', async (t) => {
   await applied(vm('taken'));
   const tofu = await applied(vm('typo'));

@@ -108,10 +108,19 @@ await t.test('a protected VM stops the whole destroy', async (t) => {
   await ctl('vm unprotect shop.db');
 });
 
+await t.test('a VM changes its address in place, and what depends on that follows', async (t) => {
+  const { uid } = await host.vm('shop.db');
+  tofu.env['TF_VAR_address'] = '10.77.0.12';
+  t.match(await tofu.ok('apply'), '0 added, 2 changed, 0 destroyed');
+  t.equal((await host.vm('shop.db')).uid, uid);
+  t.match(await ctl('export'), 'db: at-10.77.0.12');
+  t.match(await tofu.ok('plan'), 'No changes.');
+});
+
 await t.test('a replaced VM has the same volume', async (t) => {
   const before = await host.vm('shop.db');
   Object.assign(tofu.env, { TF_VAR_address: '10.77.0.11', TF_VAR_delete_data: 'true' });
-  t.match(await tofu.ok('apply'), /"10.77.0.11" # forces replacement.*volume data of vm shop.db is kept/s);
+  t.match(await tofu.ok('apply -replace=n3x_vm.it'), /will be replaced.*volume data of vm shop.db is kept/s);
   const after = await host.vm('shop.db');
   t.not(after.uid, before.uid);
   t.match(after.volumes, [{ uid: before.volumes?.[0]?.uid, created: true }]);

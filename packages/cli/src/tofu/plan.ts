@@ -23,11 +23,19 @@ function withComputed({ shape }: ResourceType, config: Values, of: (key: string)
   return { ...config, ...Object.fromEntries(computed.map(({ key }) => [key, of(key)])) };
 }
 
+function differs(path: Path, a: unknown, b: unknown): boolean {
+  return !alike(valueAt(a, path), valueAt(b, path));
+}
+
+/** The paths like `patterns` at which the configuration differs from the state. */
+function editedPaths(patterns: readonly string[], { state }: Task, config: Values): Path[] {
+  const paths = patterns.flatMap((pattern) => pathsLike(pattern.split('.'), state, config));
+  return paths.filter((path) => differs(path, state, config));
+}
+
 /** The fixed attributes that change, or may change. Another spelling is no change. */
 async function changedFixed(type: ResourceType, task: Task, config: Values, likely?: Named): Promise<Path[]> {
-  const differs = (path: Path, a: unknown, b: unknown) => !alike(valueAt(a, path), valueAt(b, path));
-  const paths = type.fixed.flatMap((pattern) => pathsLike(pattern.split('.'), task.state, config));
-  const edited = paths.filter((path) => differs(path, task.state, config));
+  const edited = editedPaths(type.fixed, task, config);
   const actual = edited.length === 0 ? undefined : await type.find(task);
   if (actual === undefined || likely === undefined) return edited;
   const expected = type.expected(likely, actual);
@@ -105,6 +113,7 @@ export async function plan(type: ResourceType, task: Task, config: Values | unde
   if (isDeepStrictEqual(toTofu(type.shape, kept), toTofu(type.shape, state))) return { planned: kept, replacing: [] };
   const replacing = await replacingOf(type, task, config);
   if (replacing.length > 0) await checkReplacement(type, task, config);
-  const renewed = type.outputs?.renewed ? type.outputs.schemas : {};
+  const { renewed: causes = [], schemas = {} } = type.outputs ?? {};
+  const renewed = causes === true || editedPaths(causes, task, config).length > 0 ? schemas : {};
   return { planned: withComputed(type, config, (key) => (key in renewed ? UNKNOWN : state[key])), replacing };
 }

@@ -230,14 +230,16 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
 }
 
 /** Whoever has the clone can read all data of its source. */
-function cloneNeeds(state: ClusterState, { name, to, snapshot }: VmCommand<'vmClone'>): Need[] {
+function cloneNeeds(state: ClusterState, { name, to, snapshot, interfaces }: VmCommand<'vmClone'>): Need[] {
   const spec = state.vm(name)?.spec;
   return [
     onVm('vm.export', name, 'A clone has all its data'),
     onVm('vm.create', to),
     ...allVolumesNeeds(state, 'volume.restore', name),
     ...(snapshot === undefined ? [] : [snapshotNeed(state, 'volume.restore', snapshot)]),
-    ...(spec?.source.kind === 'inline' ? specNeeds(state, to, clonedSpec({ ...spec, source: spec.source }).spec) : []),
+    ...(spec?.source.kind === 'inline'
+      ? specNeeds(state, to, clonedSpec({ ...spec, source: spec.source }, interfaces).spec)
+      : []),
   ];
 }
 

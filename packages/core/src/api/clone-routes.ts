@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { INTERFACES_MAX, interfaceSchema } from '../model/vm-source.ts';
 import { routeTable } from './route.ts';
 import { CHANGE } from './route-errors.ts';
 import { changeQuerySchema, vmChangeResponseSchema } from './schemas.ts';
@@ -28,6 +29,8 @@ export const CLONE_ROUTES = routeTable('vms', {
       snapshot: nameSchema.optional(),
       /** Default: the host with the data, or else another host with room. */
       host: nameSchema.optional(),
+      /** Default: those of the source, without its MACs and addresses. */
+      interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).optional(),
       start: z.boolean().default(true),
       /** Asks the guest of the source to freeze its file systems for a moment. */
       quiesce: z.boolean().default(false),

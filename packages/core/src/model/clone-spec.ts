@@ -1,15 +1,18 @@
 /** The spec of a clone: its source's spec, without everything that only one VM can have. */
 
 import { assert } from '../base/assert.ts';
-import type { InlineSource, VmSpec } from './vm.ts';
+import type { InlineSource, Interface, VmSpec } from './vm.ts';
 import { VM_FIELDS } from './vm-fields/table.ts';
 
 /** The spec of a VM that n3x describes. */
 export type InlineSpec = VmSpec & { readonly source: InlineSource };
 
-/** The spec for a clone, and what it lacks. It names no existing volume. */
-export function clonedSpec(of: InlineSpec): { readonly spec: InlineSpec; readonly leftOut: readonly string[] } {
-  let spec: VmSpec = of;
+/** The spec for a clone, and what it lacks. It names no existing volume. `interfaces` replace those of the source. */
+export function clonedSpec(
+  of: InlineSpec,
+  interfaces?: Interface[],
+): { readonly spec: InlineSpec; readonly leftOut: readonly string[] } {
+  let spec: VmSpec = interfaces === undefined ? of : { ...of, source: { ...of.source, interfaces: [] } };
   const leftOut: string[] = [];
   for (const field of VM_FIELDS) {
     const cloned = field.cloned(spec);
@@ -18,7 +21,7 @@ export function clonedSpec(of: InlineSpec): { readonly spec: InlineSpec; readonl
   }
   const { source } = spec;
   assert(source.kind === 'inline', 'a clone keeps the kind of its source');
-  return { spec: { ...spec, source }, leftOut };
+  return { spec: { ...spec, source: { ...source, ...(interfaces && { interfaces }) } }, leftOut };
 }
 
 /** What a copy of the volumes means for the identity inside the guest. */

@@ -22,7 +22,7 @@ export const allocatedIpSchema = z.strictObject({
 /** An address with everything a guest needs to use it. */
 export type AllocatedIp = z.infer<typeof allocatedIpSchema>;
 
-/** Addresses of one interface, with the network's settings at that time. Kept until the VM is deleted. */
+/** Addresses of one interface, with the network's settings at that time. Kept while the interface stays on the network. */
 export const allocatedAddressSchema = z.strictObject({
   /** Index of the interface. For a VM with its own flake: index in the spec's list of networks. */
   position: z.int().min(0),
@@ -39,6 +39,14 @@ export const allocatedAddressSchema = z.strictObject({
 });
 /** Addresses of one interface. */
 export type AllocatedAddress = z.infer<typeof allocatedAddressSchema>;
+
+/** Most former addresses of one VM: all that its interfaces can have, twice. */
+export const FORMER_ADDRESSES_MAX = 32;
+
+/** An address that an update has taken from a VM. */
+export const formerAddressSchema = z.strictObject({ network: nameSchema, address: addressSchema });
+/** An address that an update has taken from a VM. */
+export type FormerAddress = z.infer<typeof formerAddressSchema>;
 
 /** Whether n3x connects the guests of this network. */
 export function isConnected({ mtu, bridge }: AllocatedAddress): boolean {

@@ -18,7 +18,7 @@ import { vmSecretsSchema } from './secret.ts';
 import { since } from './since.ts';
 import { REMOVED_KEYS_MAX } from './ssh-key.ts';
 import { standbyHostsSchema } from './standby.ts';
-import { allocatedAddressSchema, seenAddressSchema } from './vm-address.ts';
+import { allocatedAddressSchema, FORMER_ADDRESSES_MAX, formerAddressSchema, seenAddressSchema } from './vm-address.ts';
 import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
 import { hardwareRevisionSchema, vmIoSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
@@ -116,7 +116,7 @@ export type Power = z.infer<typeof powerSchema>;
 
 /**
  * Identifiers that must not collide between VMs. `apply` allocates them once per VM, unique in the whole cluster and so
- * on every host. They stay the same until the VM is deleted.
+ * on every host. They stay the same while the VM has their interface or port.
  */
 export const allocationSchema = z.strictObject({
   /** vsock context id, 3 and up. */
@@ -306,10 +306,12 @@ export const vmSchema = z.strictObject({
   keyChange: z
     .strictObject({ generation: z.int().min(1), restarts: z.int(), removed: z.array(z.string()).max(REMOVED_KEYS_MAX) })
     .optional(),
-  /** Generation at which the cluster last changed its host ports. Older builds forward the old ports. */
+  /** Generation at which the cluster last changed its host ports, addresses or MACs. Older builds have the old ones. */
   portsGeneration: z.int().min(1).optional(),
   /** Generation of its last rollback to a build with other volumes, or of `foundVolumes`. Older runners may have the wrong disks. */
   volumesGeneration: z.int().min(1).optional(),
+  /** Addresses that it has given up. No other VM gets them while its guest may still use them. Since command format 7. */
+  formerAddresses: z.array(formerAddressSchema).max(FORMER_ADDRESSES_MAX).optional(),
   /** Its last known addresses on networks with a bridge. */
   seenAddresses: z.array(seenAddressSchema).optional(),
   /** The profile of its links, in both directions. Absent: the profile of each network. */

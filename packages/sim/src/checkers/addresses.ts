@@ -103,9 +103,10 @@ export class AddressRules {
       throw new Violation(LEASE_TRUE, `${name} has the lease ${leased}, which the router has not given to it`);
     }
     const before = this.#vms.get(name);
-    const addresses = (vm?.allocation.addresses ?? []).flatMap(({ ipv4, ipv6 }) =>
-      [ipv4, ipv6].flatMap((ip) => ip?.address ?? []),
-    );
+    const addresses = [
+      ...(vm?.allocation.addresses ?? []).flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6].flatMap((ip) => ip?.address ?? [])),
+      ...(vm?.formerAddresses ?? []).map(({ address }) => address),
+    ];
     if (before?.uid === vm?.uid && before?.addresses.join() === addresses.join()) return;
     for (const address of before?.addresses ?? []) {
       if (before?.uid === vm?.uid && addresses.includes(address)) continue;

@@ -66,6 +66,8 @@ function* faultsOf(host: ObservedHost, state: ClusterState, guest: Guest): Gener
   const to = state.vm(guest.name);
   const network = state.table('network').get(guest.network);
   if (to?.uid !== guest.uid || to.assignment?.hostId !== host.id || network === undefined) return;
+  // An update has taken this address, and the guest has yet to restart.
+  if (!to.allocation.addresses?.some(({ ipv4 }) => ipv4?.address === guest.address)) return;
   for (const from of state.vms()) {
     const address = from.allocation.addresses?.find((one) => one.network === guest.network)?.ipv4?.address;
     if (address === undefined || from === to) continue;

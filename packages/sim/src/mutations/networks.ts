@@ -13,6 +13,11 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     find: 'if (holder.name === name)',
     replace: 'if (holder.name === name || state.vm(holder.name)?.deleting)',
   }),
+  bug('former-address-freed-early', 'an update releases the old address of a guest that still runs', REACH, {
+    file: 'machine/network/address-release',
+    find: ' || mayNeedFormer(vm)) return;',
+    replace: ') return;',
+  }),
   bug('bridge-taken-for-granted', 'a host without the bridge gets VMs of its network', REACH, {
     file: 'machine/placement/fit',
     find: 'bridgeProblem(bridges ?? [], bridge)',

@@ -1,7 +1,8 @@
 /**
  * Clients that create and delete VMs on a network with too few addresses for all of them. It is full most of the time,
  * and each address passes from one VM to the next. Some clients request a certain address. On a second network, VMs stay
- * and the rules change. On a third, a bridge of some hosts, VMs compete for ports of the cluster's address.
+ * and the rules change. On a third, a bridge of some hosts, VMs compete for ports of the cluster's address. Running
+ * VMs join and leave a fourth, and so pass its few addresses on.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -35,6 +36,15 @@ const RULES_MS = 6_000;
 
 const HOME = 'home';
 const HOME_SPEC = networkSpecSchema.parse({ link: { bridge: LAN_BRIDGE } });
+
+const ROAMED = 'roamed';
+/** Five hosts leave three addresses to VMs. */
+const ROAMED_SPEC = networkSpecSchema.parse({
+  ipv4: { subnet: '10.2.0.0/28', exclude: ['10.2.0.10-10.2.0.14'] },
+  holdSeconds: HOLD_SECONDS,
+  link: { vxlan: 'auto' },
+});
+const ROAMERS = 4;
 
 const CLIENTS = 5;
 /** Mean pause between two VMs of one client, and mean lifetime of a VM, in ms. */
@@ -95,6 +105,11 @@ export class NetworkClients {
       this.#rule(this.#random.fork('rules'));
       this.#bridge(this.#random.fork('home'));
     });
+    const roaming = this.#random.fork(ROAMED);
+    this.#ask(roaming, { type: 'networkCreate', name: ROAMED, spec: ROAMED_SPEC }, () => {
+      for (let number = 1; number <= ROAMERS; number++)
+        this.#roam(roaming.fork(String(number)), `roamer-${number}`, 'create');
+    });
   }
 
   /** Creates the network as soon as a host has reported its bridge. */
@@ -116,6 +131,24 @@ export class NetworkClients {
       this.#world.timeline.after(random.below(made ? 6 * LIFE_MS : LIFE_MS), () => {
         this.#ask(random, { type: 'vmDelete', name }, () => this.#publish(random, name));
       });
+    });
+  }
+
+  /** Lets a running VM join and leave, again and again. It stays on a lost host, where its guest keeps its address. */
+  #roam(random: Random, name: string, step: 'create' | 'join' | 'leave'): void {
+    if (this.#stopping) return;
+    const tap = { type: 'tap', network: ROAMED };
+    const joined = [[tap], [tap], [{ type: 'user' }, tap], [{ ...tap, ipv4: `10.2.0.${FIRST + random.below(3)}` }]];
+    const interfaces = step === 'join' ? joined[random.below(joined.length)] : [];
+    const spec = vmSpecSchema.parse({ source: { kind: 'inline', interfaces }, memoryMib: 64, failover: 'stay' });
+    const command: Command =
+      step === 'create'
+        ? { type: 'vmCreate', name, uid: name, spec, power: 'running' }
+        : { type: 'vmUpdate', name, spec, rebuild: false };
+    this.#ask(random, command, (ok) => {
+      const next = !ok ? step : step === 'join' ? 'leave' : 'join';
+      const pauseMs = ok && step === 'join' ? LIFE_MS + random.below(2 * LIFE_MS) : random.below(2 * PAUSE_MS);
+      this.#world.timeline.after(pauseMs, () => this.#roam(random, name, next));
     });
   }
 

@@ -21,7 +21,7 @@ async function answer(
 /** `POST /v1/vms/:name/clone` */
 async function cloneVm(call: Call<'cloneVm'>): Promise<Answer> {
   const { name } = call.params;
-  const { to, snapshot, host, start, quiesce } = call.body;
+  const { to, snapshot, host, start, quiesce, interfaces } = call.body;
   return await answer(call, {
     type: 'vmClone',
     name,
@@ -31,6 +31,7 @@ async function cloneVm(call: Call<'cloneVm'>): Promise<Answer> {
     ...(snapshot && { snapshot: await snapshotIdOf(call, name, snapshot) }),
     ...(host && { host }),
     ...(quiesce && { quiesce }),
+    ...(interfaces && { interfaces }),
   });
 }
 

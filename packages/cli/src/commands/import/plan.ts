@@ -121,8 +121,6 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
   });
   if (interfaces.length > INTERFACES_MAX)
     problems.push(`a VM has at most ${INTERFACES_MAX} interfaces: leave the others out with --net none`);
-  if (net === undefined && nics.length > 0)
-    notes.push('for a network of n3x, add --net network=NAME now: a VM cannot join one later');
   if (interfaces.some((one) => 'network' in one && one.ipv4 === undefined)) {
     notes.push(
       'if the guest has a fixed address, add ,address=IP to its --net: a network lets no other address through',

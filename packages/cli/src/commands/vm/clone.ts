@@ -6,6 +6,7 @@ import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
+import { parseInterfaces } from '../../sdk/requests/network.ts';
 import { DEFAULT_PROJECT, vmNameIn } from '../../sdk/requests/project-name.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { follow } from '../../wait/poll.ts';
@@ -24,6 +25,7 @@ export interface CloneFlags extends Omit<RenameFlags, 'force'> {
   readonly host?: string;
   readonly start: boolean;
   readonly quiesce?: true;
+  readonly net?: readonly string[];
 }
 
 /** A new name without a project is in the VM's project. */
@@ -81,7 +83,8 @@ export async function clone(
   context.refuseStale();
   const { snapshot, host, start, quiesce, dryRun } = flags;
   const { request: deadline, whole } = waitDeadlines(context, flags.wait === true);
-  const body = { to: beside(name, to), snapshot, host, start, quiesce };
+  const interfaces = flags.net && parseInterfaces('--net', flags.net);
+  const body = { to: beside(name, to), snapshot, host, start, quiesce, interfaces };
   const answer = await context.call('cloneVm', { deadline, params: { name }, body, dryRun });
   await finish(context, answer, `cloned from ${name}`, flags, whole);
 }

@@ -272,6 +272,9 @@ function addNames(add: AddVerb): void {
     .argument('<new>', 'name of the clone')
     .addOption(new Option('--snapshot <snapshot>', 'copy the data of this snapshot').conflicts('quiesce'))
     .option('--host <host>', 'host of the clone (default: the same host, if the clone fits)')
+    .addOption(
+      repeated('--net <interface>', 'interface of the clone, as in "vm create", in place of all of its source'),
+    )
     .option('--no-start', 'do not start the clone')
     .option(...QUIESCE)
     .option(...dryRun);

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { withKeptMacs } from './network.ts';
 import { changedSpec } from './vm-change.ts';
 import { asBefore } from './vm-defaults.ts';
 import { checkedSpec, vmRequest } from './vm-request.ts';
@@ -78,6 +79,18 @@ t.test('an interface keeps its chosen MAC', async (t) => {
   t.same(await macs(`tap,mac=${other}`), [other]);
   t.same(await macs('tap,mac=auto'), [undefined]);
   t.same(await macs('tap', `user,mac=${mac}`), [undefined, mac]);
+});
+
+t.test('a chosen MAC follows its network to another position', async (t) => {
+  const mac = '52:54:00:00:00:01';
+  const before = [
+    { type: 'tap', network: 'home', mac },
+    { type: 'tap', network: 'lan' },
+  ] as const;
+  const macs = (...texts: string[]) => withKeptMacs(before, texts).map((one) => one.mac);
+  t.same(macs('lan', 'home'), [undefined, mac]);
+  t.same(macs('dmz', 'home'), [undefined, mac]);
+  t.same(macs('lan'), [undefined]);
 });
 
 t.test('a password is taken only as a hash, and turns cloud-init on', async (t) => {

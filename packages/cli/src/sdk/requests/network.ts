@@ -1,3 +1,4 @@
+import { pairInterfaces } from '@n3x/core/model/interface-pairs';
 import { parseAddress } from '@n3x/core/model/ip';
 import { macProblem, plainMac } from '@n3x/core/model/mac';
 import type { VmSpecInput } from '@n3x/core/model/vm';
@@ -130,10 +131,16 @@ export function namesMac(text: string): boolean {
   return text.includes(',mac=');
 }
 
-/** The interfaces of `texts`, with the MACs that were chosen for their positions. Guests and DHCP servers depend on those. */
+/**
+ * The interfaces of `texts`, with their chosen MACs, on which guests and DHCP servers depend. An interface that replaces
+ * another one at its position gets the MAC of that one.
+ */
 export function withKeptMacs(before: readonly InterfaceInput[], texts: readonly string[]): InterfaceInput[] {
-  return parseInterfaces('--net', texts).map((one, at, all) => {
-    const mac = before[at]?.mac;
+  const all = parseInterfaces('--net', texts);
+  // Nobody outside sees the MAC of user networking, so that one stays at its position.
+  const pairs = pairInterfaces(before, all).map((from, at) => (all[at]?.type === 'user' ? undefined : from));
+  return all.map((one, at) => {
+    const mac = before[pairs[at] ?? (pairs.includes(at) ? -1 : at)]?.mac;
     const stays = mac !== undefined && !namesMac(texts[at] ?? '') && !all.some((other) => other.mac === mac);
     return stays ? { ...one, mac } : one;
   });

@@ -9,11 +9,8 @@ import { IN_PROJECT, type Resource, type Task, type Written } from './resource.t
 /** Attributes beside the declaration. */
 export const OF_GUESTS = { ...IN_PROJECT, deleteData: z.boolean().optional() };
 
-/** What cannot change in place, with the spec at `spec`. Another list of volumes replaces nothing: it is refused. */
-export function fixedParts(spec: string): string[] {
-  const addresses = ['network', 'ipv4', 'ipv6'].flatMap((field) => [`interfaces.*.${field}`, `networks.*.${field}`]);
-  return ['name', 'project', ...addresses.map((path) => `${spec}.source.${path}`)];
-}
+/** What cannot change in place. Another list of volumes replaces nothing: it is refused. */
+export const FIXED_PARTS = ['name', 'project'];
 
 /** Where the spec at `spec` names other objects. */
 export function neededParts(spec: string): NonNullable<Resource['needs']> {

@@ -69,10 +69,10 @@ export interface Resource<T extends Named = Named> {
   readonly fixed: readonly string[];
   /** Such paths that name other objects, with their kinds. */
   readonly needs?: Readonly<Record<string, 'network' | 'secret' | 'image'>>;
-  /** Attributes that the cluster decides. An update keeps them, unless they are `renewed`. */
+  /** Attributes that the cluster decides. An update keeps them, unless they are `renewed`: always, or if one of these paths changes. */
   readonly outputs?: {
     readonly schemas: z.core.$ZodShape;
-    readonly renewed?: true;
+    readonly renewed?: true | readonly string[];
     read(task: Task): Promise<Values>;
   };
   /** Tells an object with data from a later one of the same name. Undefined if the caller sees none. */

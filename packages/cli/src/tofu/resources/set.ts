@@ -1,7 +1,7 @@
 /** `n3x_vm_set`. */
 import type { z } from 'zod';
 import { DECLARED, declared, findInProject } from './declared.ts';
-import { checkDelete, deleteGuests, fixedParts, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';
+import { checkDelete, deleteGuests, FIXED_PARTS, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';
 import type { Resource } from './resource.ts';
 
 const schema = DECLARED.set.omit({ kind: true }).extend(OF_GUESTS);
@@ -11,7 +11,7 @@ type Settings = z.infer<typeof schema>;
 export const SET: Resource<Settings> = {
   kind: 'vmset',
   schema,
-  fixed: fixedParts('template'),
+  fixed: FIXED_PARTS,
   needs: neededParts('template'),
   ...declared<Settings>(
     ({ id }, { project: _project, deleteData: _deletes, ...rest }) => ({ ...rest, kind: 'vmset', name: id }),

@@ -7,7 +7,7 @@ import { mapVolumes, type Volume } from '@n3x/core/model/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { DECLARED, declared, findInProject } from './declared.ts';
-import { checkDelete, deleteGuests, fixedParts, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';
+import { checkDelete, deleteGuests, FIXED_PARTS, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';
 import type { Resource, Task } from './resource.ts';
 
 const schema = DECLARED.vm.omit({ kind: true }).extend(OF_GUESTS);
@@ -73,10 +73,13 @@ function expected(settings: Settings, actual: Settings): Settings {
 export const VM: Resource<Settings> = {
   kind: 'vm',
   schema,
-  fixed: fixedParts('spec'),
+  fixed: FIXED_PARTS,
   needs: neededParts('spec'),
   outputs: {
     schemas: { addresses: z.array(z.string()) },
+    renewed: ['network', 'ipv4', 'ipv6'].flatMap((field) =>
+      ['interfaces', 'networks'].map((list) => `spec.source.${list}.*.${field}`),
+    ),
     async read(task) {
       const vm = await viewOf(task);
       const leased = (vm?.seenAddresses ?? []).flatMap((one) => one.leased ?? []);

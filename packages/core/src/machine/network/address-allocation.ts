@@ -4,12 +4,15 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
+import { allocatedTexts, ownedAddresses } from '../../model/allocated-texts.ts';
+import type { InterfacePairs } from '../../model/interface-pairs.ts';
 import { contains, FAMILIES, type Family, formatAddress, only, parseAddress } from '../../model/ip.ts';
 import { type HostAddress, heldCount, mtuOf, type Network, type ReleasedAddress } from '../../model/network.ts';
-import type { VmSpec } from '../../model/vm.ts';
+import type { Vm, VmSpec } from '../../model/vm.ts';
 import {
   type AllocatedAddress,
   type AllocatedIp,
+  type FormerAddress,
   type WantedAddress,
   wantedAddresses,
 } from '../../model/vm-address.ts';
@@ -58,6 +61,13 @@ class Draft {
 
   isUsed(address: string): boolean {
     return this.#mine.has(address) || this.#state.indexes.addressUser(address) !== undefined;
+  }
+
+  /** Lets the VM keep an address that it owns. False if another of its interfaces has it by now. */
+  keep(address: string): boolean {
+    if (this.#mine.has(address)) return false;
+    this.#mine.add(address);
+    return true;
   }
 
   #take(address: string): string {
@@ -177,7 +187,14 @@ export function unknownNetworkHint(state: ClusterState, name: string): string {
   return '`n3xctl network list` shows those that do';
 }
 
-function addressFor(draft: Draft, state: ClusterState, vm: string, wanted: WantedAddress): AllocatedAddress | Verdict {
+/** `own` gives an address that the VM has already, for a version of IP. */
+function addressFor(
+  draft: Draft,
+  state: ClusterState,
+  vm: string,
+  wanted: WantedAddress,
+  own: (family: Family) => string | undefined = () => undefined,
+): AllocatedAddress | Verdict {
   const first = draft.network(wanted.network);
   if (first === undefined) {
     return notFound(
@@ -198,7 +215,8 @@ function addressFor(draft: Draft, state: ClusterState, vm: string, wanted: Wante
       const message = `VM ${vm} cannot have address ${asked} of network ${network.name}: it has no ${version} subnet`;
       return no(ERROR_CODES.refused, message, { kind: 'network', name: network.name, vm, address: asked });
     }
-    const address = asked === undefined ? draft.next(network, family, plan) : draft.byRequest(network, asked, plan);
+    const address =
+      own(family) ?? (asked === undefined ? draft.next(network, family, plan) : draft.byRequest(network, asked, plan));
     if (address === undefined) return full(network, family, vm);
     if (typeof address !== 'string') return address;
     ips[family] = given(network, address, plan);
@@ -230,6 +248,45 @@ export function draftAddresses(state: ClusterState, vm: string, spec: VmSpec): A
     addresses.push(address);
   }
   return { ok: true, draft: { addresses, networks: draft.networks, taken: draft.taken } };
+}
+
+/** The addresses of a VM after a change of its spec, and those that it gives up. */
+export type RedraftResult =
+  | { readonly ok: true; readonly draft: AddressDraft; readonly former: readonly FormerAddress[] }
+  | { readonly ok: false; readonly refusal: Verdict };
+
+/**
+ * Chooses addresses for an existing VM. An interface that stays keeps its addresses, unless it requests others. A new
+ * interface gets a former address of the VM back, as after a rollback. `pairs` has the earlier position of each interface.
+ */
+export function redraftAddresses(state: ClusterState, vm: Vm, spec: VmSpec, pairs: InterfacePairs): RedraftResult {
+  const draft = new Draft(state, vm.name);
+  const all = wantedAddresses(spec);
+  const requested = new Set(all.flatMap((wanted) => FAMILIES.flatMap((family) => wanted[family] ?? [])));
+  const owned = ownedAddresses(vm);
+  const addresses: AllocatedAddress[] = [];
+  for (const wanted of all) {
+    const { position, network } = wanted;
+    const before = vm.allocation.addresses?.find((one) => one.position === pairs[position]);
+    const isOn = (one: FormerAddress) => one.network === network;
+    const own = (family: Family): string | undefined => {
+      const asked = wanted[family];
+      if (asked !== undefined)
+        return owned.find((one) => isOn(one) && one.address === asked && draft.keep(asked))?.address;
+      const former = (vm.formerAddresses ?? []).filter(isOn).map(({ address }) => address);
+      return [before?.[family]?.address ?? [], former]
+        .flat()
+        .find((one) => parseAddress(one)?.family === family && !requested.has(one) && draft.keep(one));
+    };
+    const given = addressFor(draft, state, vm.name, wanted, own);
+    if ('ok' in given) return { ok: false, refusal: given };
+    // It also keeps the gateway and the name servers that its guest knows.
+    const stays = before !== undefined && allocatedTexts([before]).join() === allocatedTexts([given]).join();
+    addresses.push(stays ? { ...before, position } : given);
+  }
+  const used = new Set(allocatedTexts(addresses));
+  const former = owned.filter(({ address }) => !used.has(address));
+  return { ok: true, draft: { addresses, networks: draft.networks, taken: draft.taken }, former };
 }
 
 /** Gives hosts addresses on a network, as far as there are any. The network in the result has them. */

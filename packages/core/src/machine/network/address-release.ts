@@ -1,20 +1,49 @@
-/** Releases the addresses of a deleted VM. */
+/** Releases the addresses of a deleted VM, and those that a VM has given up. */
 import { assert } from '../../base/assert.ts';
 import { allocatedTexts } from '../../model/allocated-texts.ts';
 import type { Vm } from '../../model/vm.ts';
+import type { FormerAddress } from '../../model/vm-address.ts';
 import type { Transaction } from '../state/transaction.ts';
 
 /** Puts each address at the end of its network's queue. It is held back unless the network's hold time is 0. */
-export function releaseAddresses(tx: Transaction, { name, allocation }: Vm): void {
-  for (const allocated of allocation.addresses ?? []) {
-    const network = tx.state.table('network').get(allocated.network);
-    assert(network !== undefined, `network ${allocated.network} exists while VM ${name} is on it`);
-    let { released } = network;
-    for (const address of allocatedTexts([allocated])) {
-      released += 1;
-      const record = { kind: 'address', network: network.name, address, sequence: released, vm: name } as const;
-      tx.putReleased({ ...record, modifiedIndex: tx.index, releasedAtMs: tx.atMs });
-    }
-    tx.put({ ...network, released, freed: network.spec.holdSeconds === 0 ? released : network.freed });
+function release(tx: Transaction, vm: string, networkName: string, addresses: readonly string[]): void {
+  const network = tx.state.table('network').get(networkName);
+  assert(network !== undefined, `network ${networkName} exists while VM ${vm} is on it`);
+  let { released } = network;
+  for (const address of addresses) {
+    released += 1;
+    const record = { kind: 'address', network: network.name, address, sequence: released, vm } as const;
+    tx.putReleased({ ...record, modifiedIndex: tx.index, releasedAtMs: tx.atMs });
   }
+  tx.put({ ...network, released, freed: network.spec.holdSeconds === 0 ? released : network.freed });
+}
+
+function releaseFormer(tx: Transaction, vm: string, former: readonly FormerAddress[] = []): void {
+  for (const { network, address } of former) release(tx, vm, network, [address]);
+}
+
+/** Releases all addresses of a VM that is deleted. */
+export function releaseAddresses(tx: Transaction, { name, allocation, formerAddresses }: Vm): void {
+  for (const allocated of allocation.addresses ?? []) release(tx, name, allocated.network, allocatedTexts([allocated]));
+  releaseFormer(tx, name, formerAddresses);
+}
+
+/**
+ * Whether a guest may run with addresses from before the last update, or a failed build may still roll back to them. A
+ * frozen guest on a former host does not count: it never thaws after a change of its VM.
+ */
+function mayNeedFormer({ assignment, power, generation, revision, status }: Vm): boolean {
+  if (assignment === null) return false;
+  if (status.observedGeneration < generation) return true;
+  if (power === 'stopped' && status.phase === 'stopped') return false;
+  return revision?.state !== 'ready' || status.bootedRunner !== status.currentRunner;
+}
+
+/** Releases the addresses that a VM has given up, once no guest can have them. */
+export function settleFormerAddresses(tx: Transaction, name: string): void {
+  const vm = tx.state.vm(name);
+  if (vm?.formerAddresses === undefined || mayNeedFormer(vm)) return;
+  const { formerAddresses, ...rest } = vm;
+  tx.put(rest);
+  releaseFormer(tx, name, formerAddresses);
 }

@@ -4,12 +4,7 @@ import { bridgeProblem } from '../../model/bridge.ts';
 import { contains, parseRange } from '../../model/ip.ts';
 import type { NetworkSpec } from '../../model/network.ts';
 import type { Vm, VmSpec } from '../../model/vm.ts';
-import {
-  type AllocatedAddress,
-  type SeenAddress,
-  type WantedAddress,
-  wantedAddresses,
-} from '../../model/vm-address.ts';
+import { type SeenAddress, type WantedAddress, wantedAddresses } from '../../model/vm-address.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -57,18 +52,9 @@ export function bridgedRefusal(state: ClusterState, name: string, spec: VmSpec):
   return undefined;
 }
 
-/** The interfaces that get their addresses from n3x. Only the others can change in place. */
+/** The interfaces that get their addresses from n3x. Before command format 7, only the others can change. */
 export function assignedAddresses(state: ClusterState, spec: VmSpec): WantedAddress[] {
   return wantedAddresses(spec).filter(({ network }) => bridgeOf(state, network) === undefined);
-}
-
-/** The interfaces of a VM on networks after a change of its spec, which has kept its {@link assignedAddresses}. */
-export function readdressed(state: ClusterState, { allocation }: Vm, spec: VmSpec): AllocatedAddress[] {
-  return wantedAddresses(spec).flatMap(({ position, network }) => {
-    const bridge = bridgeOf(state, network);
-    const kept = allocation.addresses?.find((one) => one.position === position && one.network === network);
-    return kept ?? (bridge === undefined ? [] : { position, network, bridge });
-  });
 }
 
 /** The VM with the addresses in `seen` that belong to its interfaces. */

@@ -48,6 +48,15 @@ export function checkVmAddresses(state: ClusterState, vm: Vm, found: string[]): 
       if (released !== undefined) found.push(`${vm.name} has ${ip.address}, which ${released.vm} released`);
     }
   }
+  checkFormerAddresses(state, vm, found);
+}
+
+function checkFormerAddresses(state: ClusterState, vm: Vm, found: string[]): void {
+  for (const { network, address } of vm.formerAddresses ?? []) {
+    if (state.table('network').get(network) === undefined) found.push(`${vm.name} had ${address} of a missing network`);
+    if (state.indexes.addressUser(address) !== vm.name) found.push(`former address ${address} is not ${vm.name}'s`);
+    if (state.addresses.released(address) !== undefined) found.push(`former address ${address} is released too`);
+  }
 }
 
 function checkNetwork(state: ClusterState, network: Network, found: string[]): void {
@@ -122,15 +131,14 @@ export function checkNetworks(state: ClusterState, found: string[]): void {
   const uses = new Map<string, number>();
   for (const vm of state.vms()) {
     checkVmAddresses(state, vm, found);
-    for (const allocated of vm.allocation.addresses ?? []) {
-      uses.set(allocated.network, (uses.get(allocated.network) ?? 0) + 1);
-      for (const family of ALL) {
-        const text = allocated[family]?.address;
-        if (text === undefined) continue;
-        const other = users.get(text);
-        if (other !== undefined) found.push(`address ${text} belongs to ${other} and ${vm.name}`);
-        users.set(text, vm.name);
-      }
+    const { allocation, formerAddresses = [] } = vm;
+    const given = allocation.addresses ?? [];
+    for (const { network } of [...given, ...formerAddresses]) uses.set(network, (uses.get(network) ?? 0) + 1);
+    const present = given.flatMap((one) => ALL.flatMap((family) => one[family] ?? []));
+    for (const { address } of [...present, ...formerAddresses]) {
+      const other = users.get(address);
+      if (other !== undefined) found.push(`address ${address} belongs to ${other} and ${vm.name}`);
+      users.set(address, vm.name);
     }
   }
   const count = users.size;

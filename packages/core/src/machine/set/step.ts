@@ -22,7 +22,7 @@ import { newestReplica } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
-import { draftUpdate } from '../vm/update.ts';
+import { draftUpdate, putUpdate } from '../vm/update.ts';
 import { draftVm } from '../vm/vm.ts';
 import type { VmSetCommand } from './commands.ts';
 import { isProven, revisionForNew, setProgress, whyNotTouch, whyNotUpdate } from './progress.ts';
@@ -116,7 +116,7 @@ function updateMember(tx: Transaction, set: VmSet, ordinal: number, template: nu
     memberFailed(tx, { ...vm, memberOf: { ...vm.memberOf, template } }, refusal.error.message);
     return done();
   }
-  tx.put({ ...draft.vm, memberOf: { ...vm.memberOf, template } });
+  putUpdate(tx, { ...draft, vm: { ...draft.vm, memberOf: { ...vm.memberOf, template } } });
   tx.event({ kind: 'vm', name: vm.name }, 'UpdateRequested', `the set ${set.name} brings it to revision ${template}`);
   return done();
 }

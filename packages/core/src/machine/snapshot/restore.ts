@@ -14,7 +14,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
 import { differsOnlyInVolumes } from '../vm/rollback.ts';
-import { draftUpdate } from '../vm/update.ts';
+import { draftUpdate, putUpdate } from '../vm/update.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { failureProblem, idleMib, moreRoomText, shortage, usedMib } from '../volume/room.ts';
@@ -281,5 +281,8 @@ export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRest
   }
   if (differsOnlyInVolumes(tx.state, vm, past)) return restoreVm(tx, vm, snapshot, volumes);
   const draft = draftUpdate(tx, vm, { spec: past.spec, restores: past });
-  return 'refusal' in draft ? draft.refusal : restoreVm(tx, vm, snapshot, volumes, draft.vm);
+  if ('refusal' in draft) return draft.refusal;
+  const verdict = restoreVm(tx, vm, snapshot, volumes, draft.vm);
+  if (verdict.ok) putUpdate(tx, { ...draft, vm: tx.state.vm(vm.name) ?? draft.vm });
+  return verdict;
 }

@@ -3,7 +3,7 @@
  * pending VMs. They are updated with every change and never stored, since they can be derived from the VMs.
  */
 
-import { allocatedTexts } from '../../model/allocated-texts.ts';
+import { ownedAddresses } from '../../model/allocated-texts.ts';
 import type { Device } from '../../model/device.ts';
 import type { Image } from '../../model/image.ts';
 import { displacedBy, moveTargetId } from '../../model/move.ts';
@@ -314,13 +314,13 @@ export class VmIndexes implements Loads {
     return this.#addressUsers.size;
   }
 
-  /** Number of interfaces on a network. */
+  /** Number of interfaces on a network, and of former addresses in it. */
   networkUses(name: string): number {
     return this.#networkUses.get(name) ?? 0;
   }
 
   #countNetworks(vm: Vm, by: 1 | -1): void {
-    for (const { network } of vm.allocation.addresses ?? []) {
+    for (const { network } of [...(vm.allocation.addresses ?? []), ...(vm.formerAddresses ?? [])]) {
       const count = this.networkUses(network) + by;
       if (count === 0) this.#networkUses.delete(network);
       else this.#networkUses.set(network, count);
@@ -334,7 +334,10 @@ export class VmIndexes implements Loads {
     if (before?.lookup !== undefined) this.#lookups.delete(before.name);
     if (after !== undefined && awaitsLookup(after)) this.#lookups.add(after.name);
     // Most changes leave the allocations of a VM as they are.
-    const keeps = before?.allocation === after?.allocation && before?.volumes === after?.volumes;
+    const keeps =
+      before?.allocation === after?.allocation &&
+      before?.volumes === after?.volumes &&
+      before?.formerAddresses === after?.formerAddresses;
     if (before !== undefined) {
       this.#remove(before);
       if (!keeps) this.#disown(before);
@@ -349,7 +352,7 @@ export class VmIndexes implements Loads {
   #own(vm: Vm): void {
     this.#slots.set(vmSlot(vm), vm.name);
     for (const port of vm.allocation.hostPorts) this.#portUsers.set(port, (this.#portUsers.get(port) ?? 0) + 1);
-    for (const address of allocatedTexts(vm.allocation.addresses)) this.#addressUsers.set(address, vm.name);
+    for (const { address } of ownedAddresses(vm)) this.#addressUsers.set(address, vm.name);
     this.#countNetworks(vm, 1);
     if (vm.volumes !== undefined) this.#withVolumes.add(vm.name);
     for (const volume of vmVolumes(vm)) {
@@ -365,7 +368,7 @@ export class VmIndexes implements Loads {
       if (users > 0) this.#portUsers.set(port, users);
       else this.#portUsers.delete(port);
     }
-    for (const address of allocatedTexts(vm.allocation.addresses)) this.#addressUsers.delete(address);
+    for (const { address } of ownedAddresses(vm)) this.#addressUsers.delete(address);
     this.#countNetworks(vm, -1);
     this.#withVolumes.delete(vm.name);
     for (const volume of vmVolumes(vm)) {

@@ -3,9 +3,10 @@
  * ports are derived from one number, the slot. It is the VM's ordinal modulo 2^24; slots of existing VMs are skipped,
  * so that this still works after sixteen million VMs.
  */
+
+import type { InterfacePairs } from '../../model/interface-pairs.ts';
 import { OWN_MAC_PREFIX } from '../../model/mac.ts';
-import type { Allocation, Forward, Interface, Vm, VmSpec } from '../../model/vm.ts';
-import { readdressed } from '../network/bridged.ts';
+import { type Allocation, type Forward, INTERFACES_MAX, type Interface, type Vm, type VmSpec } from '../../model/vm.ts';
 import { CID_BASE, vmSlot } from '../state/indexes.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -21,8 +22,8 @@ export type AllocationResult =
   | { readonly ok: false; readonly message: string };
 
 /**
- * `02:6e:ss:ss:ss:ii`: locally administered unicast, with three bytes for the slot and one for the interface's
- * position.
+ * `02:6e:ss:ss:ss:ii`: locally administered unicast, with three bytes for the slot and one for the position
+ * that the interface began at.
  */
 function mac(slot: number, position: number): string {
   const bytes = [(slot >>> 16) & 0xff, (slot >>> 8) & 0xff, slot & 0xff, position];
@@ -94,25 +95,46 @@ function interfaceName(state: ClusterState, slot: number, one: Interface, positi
   return `${isLinked ? 'n3-t' : 'n3x'}${slot.toString(36)}x${position}`;
 }
 
+/** The MAC of each interface: the chosen one, else the one in `kept`, else that of its position, else any free one. */
+function macsFor(
+  state: ClusterState,
+  slot: number,
+  interfaces: readonly Interface[],
+  kept: readonly (string | undefined)[],
+): string[] {
+  const own = (position: number) => mac(slot ^ (state.cluster?.macMask ?? 0), position);
+  const taken = new Set(kept);
+  return interfaces.map((one, position) => {
+    const known = one.mac ?? kept[position];
+    if (known !== undefined) return known;
+    let number = position;
+    while (taken.has(own(number))) number = (number + 1) % INTERFACES_MAX;
+    taken.add(own(number));
+    return own(number);
+  });
+}
+
 function allocationOf(
   state: ClusterState,
   slot: number,
   interfaces: readonly Interface[],
   hostPorts: number[],
+  keptMacs: readonly (string | undefined)[] = [],
 ): Allocation {
   return {
     cid: CID_BASE + slot,
-    macs: interfaces.map((one, position) => one.mac ?? mac(slot ^ (state.cluster?.macMask ?? 0), position)),
+    macs: macsFor(state, slot, interfaces, keptMacs),
     interfaceNames: interfaces.map((one, position) => interfaceName(state, slot, one, position)),
     hostPorts,
   };
 }
 
-/** The allocation of a VM after its spec has changed. As much as possible stays the same. */
+/** The allocation of a VM after its spec has changed, without its addresses. As much as possible stays the same. */
 export function reallocate(
   state: ClusterState,
   vm: Vm,
   spec: VmSpec,
+  pairs: InterfacePairs,
 ): Omit<AllocationResult & { ok: true }, 'nextVmOrdinal'> | (AllocationResult & { ok: false }) {
   const slot = vmSlot(vm);
   const { interfaces, forwards } = interfacesAndForwards(spec);
@@ -130,10 +152,13 @@ export function reallocate(
   const given = hostPortsFor(state, slot, forwards, (forward) => kept.get(forward));
   if ('message' in given) return { ok: false, message: given.message };
   const { machineId } = vm.allocation;
-  const addresses = readdressed(state, vm, spec);
+  const old = interfacesAndForwards(vm.spec).interfaces;
+  // A chosen MAC goes with its setting.
+  const keptMacs = pairs.map((from, at) =>
+    from === undefined || (old[from]?.mac ?? interfaces[at]?.mac) !== undefined ? undefined : vm.allocation.macs[from],
+  );
   const allocation = {
-    ...allocationOf(state, slot, interfaces, given.ports),
-    ...(addresses.length === 0 ? {} : { addresses }),
+    ...allocationOf(state, slot, interfaces, given.ports, keptMacs),
     ...(machineId === undefined ? {} : { machineId }),
   };
   return { ok: true, allocation };

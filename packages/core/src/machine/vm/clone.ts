@@ -10,7 +10,7 @@ import { hardwareOf } from '../../model/hardware-revision.ts';
 import type { Host } from '../../model/host.ts';
 import { poolAbilities } from '../../model/pool.ts';
 import { type Snapshot, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
-import { bootOf, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
 import { ownPins } from '../../model/vm-pins.ts';
 import { DEFAULT_POOL, lineOf, madeAt, type VmVolume } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
@@ -160,7 +160,13 @@ function draftClone(
     return found ? { ...one, sizeMib: found.sizeMib, ...(found.pool !== DEFAULT_POOL && { pool: found.pool }) } : [];
   });
   const placement = { ...source.spec.placement, ...(source.spec.placement.host && asked && { host: asked.name }) };
-  const { spec, leftOut } = clonedSpec({ ...source.spec, placement, source: { ...source.spec.source, volumes } });
+  const { spec, leftOut } = clonedSpec(
+    { ...source.spec, placement, source: { ...source.spec.source, volumes } },
+    command.interfaces,
+  );
+  // The ports and probes of the source may need its interfaces.
+  const [unfit] = (command.interfaces && vmSpecSchema.safeParse(spec).error?.issues) ?? [];
+  if (unfit !== undefined) return refuse(`${unfit.message}: choose other interfaces`);
   const draft = draftVm(state, cluster, creation(command, spec, data), at);
   if (draft.type === 'refused') return draft.verdict;
   const vm = { ...draft.vm, ...inherited(source), ...(draft.vm.hardware && { hardware: hardwareOf(source) }) };

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
-import { powerSchema, vmSpecSchema, vmStatusSchema } from '../../model/vm.ts';
+import { INTERFACES_MAX, interfaceSchema, powerSchema, vmSpecSchema, vmStatusSchema } from '../../model/vm.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { snapshotIdSchema } from '../../model/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
@@ -90,6 +90,8 @@ export const VM_COMMANDS = [
     snapshot: snapshotIdSchema.optional(),
     host: nameSchema.optional(),
     quiesce: z.literal(true).optional(),
+    /** Replace the interfaces of the source. */
+    interfaces: since(7, 'refuse', z.array(interfaceSchema).max(INTERFACES_MAX).optional()),
   }),
   /** Renames a VM. `force`: although a collection or a policy has its name. The result has `notes`, one per line. */
   z.strictObject({

@@ -1,4 +1,4 @@
-/** The parts of a spec that an update cannot change: how the VM boots, its volumes, its failover and its networks. */
+/** The parts of a spec that an update cannot change: how the VM boots, its volumes and its failover. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
@@ -77,20 +77,8 @@ function networkProblem(state: ClusterState, vm: Existing, spec: VmSpec): string
   const unknown = assignedAddresses(state, spec).find(({ network }) => !state.table('network').get(network));
   if (unknown !== undefined)
     return `network ${unknown.network} does not exist: ${unknownNetworkHint(state, unknown.network)}`;
-  return `${name} cannot join or leave a network whose addresses n3x assigns, or change its address there: ${recreatingAdvice(vm)}`;
-}
-
-/** How a user replaces a VM or a set, and keeps the volumes that exist. */
-function recreatingAdvice({ name, spec, volumes = [] }: Existing): string {
-  const kept = volumeSpecs(spec).flatMap(({ name: own, mountPoint, bus }) => {
-    const from = volumes.find((one) => one.name === own && one.created)?.uid;
-    const more = `${mountPoint ? `,mount=${mountPoint}` : ''}${bus ? `,bus=${bus}` : ''}`;
-    return from === undefined ? [] : `--volume name=${own},from=${from}${more}`;
-  });
-  if (kept.length === 0) return 'create another one with the new networks';
-  const boot = spec.source.kind === 'inline' ? spec.source.boot : undefined;
-  const flags = boot === undefined ? kept : [`--boot disk --cloud-init ${boot.cloudInit ? 'on' : 'off'}`, ...kept];
-  return `to keep its disks, run \`n3xctl vm delete ${name} --keep-volumes --wait\`, and create it again with \`${flags.join(' ')}\` in place of --image, --disk and --volume`;
+  if (inForce(state, 7)) return undefined;
+  return `${name} can join or leave a network whose addresses n3x assigns only when all hosts are upgraded: see \`n3xctl host list -o wide\``;
 }
 
 /** Checks the image, the size and the file system of each volume. */

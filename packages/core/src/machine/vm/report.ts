@@ -11,6 +11,7 @@ import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { finishMove } from '../move/move.ts';
 import { withStartSeen } from '../move/starts.ts';
+import { settleFormerAddresses } from '../network/address-release.ts';
 import { growthExcesses, heldText } from '../project/quota.ts';
 import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
@@ -171,7 +172,11 @@ export function applyVmReport(tx: Transaction, command: VmCommand<'vmReport'>): 
   const { hostId } = command;
   if (tx.state.host(hostId) === undefined) return notFound('host', String(hostId), 'it is no member');
   let changed = false;
-  for (const report of command.reports) changed = applyReport(tx, hostId, report) || changed;
+  for (const report of command.reports) {
+    if (!applyReport(tx, hostId, report)) continue;
+    settleFormerAddresses(tx, report.name);
+    changed = true;
+  }
   return changed ? done() : unchanged();
 }
 

@@ -64,36 +64,8 @@ t.test('a VM that exists with another spec', (t) => {
   t.end();
 });
 
-t.test('what its networks and its failover cannot do in place', (t) => {
+t.test('what its failover cannot do in place', (t) => {
   const cluster = new Judged();
-  const subnet = { ipv4: { subnet: '10.0.0.0/24' }, holdSeconds: 0 };
-  for (const name of ['lan', 'dmz']) {
-    const ipv4 = { subnet: name === 'lan' ? '10.0.0.0/24' : '10.0.1.0/24' };
-    t.match(cluster.apply({ type: 'networkCreate', name, spec: { ...subnet, ipv4 } }), { ok: true });
-  }
-  const on = (network: string) =>
-    ({ source: { kind: 'inline', interfaces: [{ type: 'tap', network }] } }) as Partial<VmSpecInput>;
-  cluster.put('web', on('lan'));
-  t.match(
-    cluster.update('web', on('dmz')),
-    refused(/^web cannot join or leave a network whose addresses n3x assigns, .*: create another one with the new/),
-  );
-  const withDisk = (network: string): Partial<VmSpecInput> => ({
-    source: {
-      kind: 'inline',
-      interfaces: [{ type: 'tap', network }],
-      volumes: [{ name: 'root', sizeMib: 256, mountPoint: '/' }],
-    },
-  });
-  cluster.put('db', withDisk('lan'));
-  const { uid = '', assignment, volumes = [] } = cluster.state.vm('db') ?? {};
-  const { hostId = 0, epoch = 0 } = assignment ?? {};
-  const uids = volumes.map((one) => one.uid);
-  cluster.apply({ type: 'volumesCreated', hostId, name: 'db', uid, epoch, volumes: uids });
-  t.match(
-    cluster.update('db', withDisk('dmz')),
-    refused(`db --keep-volumes --wait\`, and create it again with \`--volume name=root,from=${uids[0]},mount=/\``),
-  );
   cluster.put('fenced');
   t.match(
     cluster.update('fenced', { failover: 'stay' }),

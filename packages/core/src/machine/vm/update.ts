@@ -11,7 +11,8 @@ import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
-import { withSeen } from '../network/bridged.ts';
+import { type AddressDraft, takeAddresses } from '../network/address-allocation.ts';
+import { settleFormerAddresses } from '../network/address-release.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit, remedy } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
@@ -23,11 +24,11 @@ import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import { volumesDifferRefusal } from '../volume/differing.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { agentRefusal } from './agent-refusal.ts';
-import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
 import { inPlaceRefusal } from './in-place.ts';
 import { macChangeRefusal } from './macs.ts';
+import { withNewAllocation } from './reallocation.ts';
 import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
 import { rollbackChoices } from './rollback.ts';
 import { needsBuild } from './spec-changes.ts';
@@ -101,7 +102,7 @@ function leaseRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | unde
 }
 
 /** The result of drafting an update. */
-export type UpdateDraft = { readonly vm: Vm } | { readonly refusal: Verdict };
+export type UpdateDraft = { readonly vm: Vm; readonly addresses: AddressDraft } | { readonly refusal: Verdict };
 
 /** Computes an update without applying it. */
 export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDraft {
@@ -135,18 +136,24 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
   const restarts = changed.revision !== vm.revision && vm.power === 'running';
   const differs = restarts ? volumesDifferRefusal(vm, 'restarted for this change') : undefined;
   if (differs !== undefined) return { refusal: differs };
-  const allocated = reallocate(tx.state, vm, next.spec);
-  if (!allocated.ok) return { refusal: refused(vm, `VM ${vm.name} cannot be changed: ${allocated.message}`) };
-  const draft = withSeen({ ...changed, allocation: allocated.allocation }, vm.seenAddresses);
-  const against = quotaRefusal(tx.state, vm, draft, 'be changed so') ?? placeRefusal(tx.state, vm, draft);
-  return against === undefined ? { vm: draft } : { refusal: against };
+  const draft = withNewAllocation(tx.state, vm, changed);
+  if ('refusal' in draft) return draft;
+  const against = quotaRefusal(tx.state, vm, draft.vm, 'be changed so') ?? placeRefusal(tx.state, vm, draft.vm);
+  return against === undefined ? draft : { refusal: against };
+}
+
+/** Stores a drafted update, with its changes to networks. */
+export function putUpdate(tx: Transaction, { vm, addresses }: Extract<UpdateDraft, { vm: Vm }>): void {
+  takeAddresses(tx, addresses);
+  tx.put(vm);
+  settleFormerAddresses(tx, vm.name);
 }
 
 /** Applies an update. The event records the request; the host then does the work. */
 export function update(tx: Transaction, vm: Vm, next: NextBuild, event: { reason: string; message: string }): Verdict {
   const draft = draftUpdate(tx, vm, next);
   if ('refusal' in draft) return draft.refusal;
-  tx.put(draft.vm);
+  putUpdate(tx, draft);
   tx.event(aboutVm(vm.name), event.reason, event.message);
   return done({ generation: draft.vm.generation });
 }
@@ -292,11 +299,8 @@ function giveUp(tx: Transaction, vm: Vm, why: string): TrialOutcome {
   if (back !== undefined && draft !== undefined && 'vm' in draft) {
     const { template } = back;
     const { memberOf } = vm;
-    tx.put(
-      memberOf === undefined || template === undefined
-        ? draft.vm
-        : { ...draft.vm, memberOf: { ...memberOf, template } },
-    );
+    const asMember = memberOf !== undefined && template !== undefined && { memberOf: { ...memberOf, template } };
+    putUpdate(tx, { ...draft, vm: { ...draft.vm, ...asMember } });
     const message = `the build of generation ${revision.generation} failed: ${why}. Back to that of generation ${back.generation}`;
     tx.event(aboutVm(vm.name), 'RolledBack', message, 'error');
     return 'back';

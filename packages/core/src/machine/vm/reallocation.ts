@@ -1,0 +1,58 @@
+/** The ports, MACs and addresses of a VM whose spec changes. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import {
+  type InterfacePairs,
+  type PairedInterface,
+  pairByPosition,
+  pairInterfaces,
+} from '../../model/interface-pairs.ts';
+import type { Vm, VmSpec } from '../../model/vm.ts';
+import { FORMER_ADDRESSES_MAX } from '../../model/vm-address.ts';
+import { inForce } from '../in-force.ts';
+import { type AddressDraft, redraftAddresses } from '../network/address-allocation.ts';
+import { withSeen } from '../network/bridged.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import { no, type Verdict } from '../verdict.ts';
+import { reallocate } from './allocation.ts';
+
+function interfacesOf({ source }: VmSpec): readonly PairedInterface[] {
+  return source.kind === 'inline' ? source.interfaces : (source.networks ?? []);
+}
+
+/** Whether earlier builds have MACs or addresses that their specs would not get again, so that a rollback must build anew. */
+function outdatesBuilds(before: Vm, after: Vm, pairs: InterfacePairs): boolean {
+  const assigned = ({ allocation }: Vm) => (allocation.addresses ?? []).filter(({ bridge }) => bridge === undefined);
+  if (pairs.some((from, at) => from !== undefined && from !== at) || !same(assigned(before), assigned(after)))
+    return true;
+  // After an interface has shifted, the MAC of a position depends on the interfaces beside it.
+  return before.portsGeneration !== undefined && !same(before.allocation.macs, after.allocation.macs);
+}
+
+/** `changed` is the VM with its new spec. The result also has its new allocation. Changes nothing. */
+export function withNewAllocation(
+  state: ClusterState,
+  before: Vm,
+  { formerAddresses: _, ...changed }: Vm,
+): { readonly vm: Vm; readonly addresses: AddressDraft } | { readonly refusal: Verdict } {
+  const { name, spec, generation } = changed;
+  const refusal = (why: string) => ({
+    refusal: no(ERROR_CODES.refused, `VM ${name} cannot be changed: ${why}`, { name }),
+  });
+  const pairs = (inForce(state, 7) ? pairInterfaces : pairByPosition)(interfacesOf(before.spec), interfacesOf(spec));
+  const allocated = reallocate(state, before, spec, pairs);
+  if (!allocated.ok) return refusal(allocated.message);
+  const given = redraftAddresses(state, before, spec, pairs);
+  if (!given.ok) return { refusal: given.refusal };
+  const { draft, former } = given;
+  if (former.length > FORMER_ADDRESSES_MAX)
+    return refusal(`its guest may still use too many earlier addresses: run \`n3xctl vm stop ${name} --wait\` first`);
+  const vm: Vm = {
+    ...changed,
+    allocation: { ...allocated.allocation, ...(draft.addresses.length > 0 && { addresses: [...draft.addresses] }) },
+    ...(former.length > 0 && { formerAddresses: [...former] }),
+  };
+  const outdated = inForce(state, 7) && outdatesBuilds(before, vm, pairs) && { portsGeneration: generation };
+  const seen = before.seenAddresses?.map((one) => ({ ...one, position: pairs.indexOf(one.position) }));
+  return { vm: withSeen({ ...vm, ...outdated }, seen), addresses: draft };
+}

@@ -1,0 +1,42 @@
+/** Which interfaces of a VM stay through a change. They keep their MACs and addresses. */
+
+/** An interface of a described guest, or a network that a user's own flake is on. */
+export type PairedInterface = Readonly<
+  Partial<Record<'type' | 'network' | 'bridge' | 'link' | 'mac' | 'ipv4' | 'ipv6', string | undefined>>
+>;
+
+/** For each new position, the position that this interface had before. Undefined for a new interface. */
+export type InterfacePairs = readonly (number | undefined)[];
+
+function leadsTo({ type, network, bridge, link }: PairedInterface): string {
+  return network ?? `${type} ${bridge ?? link}`;
+}
+
+function isAlike(a: PairedInterface, b: PairedInterface): boolean {
+  return leadsTo(a) === leadsTo(b);
+}
+
+function isUnchanged(a: PairedInterface, b: PairedInterface): boolean {
+  return isAlike(a, b) && (['type', 'mac', 'ipv4', 'ipv6'] as const).every((field) => a[field] === b[field]);
+}
+
+/** An interface stays if it leads to the same place. Among several, unchanged ones come first, and then the same position. */
+export function pairInterfaces(old: readonly PairedInterface[], next: readonly PairedInterface[]): InterfacePairs {
+  const pairs: (number | undefined)[] = next.map(() => undefined);
+  for (const matches of [isUnchanged, isAlike]) {
+    for (const mayShift of [false, true]) {
+      for (const [at, entry] of next.entries()) {
+        const fits = (one: PairedInterface, from: number) =>
+          (mayShift || from === at) && !pairs.includes(from) && matches(one, entry);
+        const from = pairs[at] ?? old.findIndex(fits);
+        if (from >= 0) pairs[at] = from;
+      }
+    }
+  }
+  return pairs;
+}
+
+/** The pairs before command format 7, where an interface stays only at its position. */
+export function pairByPosition(old: readonly PairedInterface[], next: readonly PairedInterface[]): InterfacePairs {
+  return next.map((entry, at) => (old.some((one, from) => from === at && isAlike(one, entry)) ? at : undefined));
+}
