@@ -206,7 +206,12 @@ export const vmStatusSchema = z.strictObject({
 export type VmStatus = z.infer<typeof vmStatusSchema>;
 
 /** A build that the VM ran, or should have run, earlier. */
-export const pastRevisionSchema = z.strictObject({ ...pastRevisionFields, spec: vmSpecSchema });
+export const pastRevisionSchema = z.strictObject({
+  ...pastRevisionFields,
+  spec: vmSpecSchema,
+  /** The MACs and addresses that it had, once an update has changed them. Since command format 7. */
+  allocation: allocationSchema.pick({ macs: true, addresses: true }).optional(),
+});
 /** A build that the VM ran, or should have run, earlier. */
 export type PastRevision = z.infer<typeof pastRevisionSchema>;
 

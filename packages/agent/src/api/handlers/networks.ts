@@ -31,7 +31,8 @@ function usersOf(state: ClusterState, name: string): RouteResult<'getNetwork'>['
   for (const vm of state.vms()) {
     if (users.length === NETWORK_LIST_MAX) break;
     const own = vm.allocation.addresses?.filter(({ network }) => network === name) ?? [];
-    if (own.length > 0) users.push({ vm: vm.name, addresses: addressTexts(vm, own) });
+    const former = (vm.formerAddresses ?? []).flatMap(({ network, address }) => (network === name ? address : []));
+    if (own.length + former.length > 0) users.push({ vm: vm.name, addresses: [...addressTexts(vm, own), ...former] });
   }
   return users;
 }

@@ -257,9 +257,15 @@ export type RedraftResult =
 
 /**
  * Chooses addresses for an existing VM. An interface that stays keeps its addresses, unless it requests others. A new
- * interface gets a former address of the VM back, as after a rollback. `pairs` has the earlier position of each interface.
+ * interface gets a former address of the VM back. A rollback prefers the addresses in `restored`, if the VM still owns them.
  */
-export function redraftAddresses(state: ClusterState, vm: Vm, spec: VmSpec, pairs: InterfacePairs): RedraftResult {
+export function redraftAddresses(
+  state: ClusterState,
+  vm: Vm,
+  spec: VmSpec,
+  pairs: InterfacePairs,
+  restored: readonly AllocatedAddress[] = [],
+): RedraftResult {
   const draft = new Draft(state, vm.name);
   const all = wantedAddresses(spec);
   const requested = new Set(all.flatMap((wanted) => FAMILIES.flatMap((family) => wanted[family] ?? [])));
@@ -274,7 +280,9 @@ export function redraftAddresses(state: ClusterState, vm: Vm, spec: VmSpec, pair
       if (asked !== undefined)
         return owned.find((one) => isOn(one) && one.address === asked && draft.keep(asked))?.address;
       const former = (vm.formerAddresses ?? []).filter(isOn).map(({ address }) => address);
-      return [before?.[family]?.address ?? [], former]
+      const earlier = restored.find((one) => one.position === position)?.[family]?.address;
+      const stillOwned = owned.find((one) => isOn(one) && one.address === earlier)?.address;
+      return [stillOwned ?? [], before?.[family]?.address ?? [], former]
         .flat()
         .find((one) => parseAddress(one)?.family === family && !requested.has(one) && draft.keep(one));
     };

@@ -2,7 +2,7 @@
  * Steps of the leader's set controller. Each one is checked against the current state, and refused if it is outdated.
  */
 
-import { ERROR_CODES } from '../../base/errors.ts';
+import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import type { PastRevision, Vm } from '../../model/vm.ts';
 import {
@@ -111,7 +111,10 @@ function updateMember(tx: Transaction, set: VmSet, ordinal: number, template: nu
   const draft = draftUpdate(tx, vm, restores === undefined ? { spec, rebuild: more } : { spec, restores });
   if ('refusal' in draft) {
     const { refusal } = draft;
-    if (refusal.ok || refusal.error.code !== ERROR_CODES.refused) return refusal;
+    // Another member, or another VM, may have the address that the template requests.
+    const isFinal = (error: ErrorBody) =>
+      error.code === ERROR_CODES.refused || error.details?.['address'] !== undefined;
+    if (refusal.ok || !isFinal(refusal.error)) return refusal;
     // This member can never have the revision. Treat it like a build that does not get ready.
     memberFailed(tx, { ...vm, memberOf: { ...vm.memberOf, template } }, refusal.error.message);
     return done();

@@ -1,9 +1,12 @@
 /** Rules for the MACs that a spec chooses. Those that n3x allocates have their own prefix, and cannot collide. */
 import { ERROR_CODES } from '../../base/errors.ts';
+import { pairInterfaces } from '../../model/interface-pairs.ts';
 import { chosenMacs, type Vm, type VmSpec } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
+import { interfacesOf } from './reallocation.ts';
 
 /** The MACs of the spec that other VMs have. Few specs choose one, so there is no index. */
 export function takenMacs(state: ClusterState, name: string, spec: VmSpec): { mac: string; vm: string }[] {
@@ -28,14 +31,28 @@ export function macRefusal(state: ClusterState, name: string, spec: VmSpec): Ver
   return no(ERROR_CODES.conflict, message, { name, mac: taken.mac });
 }
 
+/** Whether an interface that stays on its network gets another chosen MAC. Before command format 7, none may move either. */
+function changesMac(state: ClusterState, before: VmSpec, after: VmSpec): boolean {
+  const old = interfacesOf(before);
+  const next = interfacesOf(after);
+  if (inForce(state, 7)) {
+    const pairs = pairInterfaces(old, next);
+    return next.some(({ network, mac }, at) => {
+      const from = pairs[at];
+      return network !== undefined && from !== undefined && old[from]?.mac !== mac;
+    });
+  }
+  const onNetworks = (all: typeof old) => all.flatMap((one, at) => ('network' in one && one.mac ? [at, one.mac] : []));
+  return onNetworks(old).join() !== onNetworks(next).join();
+}
+
 /** The filter of a network follows a new MAC at once, and would cut off a guest that still has the old one. */
-export function macChangeRefusal({ name, spec: before, power, assignment }: Vm, spec: VmSpec): Verdict | undefined {
-  const onNetworks = ({ source }: VmSpec) =>
-    source.kind === 'flake'
-      ? []
-      : source.interfaces.flatMap((one, at) => ('network' in one && one.mac ? [at, one.mac] : []));
-  if (power === 'stopped' || assignment === null || onNetworks(before).join() === onNetworks(spec).join())
-    return undefined;
+export function macChangeRefusal(
+  state: ClusterState,
+  { name, spec: before, power, assignment }: Vm,
+  spec: VmSpec,
+): Verdict | undefined {
+  if (power === 'stopped' || assignment === null || !changesMac(state, before, spec)) return undefined;
   const message = `the MAC of ${name} on a network cannot change while it runs: keep its mac=, or run \`n3xctl vm stop ${name} --wait\` first`;
   return no(ERROR_CODES.refused, message, { name });
 }

@@ -4,6 +4,7 @@ import { networkSpecSchema } from '../../model/network.ts';
 import type { Interface, Vm, VmStatus } from '../../model/vm.ts';
 import { restoresOutdated } from '../../model/wanted-build.ts';
 import { sampleSpec } from '../sample.ts';
+import type { VmSetCommand } from '../set/commands.ts';
 import { JudgedCluster } from '../test-judged.ts';
 
 const USER: Interface = { type: 'user' };
@@ -133,6 +134,37 @@ t.test('a build that fails rolls back to the old address', async (t) => {
   }
 });
 
+t.test('a failed build rolls back to the old address on the same network too', async (t) => {
+  const cluster = new Networked(on('lan'));
+  cluster.change(on('lan', '10.0.0.50'));
+  cluster.report({ phase: 'failed' }, 'failed');
+  t.same(cluster.addresses, ['10.0.0.1']);
+});
+
+t.test('a failed build rolls back to the old MACs, also of interfaces that have shifted', async (t) => {
+  for (const [first, second] of [
+    [[USER, on('lan')], [on('lan')]],
+    [[on('lan')], [on('dmz'), on('lan')]],
+  ] as const) {
+    const cluster = new Networked(...first);
+    cluster.change(...second);
+    cluster.getsReady();
+    const { allocation } = cluster.web;
+    cluster.change(on('dmz'));
+    cluster.report({ phase: 'failed' }, 'failed');
+    t.same(cluster.web.allocation, allocation);
+  }
+});
+
+t.test('a running VM may take its chosen MAC to another network or position, but not exchange it', async (t) => {
+  const mac = '52:54:00:00:00:01';
+  const cluster = new Networked({ ...USER, mac });
+  t.has(cluster.change({ ...on('lan'), mac }), { ok: true });
+  t.has(cluster.change(on('dmz'), { ...on('lan'), mac }), { ok: true });
+  t.match(cluster.change(on('dmz'), on('lan')), { error: { message: /cannot change while it runs/ } });
+  t.has(cluster.change(on('dmz')), { ok: true });
+});
+
 t.test('a later rollback gets a free address, and so needs a new runner', async (t) => {
   const cluster = new Networked(on('lan'));
   cluster.change(on('dmz'));
@@ -171,4 +203,22 @@ t.test('a clone can get other interfaces, if its ports allow that', async (t) =>
   t.match(cluster.state.vm('copy')?.allocation.addresses?.[0], { ipv4: { address: /^10\.0\.1\.1$/ } });
   cluster.create('site', { source: { kind: 'inline', interfaces: [USER], forwards: [{ guestPort: 80 }] } });
   t.match(clone('site', 'bare', []), { error: { message: /forwarded ports need .*: choose other interfaces/ } });
+});
+
+t.test('a set changes its network, and gives up a template whose address a member cannot have', async (t) => {
+  const cluster = new Networked(on('lan', '10.0.0.9'));
+  const template = (...interfaces: Interface[]) => sampleSpec(withInterfaces(...interfaces));
+  const step = (step: VmSetCommand<'vmSetStep'>['step']) =>
+    cluster.apply({ type: 'vmSetStep', name: 'app', uid: 'set', step });
+  const update = (number: number, one: Interface) => {
+    cluster.apply({ type: 'vmSetUpdate', name: 'app', template: template(one), rebuild: false });
+    return step({ type: 'update', ordinal: 0, template: number });
+  };
+  const limits = { replicas: 1, maxUnavailable: 1, onFailure: 'rollback', power: 'stopped' } as const;
+  cluster.apply({ type: 'vmSetCreate', name: 'app', uid: 'set', template: template(USER), ...limits });
+  step({ type: 'create', ordinal: 0 });
+  t.has(update(2, on('dmz')), { ok: true });
+  t.equal(cluster.state.vm('app-0')?.allocation.addresses?.[0]?.ipv4?.address, '10.0.1.1');
+  t.has(update(3, on('lan', '10.0.0.9')), { ok: true });
+  t.match(cluster.state.table('vmset').get('app')?.revisions.at(-1), { outcome: /^failed$/, message: /VM web has it/ });
 });

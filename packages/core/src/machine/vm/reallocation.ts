@@ -6,7 +6,7 @@ import {
   pairByPosition,
   pairInterfaces,
 } from '../../model/interface-pairs.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
+import type { PastRevision, Vm, VmSpec } from '../../model/vm.ts';
 import { FORMER_ADDRESSES_MAX } from '../../model/vm-address.ts';
 import { inForce } from '../in-force.ts';
 import { type AddressDraft, redraftAddresses } from '../network/address-allocation.ts';
@@ -16,7 +16,8 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { reallocate } from './allocation.ts';
 
-function interfacesOf({ source }: VmSpec): readonly PairedInterface[] {
+/** The interfaces of a described guest, or the networks of a user's own flake. */
+export function interfacesOf({ source }: VmSpec): readonly PairedInterface[] {
   return source.kind === 'inline' ? source.interfaces : (source.networks ?? []);
 }
 
@@ -29,11 +30,23 @@ function outdatesBuilds(before: Vm, after: Vm, pairs: InterfacePairs): boolean {
   return before.portsGeneration !== undefined && !same(before.allocation.macs, after.allocation.macs);
 }
 
-/** `changed` is the VM with its new spec. The result also has its new allocation. Changes nothing. */
+/** The past builds. Those with the interfaces of `before` remember its MACs and addresses. */
+function withOldAllocation(before: Vm, revisions: Vm['revisions']): Pick<Vm, 'revisions'> {
+  const { macs, addresses } = before.allocation;
+  const allocation = { macs, ...(addresses && { addresses }) };
+  const hadIt = (past: PastRevision) =>
+    past.allocation === undefined && same(interfacesOf(past.spec), interfacesOf(before.spec));
+  return revisions === undefined
+    ? {}
+    : { revisions: revisions.map((past) => (hadIt(past) ? { ...past, allocation } : past)) };
+}
+
+/** `changed` is the VM with its new spec, and `restores` the build that it rolls back to. Changes nothing. */
 export function withNewAllocation(
   state: ClusterState,
   before: Vm,
   { formerAddresses: _, ...changed }: Vm,
+  restores: PastRevision | undefined,
 ): { readonly vm: Vm; readonly addresses: AddressDraft } | { readonly refusal: Verdict } {
   const { name, spec, generation } = changed;
   const refusal = (why: string) => ({
@@ -42,17 +55,25 @@ export function withNewAllocation(
   const pairs = (inForce(state, 7) ? pairInterfaces : pairByPosition)(interfacesOf(before.spec), interfacesOf(spec));
   const allocated = reallocate(state, before, spec, pairs);
   if (!allocated.ok) return refusal(allocated.message);
-  const given = redraftAddresses(state, before, spec, pairs);
+  const given = redraftAddresses(state, before, spec, pairs, restores?.allocation?.addresses);
   if (!given.ok) return { refusal: given.refusal };
   const { draft, former } = given;
   if (former.length > FORMER_ADDRESSES_MAX)
     return refusal(`its guest may still use too many earlier addresses: run \`n3xctl vm stop ${name} --wait\` first`);
   const vm: Vm = {
     ...changed,
-    allocation: { ...allocated.allocation, ...(draft.addresses.length > 0 && { addresses: [...draft.addresses] }) },
+    allocation: {
+      ...allocated.allocation,
+      macs: restores?.allocation?.macs ?? allocated.allocation.macs,
+      ...(draft.addresses.length > 0 && { addresses: [...draft.addresses] }),
+    },
     ...(former.length > 0 && { formerAddresses: [...former] }),
   };
-  const outdated = inForce(state, 7) && outdatesBuilds(before, vm, pairs) && { portsGeneration: generation };
+  const outdated = inForce(state, 7) &&
+    outdatesBuilds(before, vm, pairs) && {
+      portsGeneration: generation,
+      ...withOldAllocation(before, changed.revisions),
+    };
   const seen = before.seenAddresses?.map((one) => ({ ...one, position: pairs.indexOf(one.position) }));
   return { vm: withSeen({ ...vm, ...outdated }, seen), addresses: draft };
 }

@@ -124,7 +124,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     // Rollbacks and sets change specs too. They get this refusal here, so that they do not retry.
     protectedSpecRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
-    (next.restores === undefined ? macChangeRefusal(vm, next.spec) : undefined) ??
+    (next.restores === undefined ? macChangeRefusal(tx.state, vm, next.spec) : undefined) ??
     (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
   if (refusal !== undefined) return { refusal };
   // A rollback must work without its images, and a set has checked the images of its members.
@@ -136,7 +136,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
   const restarts = changed.revision !== vm.revision && vm.power === 'running';
   const differs = restarts ? volumesDifferRefusal(vm, 'restarted for this change') : undefined;
   if (differs !== undefined) return { refusal: differs };
-  const draft = withNewAllocation(tx.state, vm, changed);
+  const draft = withNewAllocation(tx.state, vm, changed, next.restores);
   if ('refusal' in draft) return draft;
   const against = quotaRefusal(tx.state, vm, draft.vm, 'be changed so') ?? placeRefusal(tx.state, vm, draft.vm);
   return against === undefined ? draft : { refusal: against };
