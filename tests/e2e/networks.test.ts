@@ -120,7 +120,7 @@ async function inside(t: Test): Promise<void> {
   t.same(await addresses('g'), a);
 
   const used = await one.ctl(['network', 'delete', 'lan']);
-  t.match(used.stderr, /network lan is in use by 5 interfaces of VMs: delete those first/);
+  t.match(used.stderr, /network lan is in use by 5 interfaces of VMs: delete those, or take them off it/);
   for (const vm of ['b', 'd', 'e', 'f', 'g']) t.equal((await one.ctl(['vm', 'delete', vm, '--wait'])).code, 0);
   t.equal((await one.ctl(['network', 'set', 'lan', '--hold', '0'])).code, 0);
   t.equal((await one.ctl(['network', 'delete', 'lan'])).stdout, 'network lan: deleted\n');
