@@ -152,6 +152,28 @@ await t.test('the clone is another machine with the same data', async (t) => {
   for (const fact of ['machineId', 'hostKey', 'address'] as const) t.not(twin[fact], db[fact], fact);
 });
 
+await t.test('a VM from an image of it is another machine, with the files of its first disk', async (t) => {
+  await inside('db', 'echo template >/etc/made-in');
+  const made = await n1.run(n3xctl('image create base --from-vm db --quiesce'), { timeoutMs });
+  t.match(made, { code: 0, stdout: /^image base: ready/, stderr: /it lacks data/ });
+  t.match(await ctl('image show base'), /Taken: +while the guest had frozen/);
+  await ctl(
+    'vm create app --image base --memory 512M --net home --host n2 --ssh-key /srv/first.pub --ready agent --ready-timeout 15m --wait',
+  );
+  const app = await ask('app', 'image', 'first');
+  t.has(app, { name: 'app', loopbackNames: 'app', userDataRuns: '1', note: '' });
+  t.equal(app.rows, 'boot key move disk backup image');
+  t.equal(await inside('app', 'cat /etc/made-in', 'first'), 'template\n');
+  for (const fact of ['machineId', 'hostKey', 'address'] as const) t.not(app[fact], db[fact], fact);
+  t.match(await n1.run(ssh('app', 'true'), { timeoutMs }), { code: 255, stderr: /Permission denied/ });
+  t.match(
+    await inside('app', 'cat /var/lib/cloud/instances/*/user-data.txt', 'first'),
+    'echo ran',
+    'as the guide warns',
+  );
+  await ctl('vm delete app --yes');
+});
+
 await t.test('the restored VM is the same machine, with its new name and another address', async (t) => {
   const shop = await ask('shop', 'restore');
   t.has(shop, { name: 'shop', loopbackNames: 'shop', userDataRuns: '1', note: 'noted' });

@@ -147,6 +147,7 @@ export async function createDrivers(
   });
   const images = new ImageDriver({
     store: volumes.images,
+    snapshots: volumes.snapshots,
     pools,
     member,
     journal,

@@ -1,23 +1,32 @@
 /** Images as users see them: without the credentials of their URLs. */
 import type { ImageView } from '@n3x/core/api/image-routes';
 import { copyText } from '@n3x/core/host/images/start-hold';
+import { originOn } from '@n3x/core/machine/image/from-vm';
 import { sourceText, troubleOf, usersOf } from '@n3x/core/machine/image/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Image, imageState } from '@n3x/core/model/image';
 import { projectOf } from '@n3x/core/model/vm-name';
 
+function pendingText(state: ClusterState, { origin, copies: [copy] }: Image): string {
+  const host = copy && state.host(copy.hostId);
+  const waits = origin !== undefined && host?.reachable && originOn(state, origin.snapshot, host.id) === 'pending';
+  return waits ? `${host.name} takes a snapshot of the disk` : copyText(state, copy);
+}
+
 /** An image as users see it. */
 export function imageView(state: ClusterState, image: Image): ImageView {
-  const { kind, name, id, content, system, failure, copies, createdAtMs, modifiedIndex } = image;
+  const { kind, name, id, content, system, failure, copies, moment, machine, createdAtMs, modifiedIndex } = image;
   return {
     kind,
     name,
     project: projectOf(name),
     id,
     state: imageState(image),
-    message: failure ?? troubleOf(image) ?? (content === undefined ? copyText(state, copies[0]) : ''),
+    message: failure ?? troubleOf(image) ?? (content === undefined ? pendingText(state, image) : ''),
     source: sourceText(image),
     content: content === undefined ? null : { ...content, ...(system && { system }) },
+    ...(moment && { moment }),
+    ...(machine && { machine }),
     hosts: copies.map(({ hostId, pool, isWhole = false, progress = null, problem = null }) => {
       const { name: host = String(hostId), reachable = false } = state.host(hostId) ?? {};
       return { host, pool, isWhole, reachable, progress, problem };

@@ -7,6 +7,11 @@ import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
 const MIB = 1_048_576;
+const TAKEN = {
+  stopped: 'while the VM was stopped',
+  running: 'while the VM ran, as after a power cut',
+  quiesced: 'while the guest had frozen its file systems',
+} as const;
 
 function stateText({ state }: ImageView, paint: Paint): string {
   return state === 'pending' ? state : paint(state === 'ready' ? 'good' : 'bad', state);
@@ -17,6 +22,24 @@ function hostText({ host, pool, isWhole, reachable, progress, problem }: ImageVi
     progress === null ? 'waiting' : `${progress.step}${progress.bytes ? ` ${formatBytes(progress.bytes)}` : ''}`;
   const notes = [`pool ${pool}`, !reachable && 'unreachable', !isWhole && printable(problem ?? work)];
   return `${host} (${notes.filter(Boolean).join(', ')})`;
+}
+
+/** The disk of a VM was no file, so nobody has a digest to compare. */
+function sha256Text({ content, moment }: ImageView): string {
+  return moment === undefined ? (content?.sha256 ?? '') : '';
+}
+
+function momentText({ moment }: ImageView): string {
+  if (moment === undefined) return '';
+  return `${TAKEN[moment.consistency]}${moment.note === undefined ? '' : `; ${printable(moment.note)}`}`;
+}
+
+function machineText({ machine: all }: ImageView): string {
+  if (all === undefined) return '';
+  const { firmware, tpm, os, machine, diskBus, nic } = all;
+  return printable(
+    `--firmware ${firmware}${tpm ? ' --tpm' : ''} --os ${os} --machine ${machine} --disk-bus ${diskBus} --nic ${nic}`,
+  );
 }
 
 /** What an image is, in a few words. Empty while that is not known. */
@@ -35,7 +58,7 @@ export function imageTable(items: readonly ImageView[], paint: Paint, nowMs: num
     { head: 'SIZE', cell: ({ content }) => (content === null ? '-' : formatBytes(content.bytes)) },
     { head: 'COPIES', cell: ({ hosts }) => String(hosts.filter(({ isWhole }) => isWhole).length) },
     { head: 'AGE', cell: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
-    { head: 'SHA256', wide: true, cell: ({ content }) => content?.sha256 ?? '-' },
+    { head: 'SHA256', wide: true, cell: (image) => sha256Text(image) || '-' },
     { head: 'SOURCE', cell: ({ source }) => printable(source) },
   ];
   return renderTable(columns, items, wide);
@@ -49,9 +72,11 @@ export function imageDetails(image: ImageView, paint: Paint, nowMs: number): str
     ['State', `${stateText(image, paint)}${message && `: ${printable(message)}`}`],
     ['Source', `${printable(source)}, ${formatAge(createdAtMs, nowMs)} ago`],
     ['Format', printable(content?.format ?? '')],
-    ['SHA-256', content?.sha256 ?? ''],
+    ['SHA-256', sha256Text(image)],
     ['Content', contentText(image)],
     ['System', printable(content?.system ?? '')],
+    ['Taken', momentText(image)],
+    ['Machine', machineText(image)],
     ['Hosts', hosts.map(hostText).join(', ')],
     ['Needed by', neededBy.join(', ')],
   ]);

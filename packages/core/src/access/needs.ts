@@ -21,6 +21,7 @@ import { withKeptFields } from '../machine/vm/rollback.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
 import type { Permit } from '../model/actor.ts';
 import { changedSettings, type ScheduleSettings, targetsOf } from '../model/backup-schedule.ts';
+import { isMachineVolume } from '../model/boot-limits.ts';
 import { clonedSpec } from '../model/clone-spec.ts';
 import type { ImageSource } from '../model/image.ts';
 import { shownUrl, withoutLogin } from '../model/image-names.ts';
@@ -206,7 +207,10 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
     case 'volumeCreateDetached':
       return [vmVolumeNeed(action, command.name, localName(command.name))];
     case 'imageCreate':
-      return downloadNeeds(state, command.name, command.request.source);
+      return [
+        ...downloadNeeds(state, command.name, command.request.source),
+        ...diskNeeds(state, command.request.source),
+      ];
     case 'vmMoveTogether':
       return command.moves.map(({ name }) => onVm(action, name));
     case 'volumeCreate':
@@ -227,6 +231,19 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
     default:
       return volumesNamed(command).map((uid) => volumeNeed(state, action, uid));
   }
+}
+
+/** Whoever has the image of a disk can read all of it. */
+function diskNeeds(state: ClusterState, source: ImageSource): Need[] {
+  if (source.type !== 'vm') return [];
+  const { vm, snapshot } = source;
+  const first = state.vm(vm)?.volumes?.find((one) => !isMachineVolume(one));
+  const volume = source.volume ?? first?.name;
+  return [
+    onVm('vm.export', vm, 'The image has all data of its disk'),
+    ...(volume === undefined ? [] : [vmVolumeNeed('volume.restore', vm, volume)]),
+    ...(snapshot === undefined ? [] : [snapshotNeed(state, 'volume.restore', snapshot)]),
+  ];
 }
 
 /** Whoever has the clone can read all data of its source. */

@@ -4,12 +4,15 @@ import {
   IMAGE_STATES,
   imageContentSchema,
   imageIdSchema,
+  imageMachineSchema,
   imageProgressSchema,
   imageRequestSchema,
 } from '../model/image.ts';
 import { UPLOAD_UPGRADE } from '../model/image-names.ts';
 import { nameSchema } from '../model/names.ts';
+import { momentSchema } from '../model/snapshot.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
@@ -23,10 +26,14 @@ export const imageViewSchema = z.object({
   state: z.enum(IMAGE_STATES),
   /** What it waits for, or why it has failed or is lost. Empty when it is ready. */
   message: z.string(),
-  /** A URL without credentials and query, an entry of the catalogue, or `upload`. */
+  /** A URL without credentials and query, an entry of the catalogue, `upload`, or a text that names a VM. */
   source: z.string(),
   /** Null until it is ready for the first time. */
   content: z.object(imageContentSchema.shape).nullable(),
+  /** For an image from a VM: the moment of its data. */
+  moment: z.object(momentSchema.shape).optional(),
+  /** For an image from the first disk of a VM: the machine that it ran on. `n3xctl vm create` takes its defaults from it. */
+  machine: z.object(imageMachineSchema.shape).optional(),
   hosts: z.array(
     z.object({
       host: z.string(),
@@ -73,9 +80,9 @@ export const IMAGE_ROUTES = routeTable('images', {
   createImage: {
     method: 'PUT',
     path: '/v1/images/:name',
-    summary: 'Add an image from a URL, the catalogue or an upload',
+    summary: 'Add an image from a URL, the catalogue, an upload or a VM',
     description:
-      'It replaces an image that has failed or is lost. A URL that the project has not approved also needs `vm.privileged`. An upload must begin within a minute.',
+      'It replaces an image that has failed or is lost. A URL that the project has not approved also needs `vm.privileged`. An upload must begin within a minute. The disk of a VM also needs `vm.export` and `volume.restore`.',
     access: { action: 'write', resource: 'image', verb: 'create' },
     dryRun: true,
     params,
@@ -83,7 +90,7 @@ export const IMAGE_ROUTES = routeTable('images', {
     body: imageRequestSchema.extend({ host: nameSchema.optional(), pool: nameSchema.optional() }),
     privateBody:
       'the body must be JSON like {"source": {"type": "url", "url": "https://HOST/PATH"}}, with %23, %2F and %3F for #, / and ? in a password: GET /openapi.json has all fields',
-    answer: { type: 'json', schema: changeResponseSchema.extend({ image: imageViewSchema }) },
+    answer: { type: 'json', schema: changeResponseSchema.extend({ image: imageViewSchema, ...noteShape }) },
     errors: EDIT,
   },
   openImageUpload: {

@@ -2,6 +2,7 @@
 import type { Declaration } from '../api/collection-routes.ts';
 import type { Step } from '../machine/collection/commands.ts';
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
+import { sourceWords } from '../machine/image/uses.ts';
 import { inForce } from '../machine/in-force.ts';
 import { approvedOf } from '../machine/project/approved.ts';
 import { findProject } from '../machine/project/find.ts';
@@ -164,8 +165,10 @@ function imageSteps(state: ClusterState, declared: Declared<'image'>): Step[] | 
   const { kind, name, ...request } = declared;
   const image = state.table(kind).get(name);
   if (image && same(declarationOf(image), { ...declared, source: shownSource(request.source) })) return [];
-  if (request.source.type !== 'upload') return [{ type: 'imageCreate', name, request }];
-  return `apply uploads nothing: run \`n3xctl image create ${name} FILE\`, and leave the image out here`;
+  const { source } = request;
+  if (source.type !== 'upload' && source.type !== 'vm') return [{ type: 'imageCreate', name, request }];
+  const never = source.type === 'vm' ? 'copies no disk' : 'uploads nothing';
+  return `apply ${never}: run \`n3xctl image create ${name} ${sourceWords(source)}\`, and leave the image out here`;
 }
 
 /** The steps towards a declaration. They may turn out to change nothing. */

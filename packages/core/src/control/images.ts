@@ -47,9 +47,11 @@ function needsOf(state: ClusterState, image: Image): Map<number, string | undefi
   return needs;
 }
 
-function isGivenUp(state: ClusterState, { hostId, pool, isWhole }: ImageCopy, away: Away): boolean {
+function isGivenUp(state: ClusterState, { origin }: Image, { hostId, pool, isWhole }: ImageCopy, away: Away): boolean {
   const host = state.host(hostId);
   if (host === undefined || host.membership === 'lost') return true;
+  // No other host has the snapshot, so the image waits for a reboot.
+  if (origin !== undefined) return away(hostId) >= HOLDER_AWAY_MS || !takesImages(host, pool);
   return !isWhole && (away(hostId) >= WORK_AWAY_MS || !takesImages(host, pool));
 }
 
@@ -75,7 +77,7 @@ function oneMore(state: ClusterState, image: Image, needs: ReturnType<typeof nee
 
 function planImage(state: ClusterState, image: Image, away: Away): Decision[] {
   const { content, failure, copies, spares } = image;
-  const gone = copies.filter((copy) => isGivenUp(state, copy, away));
+  const gone = copies.filter((copy) => isGivenUp(state, image, copy, away));
   if (gone.length > 0 || failure !== undefined) return gone.map((copy) => unassign(image, copy));
   if (content === undefined) return copies.length > 0 ? [] : oneMore(state, image, needsOf(state, image));
   const sources = sourcesOf(state, image).length;

@@ -43,6 +43,8 @@ function fieldsOf(state: ClusterState, command: Command): string[] {
   }
   if (command.type === 'vmClone')
     return [`to:${command.to}`, ...(command.snapshot ? [`snapshot:${command.snapshot}`] : [])];
+  if (command.type === 'imageCreate' && command.request.source.type === 'vm')
+    return [`from:${command.request.source.vm}`];
   if (command.type === 'vmRename') return [`to:${command.to}`, ...(command.force ? ['force'] : [])];
   if (command.type === 'clusterSet') return differing('settings', command.settings);
   const fields: string[] = [];

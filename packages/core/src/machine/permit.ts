@@ -49,6 +49,11 @@ export function reachOf(state: ClusterState, command: Command): number {
     const id = command.type === 'vmClone' ? command.snapshot : undefined;
     return recordHash('', { uid, generation, owner: state.table('snapshot').get(id ?? '')?.vm ?? '' });
   }
+  if (command.type === 'imageCreate' && command.request.source.type === 'vm') {
+    const { vm, snapshot = '' } = command.request.source;
+    const { uid = '', generation = 0 } = state.vm(vm) ?? {};
+    return recordHash('', { uid, generation, owner: state.table('snapshot').get(snapshot)?.vm ?? '' });
+  }
   const volumeName = (uid: string): string => {
     const owned = volumeOf(state, uid);
     return owned === undefined ? '' : `${ownerOf(owned)}.${owned.volume.name} ${owned.vm !== undefined}`;

@@ -1,10 +1,13 @@
 /** Images: disks that volumes begin as copies of, and ISOs for CD-ROM drives. The content of an image never changes. */
 import { z } from 'zod';
-import { imageRefSchema } from './boot.ts';
+import { bootSchema, imageRefSchema } from './boot.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { isCatalogueRef, localImageName, shownUrl } from './image-names.ts';
 import { nameSchema, nixSystemSchema } from './names.ts';
+import { since } from './since.ts';
+import { momentSchema } from './snapshot.ts';
 import { projectOf, qualifiedName, vmNameSchema } from './vm-name.ts';
+import { snapshotIdSchema, volumeUidSchema } from './volume.ts';
 
 /** Most images of one project. */
 export const IMAGES_MAX = 256;
@@ -37,6 +40,21 @@ export const imageSourceSchema = z.discriminatedUnion('type', [
   /** The host that downloads it looks the entry up, so builds with different catalogues have the same state. */
   z.strictObject({ type: z.literal('catalogue'), entry: imageRefSchema.refine(isCatalogueRef) }),
   z.strictObject({ type: z.literal('upload'), sha256: sha256Schema.optional() }),
+  /** One disk of an image-based VM in the image's project. */
+  since(
+    7,
+    'refuse',
+    z.strictObject({
+      type: z.literal('vm'),
+      vm: vmNameSchema,
+      /** Default: its first disk. */
+      volume: nameSchema.optional(),
+      /** Name or id of a snapshot of the VM. Default: its present data. */
+      snapshot: nameSchema.optional(),
+      /** Asks the guest to freeze its file systems for a moment. */
+      quiesce: z.literal(true).optional(),
+    }),
+  ),
 ]);
 /** Where an image comes from. */
 export type ImageSource = z.infer<typeof imageSourceSchema>;
@@ -64,7 +82,7 @@ export const imageContentSchema = z.strictObject({
   type: z.enum(['disk', 'iso']),
   /** The format of the source, for display. */
   format: z.string().max(32),
-  /** SHA-256 of the source. */
+  /** SHA-256 of the source. The disk of a VM is no file, so its image repeats `digest` here. */
   sha256: sha256Schema,
   /** SHA-256 over the offset and SHA-256 of each MiB of the raw result that is not all zeros. So holes cost no time. */
   digest: sha256Schema,
@@ -105,6 +123,18 @@ const copySchema = z.strictObject({
 /** A host that has an image, or must get it. */
 export type ImageCopy = z.infer<typeof copySchema>;
 
+/** The settings of a machine on which the system of its disk may depend. */
+export const imageMachineSchema = z.strictObject({
+  firmware: bootSchema.shape.firmware.unwrap(),
+  tpm: z.boolean(),
+  os: bootSchema.shape.os.unwrap(),
+  machine: bootSchema.shape.machine.unwrap(),
+  diskBus: bootSchema.shape.diskBus.unwrap(),
+  nic: bootSchema.shape.nic.unwrap(),
+});
+/** The settings of a machine on which the system of its disk may depend. */
+export type ImageMachine = z.infer<typeof imageMachineSchema>;
+
 /** An image. It is pending until it has `content` or `failure`. From then on, its URL has no credentials. */
 export const imageSchema = z.strictObject({
   kind: z.literal('image'),
@@ -117,6 +147,12 @@ export const imageSchema = z.strictObject({
   failure: imageProblemSchema.optional(),
   /** The hosts that have given its download up. */
   tried: z.array(z.int().min(1)).max(DOWNLOADERS_MAX).optional(),
+  /** While an image from a VM is pending: the snapshot that it keeps, and its volume there. */
+  origin: z.strictObject({ snapshot: snapshotIdSchema, uid: volumeUidSchema }).optional(),
+  /** Once an image from a VM is made: the moment of its data. */
+  moment: momentSchema.optional(),
+  /** For an image from the first disk of a VM: the machine that it ran on. */
+  machine: imageMachineSchema.optional(),
   /** One per host. A pending image has at most one: the host that makes it. */
   copies: z.array(copySchema),
   createdAtMs: z.number(),

@@ -46,6 +46,7 @@ export const NOTE_LEVELS = {
   NoSerialLogin: 'hint',
   NoVirtioDrivers: 'hint',
   DiskFromIso: 'warning',
+  OtherMachine: 'warning',
   SmallRootDisk: 'hint',
   MachineStateMissing: 'warning',
   NewInstance: 'warning',
@@ -53,6 +54,11 @@ export const NOTE_LEVELS = {
   ReplacedVolume: 'warning',
   SecondSystemDisk: 'warning',
   NoLiveMove: 'hint',
+
+  ImageHasFiles: 'hint',
+  ImageOfRunningVm: 'hint',
+  ImageLacksVolumes: 'warning',
+  ImageKeepsIdentity: 'warning',
 
   UserDataDoubtful: 'warning',
   NoShutdown: 'hint',

@@ -10,8 +10,8 @@ import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema, volumeUidSchema }
 /** Most snapshots of one volume, not counting replicas. */
 export const SNAPSHOTS_MAX = 256;
 
-/** Why a snapshot exists. That decides who deletes it: a user, its retention, a newer replica, its move, backup or clone. */
-export const snapshotPurposeSchema = z.enum(['user', 'schedule', 'replica', 'move', 'backup', 'clone']);
+/** Why a snapshot exists. That decides who deletes it: a user, its retention, a newer replica, its move, backup, clone or image. */
+export const snapshotPurposeSchema = z.enum(['user', 'schedule', 'replica', 'move', 'backup', 'clone', 'image']);
 /** Why a snapshot exists. */
 export type SnapshotPurpose = z.infer<typeof snapshotPurposeSchema>;
 

@@ -10,6 +10,7 @@ import { isCatalogueRef } from '../model/image-names.ts';
 import type { Note } from '../model/note.ts';
 import { smallDiskNotes } from '../model/root-disk.ts';
 import type { InlineSource, VmSpec, Volume } from '../model/vm.ts';
+import { otherMachineNotes } from './image.ts';
 import { specNotes } from './spec.ts';
 
 /** Why a VM will restart whenever it moves. Undefined too if it has nowhere to move. */
@@ -72,6 +73,7 @@ function* ofOwnSystem(
       code: 'DiskFromIso',
       message: `${image} is an ISO, and the disk begins as a copy of it: did you mean --iso?`,
     };
+  else yield* otherMachineNotes(state, vm, image, spec);
   const hasOwnLogin = boot.cdroms.length > 0 || boot.order.includes('net') || disk?.from !== undefined;
   if (boot.cloudInit && !hasOwnLogin && (source.sshKeys ?? boot.passwordHash ?? boot.userData) === undefined)
     yield { code: 'NoLogin', message: 'nobody can log in to a cloud image without a password or a key' };

@@ -7,6 +7,7 @@ import type { Vm } from '../model/vm.ts';
 import type { VmSet } from '../model/vm-set.ts';
 import { newGapNotes } from './backup-gaps.ts';
 import { scheduleNotes, targetNotes } from './backups.ts';
+import { imageNotes } from './image.ts';
 import { networkNotes } from './network.ts';
 import { newVmNotes } from './new-vm.ts';
 import { projectNotes } from './project.ts';
@@ -46,8 +47,9 @@ export function notesOn(
       return scheduleNotes(state, before?.kind === 'backupschedule' ? before : undefined, after);
     case 'backuptarget':
       return before === undefined ? targetNotes(state, after) : [];
-    case 'device':
     case 'image':
+      return before === undefined ? [...imageNotes(state, after)] : [];
+    case 'device':
       return [];
   }
 }

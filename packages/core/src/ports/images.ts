@@ -2,10 +2,11 @@
  * The images on one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop as
  * an `imageDone` input, after an `imagesObserved` input that shows the effect. Every action is idempotent.
  */
-import type { ImageContent, ImageProgress, ImageRequest } from '../model/image.ts';
+import type { ImageContent, ImageProgress, ImageRequest, ImageSource } from '../model/image.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
 import type { Mark } from './mark.ts';
+import type { PartRef } from './snapshots.ts';
 
 /** One action on one image. Each image has at most one in progress, but `drop` may follow the others. */
 export type ImageAction =
@@ -13,10 +14,15 @@ export type ImageAction =
    * Download or receive the source, and convert it. An interrupted download is resumed. A failure that is not retriable
    * would be the same on every host. `limitMib` bounds the source and the raw result.
    */
-  | ({ readonly type: 'make'; readonly id: string; readonly pool: string; readonly limitMib: number } & Pick<
-      ImageRequest,
-      'source' | 'format'
-    >)
+  | {
+      readonly type: 'make';
+      readonly id: string;
+      readonly pool: string;
+      readonly limitMib: number;
+      /** A volume in a snapshot of this host is taken as it is. An interrupted attempt begins again. */
+      readonly source: Exclude<ImageSource, { type: 'vm' }> | ({ readonly type: 'snapshot' } & PartRef);
+      readonly format?: ImageRequest['format'];
+    }
   /** Copy the image from `sourceId`. An interrupted attempt is resumed. It becomes whole only with the right digest. */
   | {
       readonly type: 'fetch';

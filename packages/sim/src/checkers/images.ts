@@ -27,9 +27,18 @@ export const IMAGE_CONTENT = rule('image-content', {
 
 /** The rules about images. */
 export class ImageRules {
-  readonly counts = { imagesMade: 0, imagesFailed: 0, imagesCopied: 0, volumesFromImages: 0, startsWithCdrom: 0 };
+  readonly counts = {
+    imagesMade: 0,
+    imagesFromVms: 0,
+    imagesFailed: 0,
+    imagesCopied: 0,
+    volumesFromImages: 0,
+    startsWithCdrom: 0,
+  };
   readonly #world: () => World;
   readonly #images: SimulatedImages;
+  /** The snapshot of each pending image from a VM. */
+  readonly #origins = new Map<string, string>();
 
   constructor(world: () => World, images: SimulatedImages) {
     this.#world = world;
@@ -82,6 +91,7 @@ export class ImageRules {
 
   /** An entry was applied. */
   applied(changes: readonly ObjectChange[]): void {
+    this.#checkOrigins(changes);
     for (const { object, before } of changes) {
       if (object?.kind !== 'image' || before?.kind !== 'image') continue;
       if (object.failure !== undefined) this.counts.imagesFailed += 1;
@@ -92,6 +102,22 @@ export class ImageRules {
           throw new Violation(IMAGE_CONTENT, `${host.name} counts as a holder of ${object.name}, but is none`);
         this.counts[before.content === undefined ? 'imagesMade' : 'imagesCopied'] += 1;
       }
+    }
+  }
+
+  /** An image from a VM is made from its own snapshot, which stays until then. */
+  #checkOrigins(changes: readonly ObjectChange[]): void {
+    for (const { name, object, before } of changes) {
+      if (before?.kind === 'image') this.#origins.delete(name);
+      if (object?.kind !== 'image') continue;
+      if (object.origin !== undefined) this.#origins.set(name, object.origin.snapshot);
+      if (before?.kind !== 'image' || before.origin === undefined || object.content === undefined) continue;
+      if (object.moment === undefined) throw new Violation(IMAGE_CONTENT, `image ${name} is made without its snapshot`);
+      this.counts.imagesFromVms += 1;
+    }
+    for (const { object, before } of changes) {
+      if (before?.kind === 'snapshot' && !object && [...this.#origins.values()].includes(before.id))
+        throw new Violation(IMAGE_CONTENT, `snapshot ${before.id} is deleted while an image is made from it`);
     }
   }
 
@@ -116,6 +142,12 @@ export class ImageRules {
       const left = [...this.#images.of(host).keys()].find((id) => !isWanted(id));
       if (left !== undefined) return `${host.name} still has files of image ${left}`;
     }
+    // Only images take snapshots in these workloads.
+    const [snapshot] = [
+      ...state.table('snapshot').all(),
+      ...living.flatMap(({ volumes }) => [...volumes.disk.snapshots.values()]),
+    ];
+    if (snapshot !== undefined) return `snapshot ${snapshot.id} has outlived the making of its image`;
     const usable = images.filter((image) => living.some((host) => this.#has(host, image))).map(({ name }) => name);
     const couldRun = ({ name, spec }: Vm): boolean =>
       specImages(spec).every(

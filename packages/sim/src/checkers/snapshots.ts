@@ -161,7 +161,7 @@ export class SnapshotRules implements WorldObserver {
     const vm = of && state.vm(now.vm);
     if (host === undefined || !parts.some(({ pool }) => poolAbilities(host, pool)?.snapshots === 'copy')) return;
     if (was?.moment === undefined && (moment?.consistency ?? 'stopped') !== 'stopped') this.counts.liveCopies += 1;
-    if (was !== undefined || purpose === 'user' || purpose === 'backup' || purpose === 'clone') return;
+    if (was !== undefined || ['user', 'backup', 'clone', 'image'].includes(purpose)) return;
     if (vm?.power !== 'running' || vm.assignment === null) return;
     throw new Violation(SNAPSHOT_COPY, `snapshot ${id} copies the running VM ${vm.name} in full, for a ${purpose}`);
   }

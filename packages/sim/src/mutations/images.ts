@@ -37,6 +37,14 @@ export const IMAGE_MUTATIONS: readonly Mutation[] = [
     find: 'const users = usersOf(tx.state, name);',
     replace: 'const users: string[] = [];',
   }),
+  bug('image-loses-snapshot', 'the snapshot of a VM expires while an image is made from it', IMAGES, {
+    find: 'if (state.indexes.images.madeFrom(id) !== undefined) return true;',
+    replace: '',
+  }),
+  bug('image-snapshot-stays', 'the snapshot of a VM outlives the making of its image', IMAGES, {
+    find: "if (purpose === 'image') return false;",
+    replace: "if (purpose === 'image') return true;",
+  }),
   bug('failed-download-kept', 'a host keeps the files of a download that has failed', IMAGES, {
     find: 'copy === undefined ? drop(view, id) : make(',
     replace: 'copy === undefined ? {} : make(',

@@ -74,7 +74,7 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     'schedules, replicas and moves copy a running VM in full',
     { budget: 40, ...SNAPSHOTS },
     {
-      find: "const mayCopy = subject.purpose === 'user' || subject.purpose === 'backup' || subject.purpose === 'clone';",
+      find: 'const mayCopy = WORTH_A_COPY.includes(subject.purpose);',
       replace: 'const mayCopy = true;',
     },
   ),

@@ -13,15 +13,20 @@ import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 const QEMU: QemuFacts = { oldest: '7.0', newest: '10.0', firmwares: ['bios'], tpm: false };
-const DISKS = ['base', 'single', 'upload'];
+const DISKS = ['base', 'single', 'upload', 'template'];
 /** The name of an image is a part of its URL, which decides its fate. */
-const IMAGES = [...DISKS, 'iso', 'html', 'down', 'other-1', 'other-2'];
+const IMAGES = [...DISKS, 'iso', 'html', 'down', 'other-1', 'other-2', 'template-1', 'template-2'];
 const VMS = 5;
 
 type Asked = Extract<Command, { type: 'imageCreate' | 'imageDelete' | 'vmCreate' | 'vmUpdate' | 'vmDelete' }>;
 
 function aboutImage(state: ClusterState, random: Random, name: string, on: number): Asked {
   if (state.table('image').get(name) !== undefined && random.below(3) === 0) return { type: 'imageDelete', name };
+  if (name.startsWith('template')) {
+    const withDisks = [...state.vms()].filter(({ volumes }) => volumes?.[0]?.created);
+    const vm = withDisks[random.below(Math.max(1, withDisks.length))]?.name ?? 'own-1';
+    return { type: 'imageCreate', name, request: { source: { type: 'vm', vm } } };
+  }
   if (name === 'upload') return { type: 'imageCreate', name, on, request: { source: { type: 'upload' } } };
   const source = { type: 'url', url: `https://images.invalid/${name}` } as const;
   return { type: 'imageCreate', name, request: { source, ...(['single', 'iso'].includes(name) && { spares: false }) } };

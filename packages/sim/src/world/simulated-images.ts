@@ -141,7 +141,10 @@ export class SimulatedImages {
         isThere && !source.volumes.failure && imageFor(source.loop.state, reader.id, action.id) !== undefined;
       return (sends && this.of(source).get(action.id)?.content) || refusal('CopyRefused', 'the source sends nothing');
     }
-    const url = action.source.type === 'url' ? action.source.url : '';
+    const { source } = action;
+    if (source.type === 'snapshot' && !reader.volumes.visible.snapshots.get(source.snapshot)?.volumes.has(source.uid))
+      return refusal('VolumeMissing', 'its snapshot is not here');
+    const url = source.type === 'url' ? source.url : '';
     if (url.includes('html'))
       return { ok: false, reason: 'ImageRefused', message: 'it is a web page', retriable: false };
     if (url.includes('down')) return refusal('DownloadFailed', 'the server does not answer');

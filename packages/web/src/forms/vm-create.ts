@@ -1,7 +1,7 @@
 /** The form that creates a VM. */
 
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
-import { enlargeDisk } from '@n3x/cli/sdk/requests/boot';
+import { enlargeDisk, withMachine } from '@n3x/cli/sdk/requests/boot';
 import { nameOfFile } from '@n3x/cli/sdk/requests/image-source';
 import { namingFlags, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
@@ -89,17 +89,12 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
     checkPassword(values);
     if (values.password && !TYPABLE.test(values.password))
       throw new UsageError('the password may have up to 128 characters of a US keyboard, which the guest expects');
-    const all = { ...given, start: given.start !== false };
+    const wanted = given.image && beside(localImageName(String(given.image)));
+    const image = wanted ? (await call('listImages', {})).items.find((one) => one.name === wanted) : undefined;
+    const all = withMachine({ ...given, start: given.start !== false }, image);
     const request = await vmRequest(name, all, NO_FILES, (ref) => call('getVolume', { params: { ref } }));
     const disk = request.spec.source.kind === 'inline' ? request.spec.source.volumes?.[0] : undefined;
-    if (given.image && disk?.image) {
-      const wanted = beside(localImageName(disk.image));
-      enlargeDisk(
-        disk,
-        values,
-        (await call('listImages', {})).items.find((one) => one.name === wanted)?.content?.bytes,
-      );
-    }
+    if (disk?.image) enlargeDisk(disk, values, image?.content?.bytes);
     return request;
   };
   return {

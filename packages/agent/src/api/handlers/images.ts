@@ -4,12 +4,16 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { poolFor } from '@n3x/core/machine/image/places';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { ImageSource } from '@n3x/core/model/image';
 import { catalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image-catalogue';
 import { isCatalogueRef } from '@n3x/core/model/image-names';
+import { noteFields } from '@n3x/core/model/note';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { notesOn } from '@n3x/core/notes/notes';
 import { imageView } from '../../views/image-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownHost, knownObject, knownProject } from '../calls/unknown-object.ts';
+import { snapshotIdOf } from './snapshots.ts';
 import type { HostUpgrade } from './upgrade.ts';
 
 /** Throws `N3X_INVALID` for an entry that the catalogue lacks. The state machine cannot: catalogues differ between builds. */
@@ -40,6 +44,7 @@ async function getImage(call: Call<'getImage'>): Promise<RouteResult<'getImage'>
 function makerOf({ body, backend }: Call<'createImage'>, state: ClusterState): number | undefined {
   const { host, pool, source } = body;
   if (host !== undefined) return knownHost(state, host).id;
+  if (source.type === 'vm') return undefined;
   if (source.type !== 'upload' && pool === undefined) return undefined;
   const local = knownHost(state, backend.local().name);
   const fitting = [local, ...state.hosts()].find((one) => {
@@ -49,10 +54,16 @@ function makerOf({ body, backend }: Call<'createImage'>, state: ClusterState): n
   return (fitting ?? local).id;
 }
 
+async function withSnapshotId(call: Call<'createImage'>, source: ImageSource): Promise<ImageSource> {
+  if (source.type !== 'vm' || source.snapshot === undefined) return source;
+  return { ...source, snapshot: await snapshotIdOf(call, source.vm, source.snapshot) };
+}
+
 /** `PUT /v1/images/:name` */
 async function createImage(call: Call<'createImage'>): Promise<RouteResult<'createImage'>> {
   const { name } = call.params;
-  const { host: _, pool, ...request } = call.body;
+  const { host: _, pool, ...asked } = call.body;
+  const request = { ...asked, source: await withSnapshotId(call, asked.source) };
   if (request.source.type === 'catalogue') checkCatalogue(request.source.entry);
   const before = await call.stateFor('linearizable');
   // A retry at another host would choose another maker, and so be another command.
@@ -62,7 +73,8 @@ async function createImage(call: Call<'createImage'>): Promise<RouteResult<'crea
   const command = { type: 'imageCreate', name, request, ...(on && { on }), ...(pool && { pool }) } as const;
   const { changed, index } = isRetry ? earlier : await call.command(command);
   const state = await call.stateAt(index);
-  return { image: imageView(state, knownObject(state, 'image', name)), changed, index };
+  const image = knownObject(state, 'image', name);
+  return { image: imageView(state, image), changed, index, ...noteFields(notesOn(state, undefined, image)) };
 }
 
 /** `DELETE /v1/images/:name` */

@@ -10,18 +10,29 @@ export function addImages(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('image').description('keep disk images and ISOs for VMs'), terminal);
   add({
     name: 'create',
-    description: 'add an image from a URL, a file or the catalogue',
+    description: 'add an image from a URL, a file, the catalogue or the disk of a VM',
     work: { until: 'a host has the image', waits: true },
     examples: [
       'n3xctl image create haos https://example.org/haos.qcow2.xz',
       'n3xctl image create debian/13',
       'n3xctl image create mine - < disk.vmdk',
+      'n3xctl image create base --from-vm web',
     ],
     notes: 'It takes raw, qcow2, VMDK, OVA and ISO, also packed with xz, gz, zst or bz2.',
     load: async () => (await import('./verbs.ts')).create,
   })
     .argument('<name>', 'name of the image, or an entry of the catalogue')
     .argument('[source]', 'URL, file, - for standard input, or an entry of the catalogue')
+    .addOption(
+      new Option('--from-vm <vm>', 'make a template from the disk of this VM').conflicts(['sha256', 'raw', 'arch']),
+    )
+    .option('--volume <name>', 'with --from-vm: another disk than its first')
+    .option('--snapshot <snapshot>', 'with --from-vm: take the data from this snapshot (default: the present data)')
+    .addOption(
+      new Option('--quiesce', 'with --from-vm: ask the guest to flush and freeze its file systems').conflicts(
+        'snapshot',
+      ),
+    )
     .option('--sha256 <digest>', 'refuse a source with another digest')
     .addOption(
       new Option('--arch <arch>', 'architecture of the system in it').choices(['x86_64', 'amd64', 'aarch64', 'arm64']),

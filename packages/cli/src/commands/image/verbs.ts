@@ -11,7 +11,8 @@ import { contentText, imageDetails, imageTable } from '../../output/image-text.t
 import { type Column, renderTable } from '../../output/table.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseDigest, urlOf } from '../../sdk/requests/image-source.ts';
-import { vmNameIn } from '../../sdk/requests/project-name.ts';
+import { DEFAULT_PROJECT, vmNameIn } from '../../sdk/requests/project-name.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { readingVerbs, showList } from '../../verbs/listing.ts';
 import { waitForImage } from '../../wait/image-wait.ts';
 import { uploadImage } from './upload.ts';
@@ -29,12 +30,20 @@ interface CreateFlags {
   readonly sha256?: string;
   readonly arch?: keyof typeof SYSTEMS;
   readonly raw?: true;
+  readonly fromVm?: string;
+  readonly volume?: string;
+  readonly snapshot?: string;
+  readonly quiesce?: true;
   readonly host?: string;
   readonly pool?: string;
   readonly wait?: boolean;
 }
 
-function nameIn(context: Context, text: string): string {
+function projectIn(vm: string): string {
+  return vm.includes('.') ? vm.slice(0, vm.indexOf('.')) : DEFAULT_PROJECT;
+}
+
+function nameIn(context: Pick<Context, 'project'>, text: string): string {
   return vmNameIn(context.project, ENTRY.test(text) ? localImageName(text) : text);
 }
 
@@ -46,6 +55,17 @@ function sourceOf(context: Context, text: string, digest: string | undefined): I
   return { type: 'catalogue', entry: text };
 }
 
+/** The disk that the flags name; undefined without `--from-vm`. */
+function diskOf(context: Context, text: string | undefined, flags: CreateFlags): ImageSource | undefined {
+  const { fromVm, volume, snapshot, quiesce } = flags;
+  if (fromVm === undefined) {
+    if ((volume ?? snapshot ?? quiesce) === undefined) return undefined;
+    throw new UsageError('--volume, --snapshot and --quiesce are for the disk of a VM: give --from-vm too');
+  }
+  if (text !== undefined) throw new UsageError('--from-vm is the source of the image: leave the URL or file out');
+  return { type: 'vm', vm: vmNameIn(context.project, fromVm), volume, snapshot, quiesce };
+}
+
 /** `image create NAME [SOURCE]`. */
 export async function create(
   context: Context,
@@ -53,20 +73,27 @@ export async function create(
   flags: CreateFlags,
 ): Promise<void> {
   context.refuseStale();
-  if (!ENTRY.test(given) && (text === undefined || given.includes('/'))) {
-    throw new UsageError('an image needs a name, and then a URL or a file', 'n3xctl image create NAME SOURCE');
+  const disk = diskOf(context, text, flags);
+  if (!ENTRY.test(given) && ((text ?? disk) === undefined || given.includes('/'))) {
+    throw new UsageError(
+      'an image needs a name, and then a URL, a file or --from-vm',
+      'n3xctl image create NAME SOURCE',
+    );
   }
   const { arch, raw, host, pool, wait } = flags;
-  const name = nameIn(context, given);
+  // A name without a project is in the VM's project.
+  const name = nameIn(disk?.type === 'vm' ? { project: projectIn(disk.vm) } : context, given);
   const from = text ?? given;
-  const source = sourceOf(context, from, flags.sha256);
+  const source = disk ?? sourceOf(context, from, flags.sha256);
   const request = { host, pool, system: arch && SYSTEMS[arch], format: raw && ('raw' as const) };
   let image: ImageView;
   if (source.type === 'upload')
     image = await uploadImage(context, { ...request, name, from, sha256: source.sha256, wait });
   else {
-    ({ image } = await context.call('createImage', { params: { name }, body: { ...request, source } }));
-    if (wait) image = await waitForImage(context, image);
+    const answer = await context.call('createImage', { params: { name }, body: { ...request, source } });
+    context.showNotes(answer);
+    image = wait ? await waitForImage(context, answer.image) : answer.image;
+    if (image.moment?.note !== undefined) context.warn([printable(image.moment.note)]);
   }
   const result = image.state === 'ready' ? `ready, ${contentText(image)}` : `accepted, see: n3xctl image show ${name}`;
   await context.show(image, { names: [name], text: () => `image ${name}: ${result}\n` });

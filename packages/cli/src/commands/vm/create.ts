@@ -5,7 +5,7 @@ import { placementText } from '../../output/placement-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
-import { namesImages } from '../../sdk/requests/boot.ts';
+import { namesImages, withMachine } from '../../sdk/requests/boot.ts';
 import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
 import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
 import { asBefore } from '../../sdk/requests/vm-defaults.ts';
@@ -38,15 +38,20 @@ export async function create(context: Context, args: readonly string[], options:
   };
   const images = namesImages(options) ? await import('./image-flags.ts') : undefined;
   const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
-  const [request, limits] =
+  const requestFor = (given: VmCreateFlags) =>
+    vmRequest(name, given, context.pathBase, findVolume, () => callerKeys(env));
+  const [plain, limits] =
     options.like === undefined
-      ? [await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env)), {}]
+      ? [await requestFor(flags), {}]
       : await (await import('./like.ts')).requestLike(context, name, options.like, flags);
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
-    await images?.uploadFiles(context, name, await checkedSpec(request.spec), files);
+    await images?.uploadFiles(context, name, await checkedSpec(plain.spec), files);
   }
-  if (options.image !== undefined) await images?.fitDisk(context, request, options);
+  const image = flags.image === undefined ? undefined : await images?.findImage(context, name, flags.image);
+  const hasMachine = image?.machine !== undefined && options.like === undefined;
+  const request = hasMachine ? await requestFor(withMachine(flags, image)) : plain;
+  images?.fitDisk(request, options, image);
   await namingFlags(request, () => send(context, request, { ...(options.replicas && limits), ...options }));
 }
 

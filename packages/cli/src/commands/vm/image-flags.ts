@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
+import type { ImageView } from '@n3x/core/api/image-routes';
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { localImageName } from '@n3x/core/model/image-names';
@@ -93,21 +94,20 @@ export async function uploadFiles(
   }
 }
 
+/** The image that a VM calls `ref`. Undefined if it does not exist yet. */
+export async function findImage(context: Context, vm: string, ref: string): Promise<ImageView | undefined> {
+  const params = { name: besideVm(vm, localImageName(ref)) };
+  return await context.call('getImage', { params, query: { consistency: 'linearizable' } }).catch((error: unknown) => {
+    // The request for the VM adds it from the catalogue, or names the way out.
+    const isOpen =
+      error instanceof N3xError && (error.code === ERROR_CODES.notFound || error.code === ERROR_CODES.invalid);
+    if (!isOpen) throw error;
+    return undefined;
+  });
+}
+
 /** Enlarges a disk of the default size, if its image needs more. */
-export async function fitDisk(
-  context: Context,
-  { name: vm, spec: { source } }: VmCreateRequest,
-  flags: VmFlags,
-): Promise<void> {
+export function fitDisk({ spec: { source } }: VmCreateRequest, flags: VmFlags, image: ImageView | undefined): void {
   const disk = source.kind === 'inline' ? source.volumes?.[0] : undefined;
-  if (disk?.image === undefined) return;
-  const params = { name: besideVm(vm, localImageName(disk.image)) };
-  const found = await context
-    .call('getImage', { params, query: { consistency: 'linearizable' } })
-    .catch((error: unknown) => {
-      // The request for the VM adds it from the catalogue, or names the way out.
-      if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
-      return undefined;
-    });
-  enlargeDisk(disk, flags, found?.content?.bytes);
+  if (disk?.image !== undefined) enlargeDisk(disk, flags, image?.content?.bytes);
 }

@@ -1,4 +1,5 @@
 /** The flags of a VM that boots its own system, and the defaults that follow from them. */
+import type { ImageView } from '@n3x/core/api/image-routes';
 import {
   BOOT_DEVICES,
   isMachineVolume,
@@ -101,6 +102,12 @@ export function changedDisks(
 export function enlargeDisk(disk: VolumeInput, flags: DiskFlags, bytes = 0): void {
   if (flags.disk === undefined && disk.sizeMib === DEFAULT_DISK_MIB)
     disk.sizeMib = Math.max(disk.sizeMib, storedMib(bytes));
+}
+
+/** The flags of a new VM. Those that are not given come from the VM that its image was made from. */
+export function withMachine<Flags extends object>(flags: Flags, image: Pick<ImageView, 'machine'> | undefined): Flags {
+  const lacking = Object.entries(image?.machine ?? {}).filter(([name]) => Reflect.get(flags, name) === undefined);
+  return { ...flags, ...Object.fromEntries(lacking) };
 }
 
 /** Whether flags name an image or its file. */

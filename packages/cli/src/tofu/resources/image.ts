@@ -23,10 +23,12 @@ export const IMAGE: Resource<Settings> = {
   ),
   checkNew(config) {
     const path = ['source', 'type'];
-    if (valueAt(config, path) !== 'upload') return;
+    const type = valueAt(config, path);
+    if (type !== 'upload' && type !== 'vm') return;
+    const never = type === 'vm' ? 'copies no disk' : 'uploads nothing';
     throw new WrongAttribute(
       path,
-      'source.type: the provider uploads nothing: run `n3xctl image create`, and import the image',
+      `source.type: the provider ${never}: run \`n3xctl image create\`, and import the image`,
     );
   },
   uid: async ({ cluster, id }) => (await cluster.images()).items.find(({ name }) => name === id)?.id,

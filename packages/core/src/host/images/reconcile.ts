@@ -3,6 +3,7 @@
  * whole copy as long as its image exists. Pure and level-triggered.
  */
 import type { ImageCommand } from '../../machine/image/commands.ts';
+import { originOn } from '../../machine/image/from-vm.ts';
 import { mayHold, sourcesOf } from '../../machine/image/places.ts';
 import { findProject } from '../../machine/project/find.ts';
 import { same } from '../../machine/state/difference.ts';
@@ -77,12 +78,19 @@ function lacking(view: ImageView, { name, id }: Image, copy: ImageCopy, failed?:
 }
 
 function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
-  const { name, id, source, format } = image;
+  const { name, id, format, origin = { snapshot: '', uid: '' } } = image;
+  const source = image.source.type === 'vm' ? ({ type: 'snapshot', ...origin } as const) : image.source;
   const { hostId, pool, since } = copy;
   const content = view.observed.get(id)?.content;
   const failed = view.trouble(id, 'make');
   if (content !== undefined) return { report: { type: 'imageMade', name, id, hostId, since, content } };
   if (view.running.has(id)) return { report: lacking(view, image, copy) };
+  const data = source.type === 'snapshot' ? originOn(view.state, source.snapshot, hostId) : 'held';
+  if (data === 'pending') return {};
+  if (data !== 'held') {
+    const failure = clip(data.failure, IMAGE_PROBLEM_MAX);
+    return { report: { type: 'imageFailed', name, id, hostId, since, failure, isFinal: true } };
+  }
   if (failed !== undefined && (!failed.failure.retriable || source.type === 'upload' || failed.attempts >= ATTEMPTS)) {
     const failure = clip(failed.failure.message, IMAGE_PROBLEM_MAX);
     const isFinal = !failed.failure.retriable;

@@ -23,7 +23,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
   #found: readonly ObservedImage[] | null = null;
   protected override readonly schedule: Schedule = {
     needs: 'images',
-    revision: (state) => state.table('image').version,
+    revision: (state) => state.table('image').version + state.table('snapshot').version,
   };
 
   override handle(input: DriverInput, nowMs: number): void {

@@ -42,8 +42,8 @@ function about({ name }: Image) {
   return { kind: 'image', name } as const;
 }
 
-/** Nobody downloads it again, so the credentials go. */
-function settled({ tried: _, source, ...image }: Image): Image {
+/** Nobody downloads it again, so the credentials go. Its snapshot may expire. */
+function settled({ tried: _, origin: _origin, source, ...image }: Image): Image {
   return { ...image, source: shownSource(source), copies: [] };
 }
 
@@ -56,7 +56,7 @@ function fail(tx: Transaction, image: Image, why: string): Verdict {
 /** Leaves a download to another host, which may have a way out, room, or the programs. */
 function passOn(tx: Transaction, image: Image, hostId: number, why: string): Verdict {
   const next = { ...image, tried: [...(image.tried ?? []), hostId], copies: [] };
-  const mayGoOn = image.source.type !== 'upload' && next.tried.length < DOWNLOADERS_MAX;
+  const mayGoOn = image.source.type !== 'upload' && image.origin === undefined && next.tried.length < DOWNLOADERS_MAX;
   if (!mayGoOn || hostsFor(tx.state, next).length === 0) return fail(tx, image, why);
   tx.put(next);
   tx.event(about(image), 'DownloadFailed', `${why}. Another host tries`, 'warning');
@@ -85,6 +85,7 @@ export function applyUnassign(tx: Transaction, command: ImageCommand<'imageUnass
   if (image.content === undefined && image.source.type === 'upload') {
     return fail(tx, image, `${nameOf(tx, on)} or its pool was lost during the upload`);
   }
+  if (image.origin !== undefined) return fail(tx, image, `${nameOf(tx, on)} or its pool was lost during the copy`);
   tx.put(withCopy(image, on));
   return done();
 }
@@ -120,8 +121,11 @@ export function applyMade(tx: Transaction, command: ImageCommand<'imageMade'>): 
   if (over?.ok === false) return fail(tx, image, over.error.message);
   const lack = shortage(tx.state, host, [{ pool, sizeMib: content.usedMib }]);
   if (lack !== undefined) return passOn(tx, image, hostId, `${host.name} ${lack}`);
-  tx.put<Image>({ ...settled(image), content, copies: [{ hostId, pool, since: tx.index, isWhole: true }] });
-  tx.event(about(image), 'Ready', `is on ${host.name}; its source has the SHA-256 ${content.sha256}`);
+  const moment = image.origin && tx.state.table('snapshot').get(image.origin.snapshot)?.moment;
+  const copies: ImageCopy[] = [{ hostId, pool, since: tx.index, isWhole: true }];
+  tx.put<Image>({ ...settled(image), content, copies, ...(moment && { moment }) });
+  const detail = image.origin === undefined ? `its source has the SHA-256 ${content.sha256}` : moment?.note;
+  tx.event(about(image), 'Ready', `is on ${host.name}${detail === undefined ? '' : `; ${detail}`}`);
   return done();
 }
 

@@ -1,9 +1,11 @@
 /** Users add and delete images, and a spec that names the catalogue adds one. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
+import type { Host } from '../../model/host.ts';
 import { type Image, type ImageCopy, type ImageRequest, imageNameFor, imageState } from '../../model/image.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { aboutVm } from '../about.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { dataRefusal } from '../project/quota.ts';
@@ -12,6 +14,7 @@ import { recordHash } from '../state/record-hash.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { ImageCommand } from './commands.ts';
+import { findDisk, snapshotDisk, type VmSource } from './from-vm.ts';
 import { poolFor } from './places.ts';
 import { countRefusal, isAddedByUse, sourceText, usersOf } from './uses.ts';
 
@@ -21,17 +24,52 @@ function hashOf(request: ImageRequest): number {
   return recordHash('', inOrder(request));
 }
 
-function add(tx: Transaction, name: string, request: ImageRequest, copies: ImageCopy[] = []): void {
+function add(
+  tx: Transaction,
+  name: string,
+  request: ImageRequest,
+  copies: ImageCopy[] = [],
+  fields: Partial<Image> = {},
+): void {
   const made = { id: `i${tx.index}-${tx.newImages++}`, createdAtMs: tx.atMs, modifiedIndex: tx.index };
-  tx.put<Image>({ kind: 'image', name, ...request, requestHash: hashOf(request), copies, ...made });
+  tx.put<Image>({ kind: 'image', name, ...request, requestHash: hashOf(request), copies, ...fields, ...made });
   tx.event({ kind: 'image', name }, 'Created', `from ${sourceText(request)}`);
 }
 
-/** Two uploads are the same only if their digests say so. */
+/** Two uploads are the same only if their digests say so. The disk of a VM may have changed since its image was made. */
 function isRepeated(image: Image, request: ImageRequest): boolean {
   const { source } = request;
+  if (source.type === 'vm' && source.snapshot === undefined && image.content !== undefined) return false;
   const isKnown = source.type !== 'upload' || (source.sha256 !== undefined && image.content !== undefined);
   return isKnown && image.requestHash === hashOf(request);
+}
+
+/** The first copy of an image, in the pool that the user has named, or else in `preferred` if possible. */
+function firstCopy(
+  tx: Transaction,
+  { name, pool: named }: ImageCommand<'imageCreate'>,
+  host: Host,
+  preferred?: string,
+): ImageCopy | Verdict {
+  const pool = poolFor(tx.state, host, {}, named ?? preferred);
+  if (host.reachable && pool !== undefined && pool === (named ?? pool))
+    return { hostId: host.id, pool, since: tx.index };
+  const which = named === undefined ? 'pool' : `pool ${named}`;
+  const why = host.reachable ? `has no ${which} that works, has free space and is not mirrored` : 'is unreachable';
+  const wayOut = preferred === undefined ? 'choose another' : 'free some space there, or choose another pool';
+  return no(ERROR_CODES.refused, `host ${host.name} ${why}: ${wayOut} for image ${name}`, { name });
+}
+
+function addFromVm(tx: Transaction, command: ImageCommand<'imageCreate'>, source: VmSource): Verdict {
+  const disk = findDisk(tx, command, source);
+  if ('ok' in disk) return disk;
+  const copy = firstCopy(tx, command, disk.host, disk.volume.pool);
+  if ('ok' in copy) return copy;
+  const requested = snapshotDisk(tx, disk, source);
+  if (!requested.ok) return requested;
+  add(tx, command.name, command.request, [copy], disk.fields);
+  tx.event(aboutVm(source.vm), 'ImageRequested', `its volume ${disk.volume.name} becomes the image ${command.name}`);
+  return done();
 }
 
 /** `imageCreate`. An image that has failed or is lost makes way for a new one with another id. */
@@ -51,17 +89,14 @@ export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCr
     (known === undefined ? countRefusal(state, project) : undefined) ??
     dataRefusal(state, name, `image ${name} cannot be added`, { adds });
   if (refusal !== undefined) return refusal;
+  if (request.source.type === 'vm') return addFromVm(tx, command, request.source);
   const copies: ImageCopy[] = [];
   if (on !== undefined || request.source.type === 'upload') {
     const host = state.host(on ?? 0);
     if (host === undefined) return notFound('host', String(on), 'it is no member');
-    const pool = poolFor(state, host, {}, command.pool);
-    if (!host.reachable || pool === undefined || pool !== (command.pool ?? pool)) {
-      const which = command.pool === undefined ? 'pool' : `pool ${command.pool}`;
-      const why = host.reachable ? `has no ${which} that works, has free space and is not mirrored` : 'is unreachable';
-      return no(ERROR_CODES.refused, `host ${host.name} ${why}: choose another for image ${name}`, { name });
-    }
-    copies.push({ hostId: host.id, pool, since: tx.index });
+    const copy = firstCopy(tx, command, host);
+    if ('ok' in copy) return copy;
+    copies.push(copy);
   }
   add(tx, name, request, copies);
   return done();

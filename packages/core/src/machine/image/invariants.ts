@@ -12,13 +12,16 @@ import type { ClusterState } from '../state/state.ts';
 export function checkImages(state: ClusterState, found: string[]): void {
   const ids = new Owners('image id', found);
   const images = [...state.table('image').all()];
-  for (const { name, id, content, failure, copies } of images) {
+  for (const { name, id, content, failure, copies, source, origin } of images) {
     ids.claim(id, name);
     const wrong = (what: string): void => void found.push(`image ${name} ${what}`);
     if (findProject(state, projectOf(name)) === undefined) wrong('has no project');
     if (new Set(copies.map(({ hostId }) => hostId)).size < copies.length) wrong('is twice on one host');
     if (failure !== undefined && (content !== undefined || copies.length > 0)) wrong('has failed, but has data');
     if (content === undefined && (copies.length > 1 || copies[0]?.isWhole)) wrong('has copies, but no content');
+    const needsSnapshot = source.type === 'vm' && content === undefined && failure === undefined;
+    if (needsSnapshot !== (origin !== undefined)) wrong(needsSnapshot ? 'has no snapshot' : 'keeps a snapshot');
+    if (origin !== undefined && state.indexes.images.madeFrom(origin.snapshot) === undefined) wrong('is not indexed');
     for (const { hostId, pool } of copies) {
       const there = images.filter((one) => one.copies.some((copy) => copy.hostId === hostId && copy.pool === pool));
       const mib = there.reduce((sum, one) => sum + (one.content?.usedMib ?? 0), 0);

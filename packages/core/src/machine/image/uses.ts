@@ -1,6 +1,6 @@
 /** Who needs an image, and whether it suits them. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { IMAGES_MAX, type Image, imageNameFor, imageState } from '../../model/image.ts';
+import { IMAGES_MAX, type Image, type ImageSource, imageNameFor, imageState } from '../../model/image.ts';
 import { isCatalogueRef, shownUrl } from '../../model/image-names.ts';
 import { type ImageUse, neededImages } from '../../model/image-uses.ts';
 import { poolEngine } from '../../model/mirror.ts';
@@ -33,14 +33,22 @@ export function usersOf(state: ClusterState, name: string): string[] {
 
 /** The source of an image as anybody may see it. */
 export function sourceText({ source }: Pick<Image, 'source'>): string {
+  if (source.type === 'vm') return `VM ${source.vm}${source.volume === undefined ? '' : `, volume ${source.volume}`}`;
   return source.type === 'url' ? shownUrl(source.url) : source.type === 'catalogue' ? source.entry : 'upload';
+}
+
+/** A source as `image create` takes it. */
+export function sourceWords(source: ImageSource): string {
+  if (source.type !== 'vm') return source.type === 'catalogue' ? source.entry : source.type === 'url' ? 'URL' : 'FILE';
+  const volume = source.volume === undefined ? '' : ` --volume ${source.volume}`;
+  const snapshot = source.snapshot === undefined ? '' : ` --snapshot ${source.snapshot}`;
+  return `--from-vm ${source.vm}${volume}${snapshot}${source.quiesce ? ' --quiesce' : ''}`;
 }
 
 /** Why an image has failed or is lost, with the way out. It follows the image's name. */
 export function troubleOf(image: Image): string | undefined {
   const { name, source, failure } = image;
-  const from = source.type === 'catalogue' ? source.entry : source.type === 'url' ? 'URL' : 'FILE';
-  const again = `\`n3xctl image create ${name} ${from}\``;
+  const again = `\`n3xctl image create ${name} ${sourceWords(source)}\``;
   if (failure !== undefined) return `has failed: ${failure}. To try again: ${again}`;
   return imageState(image) === 'lost' ? `is on no host any more: bring its disk back, or run ${again}` : undefined;
 }

@@ -68,8 +68,14 @@ export function commonBase(
   return base === undefined || part === undefined ? undefined : { snapshot: base.id, uid: part.uid };
 }
 
-/** Why a VM must keep its volumes for now: a clone waits for the snapshot of them. */
+/** Why a VM must keep its volumes for now: a clone or an image waits for the snapshot of them. */
 export function cloningRefusal(state: ClusterState, vm: Vm): Verdict | undefined {
+  const pending = vmVolumes(vm).flatMap((volume) => snapshotsOf(state, volume, 'image').filter(isPending));
+  const [image] = pending.flatMap(({ id }) => state.indexes.images.madeFrom(id) ?? []);
+  if (image !== undefined) {
+    const message = `image ${image} is being made from VM ${vm.name}: wait until it is ready, or run \`n3xctl image delete ${image}\` first`;
+    return no(ERROR_CODES.refused, message, { name: vm.name });
+  }
   const isAwaited = (one: Snapshot): boolean => isPending(one) && state.indexes.snapshots.usersOf(one.id).length > 0;
   if (!vmVolumes(vm).some((volume) => snapshotsOf(state, volume, 'clone').some(isAwaited))) return undefined;
   const message = `VM ${vm.name} is being cloned: wait until the clone has its data, or delete the clone first`;

@@ -41,9 +41,11 @@ function keptScheduled(state: ClusterState, { volume }: OwnedVolume): (Snapshot 
 export function isNeeded(state: ClusterState, snapshot: Snapshot): boolean {
   const { id, purpose } = snapshot;
   if (purpose === 'backup' || state.indexes.snapshots.usersOf(id).length > 0) return true;
+  if (state.indexes.images.madeFrom(id) !== undefined) return true;
   return volumesOf(state, snapshot).some((owned) => {
     if (purpose === 'user') return true;
     if (purpose === 'clone') return false;
+    if (purpose === 'image') return false;
     if (purpose === 'move') return owned.vm !== undefined && moveOf(owned.vm)?.index === snapshot.for;
     const kept = purpose === 'replica' ? keptReplicas(state, owned) : keptScheduled(state, owned);
     return kept.some((one) => one?.id === id);
@@ -73,6 +75,7 @@ function hostsFor(state: ClusterState, snapshot: Snapshot, { volume, vm }: Owned
     }
     case 'backup':
     case 'clone':
+    case 'image':
       return [];
   }
 }
@@ -104,6 +107,7 @@ export function spread(state: ClusterState, snapshot: Snapshot, index: number): 
     wanted.length > 0 &&
     wanted.every((hostId) => holds(snapshot, hostId) && state.host(hostId) !== undefined) &&
     volumesOf(state, snapshot).every(({ volume }) => volume.former === undefined) &&
+    state.indexes.images.madeFrom(snapshot.id) === undefined &&
     state.indexes.snapshots.usersOf(snapshot.id).length === 0;
   const holders = mayRelease ? snapshot.holders.filter(({ hostId }) => wanted.includes(hostId)) : snapshot.holders;
   const isSame = targets.length === snapshot.targets.length && !targets.includes(undefined);

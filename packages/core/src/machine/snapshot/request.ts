@@ -20,6 +20,7 @@ import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
 
 const BETTER_POOL = 'a pool on XFS, btrfs, ZFS or LVM thin';
+const WORTH_A_COPY: readonly (SnapshotPurpose | undefined)[] = ['user', 'backup', 'clone', 'image'];
 
 /** The volumes of a snapshot. They are on one host. */
 export interface SnapshotSubject {
@@ -66,7 +67,7 @@ export function poolProblem(state: ClusterState, { place, pool }: VmVolume, runs
   return `${where} is on ${can.backend}, which ${problem}, or use ${BETTER_POOL}`;
 }
 
-/** The same for a backup, a clone or a user's snapshot of a VM that runs. These are worth a full copy, which only QEMU makes. */
+/** The same for a backup, a clone, an image or a user's snapshot of a VM that runs. These are worth a full copy, which only QEMU makes. */
 export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const host = state.host(volume.place?.hostId ?? 0);
   const can = host && poolAbilities(host, volume.pool);
@@ -91,7 +92,7 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
   const runs = vm !== undefined && vm.assignment !== null && !isStopped(state, vm);
   // Its host would look for the guest under the new name, and take the volumes for idle.
   if (runs && isRenaming(vm)) return 'the VM restarts under its new name: try again when it runs';
-  const mayCopy = subject.purpose === 'user' || subject.purpose === 'backup' || subject.purpose === 'clone';
+  const mayCopy = WORTH_A_COPY.includes(subject.purpose);
   for (const volume of volumes) {
     const { name, created, origin, place } = volume;
     if (!created) return `volume ${name} does not exist yet: its host creates it before the VM first starts`;

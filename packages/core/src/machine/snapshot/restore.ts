@@ -122,6 +122,7 @@ export function sourceProblem(state: ClusterState, snapshot: Snapshot, owner: st
   if (isPending(snapshot)) return 'it has not been taken yet';
   if (failure !== undefined) return `it could not be taken: ${failure}`;
   if (snapshot.purpose === 'backup') return 'it belongs to a backup: restore that instead';
+  if (snapshot.purpose === 'image') return 'it belongs to an image: create a VM from that instead';
   if (holdersOf(state, snapshot).some(({ reachable }) => reachable)) return undefined;
   return `it is on ${holders.map(({ host }) => host).join(', ')}, and that host or its disk is gone: bring it back`;
 }

@@ -144,6 +144,8 @@ function deleteProblem(state: ClusterState, snapshot: Snapshot): string | undefi
     const origin = volumeOf(state, uid)?.volume.origin;
     if (origin?.type === 'snapshot' && origin.snapshot === id) return `volume ${uid} is being restored from it`;
   }
+  const image = state.indexes.images.madeFrom(id);
+  if (image !== undefined) return `image ${image} is being made from it`;
   // Without its base, the next backup only reads more.
   if (purpose === 'backup' && inForce(state, 6) && !snapshotsInWork(state).has(id)) return undefined;
   if (purpose === 'move' || purpose === 'backup') return `it belongs to a ${purpose}, and is deleted when that ends`;

@@ -3,12 +3,22 @@ import { type Image, imageNameFor } from '../../model/image.ts';
 import { neededImages } from '../../model/image-uses.ts';
 import type { Vm } from '../../model/vm.ts';
 
+function count(index: Map<string, Set<string>>, key: string, name: string, by: 1 | -1): void {
+  const names = index.get(key) ?? new Set();
+  if (by === 1) names.add(name);
+  else names.delete(name);
+  if (names.size === 0) index.delete(key);
+  else index.set(key, names);
+}
+
 /** Indexes over images. */
 export class ImageIndexes {
   /** By host and pool. */
   readonly #mib = new Map<string, number>();
   /** Names of VMs, by the name of an image. */
   readonly #users = new Map<string, Set<string>>();
+  /** Names of pending images, by the id of their snapshot. */
+  readonly #madeFrom = new Map<string, Set<string>>();
 
   /** MiB of the images that a pool has, or is getting. */
   mib(hostId: number, pool: string): number {
@@ -20,8 +30,15 @@ export class ImageIndexes {
     return this.#users.get(image) ?? [];
   }
 
+  /** The first name among the images that are being made from a snapshot. */
+  madeFrom(snapshot: string): string | undefined {
+    const names = this.#madeFrom.get(snapshot);
+    return names && [...names].sort()[0];
+  }
+
   /** Adds or removes an image. */
   countImage(image: Image | undefined, by: 1 | -1): void {
+    if (image?.origin !== undefined) count(this.#madeFrom, image.origin.snapshot, image.name, by);
     for (const { hostId, pool } of image?.copies ?? []) {
       const mib = this.mib(hostId, pool) + by * (image?.content?.usedMib ?? 0);
       if (mib === 0) this.#mib.delete(`${hostId}/${pool}`);
@@ -31,13 +48,6 @@ export class ImageIndexes {
 
   /** Adds or removes a VM. */
   countVm(vm: Vm, by: 1 | -1): void {
-    for (const { ref } of neededImages(vm)) {
-      const image = imageNameFor(vm.name, ref);
-      const users = this.#users.get(image) ?? new Set();
-      if (by === 1) users.add(vm.name);
-      else users.delete(vm.name);
-      if (users.size === 0) this.#users.delete(image);
-      else this.#users.set(image, users);
-    }
+    for (const { ref } of neededImages(vm)) count(this.#users, imageNameFor(vm.name, ref), vm.name, by);
   }
 }

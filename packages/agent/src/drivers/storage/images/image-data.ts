@@ -11,9 +11,11 @@ const MIB = 1_048_576;
 const HASHES = 3;
 
 type Measured = Pick<ImageContent, 'digest' | 'usedMib'>;
+/** Gets the offset up to which an image has been read. */
+type OnRead = (offset: number) => void;
 
 /** Each MiB of the first `bytes` that is not all zeros. It is valid until the next one is asked for. */
-async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal) {
+async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal, onRead?: OnRead) {
   await using file = await ImageFile.open(image, 'r');
   const data = await image.driver.data(image.directory);
   // Pools differ in what they call data, and the blocks must not.
@@ -36,6 +38,7 @@ async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal
     const coming = read();
     coming.catch(() => undefined);
     if (!found.block.equals(zeros.subarray(0, found.block.length))) yield found;
+    onRead?.(endOf(found.range));
     found = await coming;
   }
 }
@@ -92,15 +95,26 @@ export class ImageDigest {
 }
 
 /** The digest of an image of `bytes`, and the data in it. Both are the same in every pool. */
-export async function measure(image: PooledImage, bytes: number, signal: AbortSignal): Promise<Measured> {
+export async function measure(
+  image: PooledImage,
+  bytes: number,
+  signal: AbortSignal,
+  onRead?: OnRead,
+): Promise<Measured> {
   const digest = new ImageDigest(bytes);
-  for await (const { range, block } of blocksOf(image, bytes, signal)) await digest.add([range], block);
+  for await (const { range, block } of blocksOf(image, bytes, signal, onRead)) await digest.add([range], block);
   return await digest.end();
 }
 
 /** Copies the first `bytes` into an image that reads as zeros. Durable when it resolves. */
-export async function copyData(from: PooledImage, to: PooledImage, bytes: number, signal?: AbortSignal): Promise<void> {
+export async function copyData(
+  from: PooledImage,
+  to: PooledImage,
+  bytes: number,
+  signal?: AbortSignal,
+  onRead?: OnRead,
+): Promise<void> {
   await using file = await ImageFile.open(to, 'r+');
-  for await (const { range, block } of blocksOf(from, bytes, signal)) await file.write([range], block);
+  for await (const { range, block } of blocksOf(from, bytes, signal, onRead)) await file.write([range], block);
   await file.sync();
 }

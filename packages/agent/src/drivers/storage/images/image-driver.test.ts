@@ -42,9 +42,11 @@ async function hosts(t: Test, reserveMib = 0) {
     const member = () => ({ state: lab.state, hostId });
     const volumes = new VolumeStore({ pools, exec, member, own: async () => undefined });
     const store = new ImageStore(volumes, member);
+    const snapshots = new SnapshotStore(volumes, member);
     const waiting: ((outcome: DriverOutcome) => void)[] = [];
     const driver = new ImageDriver({
       store,
+      snapshots,
       pools,
       member,
       journal,
@@ -52,7 +54,7 @@ async function hosts(t: Test, reserveMib = 0) {
       deliver: (input) => input.type === 'imageDone' && waiting[input.token]?.(input.outcome),
     });
     const act = (action: ImageAction) => new Promise((done) => driver.perform(waiting.push(done) - 1, action));
-    return { volumes, store, driver, act };
+    return { volumes, snapshots, store, driver, act };
   };
   const one = host(1);
   const two = host(2);

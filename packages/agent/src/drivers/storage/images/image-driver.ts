@@ -13,6 +13,7 @@ import { Slots } from '../../../base/slots.ts';
 import { Watcher } from '../../../base/watcher.ts';
 import type { VolumeSource } from '../copy/copy-link.ts';
 import type { Pool } from '../pools/pool.ts';
+import type { SnapshotImages } from '../pools/snapshot-images.ts';
 import type { ImageStore } from './image-store.ts';
 
 /** In ms: the time between two checks of the pools, between two reports of progress, and for actions when n3xd ends. */
@@ -23,6 +24,7 @@ const CLOSE_MS = 2_000;
 /** Options of the driver. */
 export interface ImageDriverOptions {
   readonly store: ImageStore;
+  readonly snapshots: Pick<SnapshotImages, 'part'>;
   readonly pools: readonly Pool[];
   readonly member: MemberView;
   /** The host to copy an image from. */
@@ -38,7 +40,7 @@ export class ImageDriver implements ImagePort {
   readonly #options: ImageDriverOptions;
   readonly #queue = new KeyedQueue();
   /** Slow servers and clients must not hold up each other, or the copies that VMs wait for. */
-  readonly #slots = { download: new Slots(4), upload: new Slots(4), fetch: new Slots(2) };
+  readonly #slots = { download: new Slots(4), upload: new Slots(4), snapshot: new Slots(1), fetch: new Slots(2) };
   readonly #running = new Set<{ readonly id: string; readonly abort: AbortController }>();
   readonly #watcher = new Watcher({
     inspect: async () => {
@@ -101,12 +103,13 @@ export class ImageDriver implements ImagePort {
 
   #act(token: number, action: ImageAction, signal: AbortSignal): Promise<void> {
     if (action.type === 'drop') return this.#options.store.drop(action.id);
-    const lane = action.type === 'fetch' ? 'fetch' : action.source.type === 'upload' ? 'upload' : 'download';
+    const from = action.type === 'fetch' ? 'fetch' : action.source.type;
+    const lane = from === 'url' || from === 'catalogue' ? 'download' : from;
     return this.#slots[lane].run(() => this.#fill(token, action, signal), signal);
   }
 
   async #fill(token: number, action: Exclude<ImageAction, { type: 'drop' }>, signal: AbortSignal): Promise<void> {
-    const { store, pools, source, journal, deliver } = this.#options;
+    const { store, snapshots, pools, source, journal, deliver } = this.#options;
     const { id, pool } = action;
     const place = await store.begin(id, pool);
     if (place.content !== undefined) return;
@@ -121,7 +124,7 @@ export class ImageDriver implements ImagePort {
     try {
       const { fetchImage, makeImage } = await import('./image-work.ts');
       const content = await (action.type === 'make'
-        ? makeImage(work, action, (ended) => this.uploads.wait(id, ended))
+        ? makeImage(work, action, snapshots, (ended) => this.uploads.wait(id, ended))
         : fetchImage(work, action.content, source(action.sourceId), journal));
       await store.finish(place, content);
     } catch (error) {

@@ -1,4 +1,4 @@
-/** Fills the directory of an image: from its source, or from another host. Most daemons never load this. */
+/** Fills the directory of an image: from its source, from a snapshot, or from another host. Most daemons never load this. */
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { ImageContent, ImageProgress } from '@n3x/core/model/image';
@@ -14,6 +14,7 @@ import { readReceipt, removeReceipt } from '../copy/copy-receipt.ts';
 import { logReceived, receiveRanges } from '../copy/range-receiver.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { copyData, ImageDigest, measure } from './image-data.ts';
 import type { ImagePlace } from './image-store.ts';
 import { convertImage } from './intake/convert.ts';
@@ -26,6 +27,8 @@ const ROOM_BYTES = 16 * MIB;
 const INTAKE = 'intake';
 
 type Make = Extract<ImageAction, { type: 'make' }>;
+/** An image that arrives as a file. */
+type FromFile = Make & { readonly source: { readonly type: 'url' | 'catalogue' | 'upload' } };
 
 /** What both kinds of work need. */
 export interface Work {
@@ -43,7 +46,7 @@ async function checkRoom({ place, reserveBytes }: Work, bytes: number): Promise<
   needRoom('the image', pool, bavail * bsize, Math.max(1, bytes), reserveBytes);
 }
 
-function addressOf(source: Exclude<Make['source'], { type: 'upload' }>) {
+function addressOf(source: Extract<Make['source'], { type: 'url' | 'catalogue' }>) {
   if (source.type === 'url')
     return { url: source.url, checksum: source.sha256 ? { sha256: source.sha256 } : undefined };
   const entry = catalogueEntry(source.entry);
@@ -52,7 +55,7 @@ function addressOf(source: Exclude<Make['source'], { type: 'upload' }>) {
 }
 
 /** Puts the source into a file, and resolves with its SHA-256. It ends before the guests' reserve is used up. */
-async function takeSource(work: Work, action: Make, to: string, client: Client): Promise<string> {
+async function takeSource(work: Work, action: FromFile, to: string, client: Client): Promise<string> {
   const { source, limitMib } = action;
   const full = new AbortController();
   const signal = AbortSignal.any([work.signal, full.signal]);
@@ -79,8 +82,51 @@ async function takeSource(work: Work, action: Make, to: string, client: Client):
 /** Waits for the client of an upload. Its stream breaks with the signal. */
 type Client = (signal: AbortSignal) => Promise<Readable>;
 
+/** The guest wrote these bytes, so no program interprets them. After a failure, no copy stays in the pool. */
+async function fromSnapshot(work: Work, part: PooledImage | undefined): Promise<ImageContent> {
+  const { place, signal, reserveBytes } = work;
+  const { driver, directory, pool } = place;
+  const size = await part?.driver.size(part.directory);
+  if (part === undefined || size === undefined)
+    throw new DriverFailure('VolumeMissing', 'its snapshot is not on the disks of this host', true);
+  const { bytes } = size;
+  const isClone = part.driver === driver && (await driver.abilities()).snapshots === 'instant';
+  const passes = isClone ? 1 : 2;
+  const inPass = (pass: number) => (offset: number) =>
+    work.onProgress({ step: 'copying', bytes: Math.floor((pass * bytes + offset) / passes), totalBytes: bytes });
+  await driver.remove(directory);
+  const measured = await measure(part, bytes, signal, inPass(0));
+  const storedBytes = storedMib(bytes) * MIB;
+  // A clone takes no room until the guest overwrites its blocks.
+  needRoom('the image', pool, (await driver.room()).freeBytes, isClone ? 1 : measured.usedMib * MIB, reserveBytes);
+  try {
+    if (isClone) {
+      await driver.clone({ from: part.directory, to: directory });
+      await driver.grow(directory, storedBytes);
+    } else {
+      await driver.create(directory, storedBytes);
+      await copyData(part, place, bytes, signal, inPass(1));
+    }
+  } catch (error) {
+    await driver.remove(directory);
+    throw error;
+  }
+  return { type: 'disk', format: 'raw', bytes, ...measured, sha256: measured.digest };
+}
+
 /** Makes the image from its source. After a failure, the part of a download stays for the next attempt. */
-export async function makeImage(work: Work, action: Make, client: Client): Promise<ImageContent> {
+export async function makeImage(
+  work: Work,
+  action: Make,
+  snapshots: Pick<SnapshotImages, 'part'>,
+  client: Client,
+): Promise<ImageContent> {
+  const { source } = action;
+  if (source.type === 'snapshot') return await fromSnapshot(work, await snapshots.part(source));
+  return await fromFile(work, { ...action, source }, client);
+}
+
+async function fromFile(work: Work, action: FromFile, client: Client): Promise<ImageContent> {
   const { place, signal, reserveBytes } = work;
   const { driver, directory, pool } = place;
   const intake = join(directory, INTAKE);

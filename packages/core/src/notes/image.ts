@@ -1,0 +1,66 @@
+/** What an image from a VM contains and lacks, and what a VM from such an image needs. */
+import { guestDisks, machineOf } from '../machine/image/from-vm.ts';
+import { imageOf } from '../machine/image/uses.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
+import { isMachineVolume } from '../model/boot-limits.ts';
+import type { Image } from '../model/image.ts';
+import type { Note } from '../model/note.ts';
+import { bootOf, type Vm, type VmSpec } from '../model/vm.ts';
+import { projectOf } from '../model/vm-name.ts';
+
+/** The settings without which a system may not boot, with their flags. */
+const NEEDED = { firmware: '--firmware', os: '--os', diskBus: '--disk-bus' } as const;
+
+function* ofSystemDisk({ name, spec }: Vm): Generator<Note> {
+  const boot = bootOf(spec.source);
+  if (boot === undefined) return;
+  if (boot.os === 'windows') {
+    const message = `each VM from it has the computer name and SID of ${name}, unless you ran "sysprep /generalize" there`;
+    yield { code: 'ImageKeepsIdentity', message };
+  } else if (!boot.cloudInit) {
+    const message = `unless the guest has cloud-init, each VM from it has the host name, machine id and ssh host keys of ${name}`;
+    yield { code: 'ImageKeepsIdentity', message };
+  }
+  if (boot.tpm) {
+    const message = `the keys in the TPM of ${name} are not copied: an encrypted disk will ask for its recovery key`;
+    yield { code: 'MachineStateMissing', message };
+  }
+  const isInstalled = volumeSpecs(spec).find((one) => !isMachineVolume(one))?.image === undefined;
+  if (boot.firmware !== 'bios' && boot.os !== 'windows' && isInstalled) {
+    const message = `the UEFI boot entries of ${name} are not copied, so its disk needs EFI/BOOT/BOOTX64.EFI: "grub-install --removable" writes that`;
+    yield { code: 'MachineStateMissing', message };
+  }
+}
+
+/** The notes for a new image. Only one from a VM has any. */
+export function* imageNotes(state: ClusterState, { name, source, origin, machine }: Image): Generator<Note> {
+  const vm = source.type === 'vm' ? state.vm(source.vm) : undefined;
+  const snapshot = origin && state.table('snapshot').get(origin.snapshot);
+  if (source.type !== 'vm' || vm === undefined || snapshot === undefined) return;
+  const message = `the image has every file of the disk, passwords and keys too: whoever may create a VM in the project ${projectOf(name)} can read them`;
+  yield { code: 'ImageHasFiles', message };
+  if (source.snapshot === undefined && !source.quiesce && vm.power === 'running') {
+    const message = `${vm.name} runs, so the image has what a power cut would leave: for its latest writes, stop it first or use --quiesce`;
+    yield { code: 'ImageOfRunningVm', message };
+  }
+  const [, ...others] = guestDisks(vm).map((one) => one.name);
+  if (source.volume === undefined && others.length > 0) {
+    const message = `an image is one disk, so it lacks ${others.join(', ')}: --volume chooses another disk, and a clone has all`;
+    yield { code: 'ImageLacksVolumes', message };
+  }
+  if (machine !== undefined) yield* ofSystemDisk(vm);
+}
+
+/** A note if a new VM or set has another machine than the VM that its image was made from. */
+export function otherMachineNotes(state: ClusterState, owner: string, ref: string, spec: VmSpec): Note[] {
+  const made = imageOf(state, owner, ref)?.machine;
+  const own = machineOf(spec);
+  if (made === undefined || own === undefined) return [];
+  const fields = (['firmware', 'os', 'diskBus'] as const).filter((field) => made[field] !== own[field]);
+  if (fields.length === 0) return [];
+  const flags = fields.map((field) => `${NEEDED[field]} ${made[field]}`).join(' ');
+  return [
+    { code: 'OtherMachine', message: `the system in image ${ref} ran with ${flags}, and may not boot without that` },
+  ];
+}
