@@ -5,23 +5,15 @@ import { N3xError } from '@n3x/core/base/errors';
 import { poolFor } from '@n3x/core/machine/image/places';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ImageSource } from '@n3x/core/model/image';
-import { catalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image-catalogue';
-import { isCatalogueRef } from '@n3x/core/model/image-names';
 import { noteFields } from '@n3x/core/model/note';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { notesOn } from '@n3x/core/notes/notes';
 import { imageView } from '../../views/image-view.ts';
 import type { Call } from '../calls/call.ts';
+import { checkCatalogue } from '../calls/catalogue.ts';
 import { knownHost, knownObject, knownProject } from '../calls/unknown-object.ts';
 import { snapshotIdOf } from './snapshots.ts';
 import type { HostUpgrade } from './upgrade.ts';
-
-/** Throws `N3X_INVALID` for an entry that the catalogue lacks. The state machine cannot: catalogues differ between builds. */
-export function checkCatalogue(ref: string | undefined): void {
-  if (ref === undefined || !isCatalogueRef(ref) || catalogueEntry(ref) !== undefined) return;
-  const names = IMAGE_CATALOGUE.map(({ name }) => name).join(', ');
-  throw new N3xError('N3X_INVALID', `the catalogue has no image ${ref}: it has ${names}`);
-}
 
 /** `GET /v1/images` */
 function listImages(call: Call<'listImages'>): Promise<RouteResult<'listImages'>> {

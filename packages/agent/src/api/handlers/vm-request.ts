@@ -19,10 +19,10 @@ import { replicaObstacle } from '@n3x/core/notes/max-loss';
 import { takenVolumeNotes } from '@n3x/core/notes/taken-volume';
 import { specOf } from '@n3x/core/notes/vm-change';
 import type { Call } from '../calls/call.ts';
+import { checkCatalogue } from '../calls/catalogue.ts';
 import { invalid } from '../calls/problems.ts';
 import { damagedKeys } from './damaged-keys.ts';
 import { DeviceCheck } from './device-check.ts';
-import { checkCatalogue } from './images.ts';
 
 /** A VM or a set as a request wants it. */
 interface Wanted {

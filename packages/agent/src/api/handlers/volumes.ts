@@ -21,9 +21,9 @@ import type { Caller } from '../../access/caller.ts';
 import { poolViews } from '../../views/views.ts';
 import { type Owned, volumeView } from '../../views/volume-view.ts';
 import type { Call } from '../calls/call.ts';
+import { checkCatalogue } from '../calls/catalogue.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
-import { checkCatalogue } from './images.ts';
 
 /** The caller's volume with the reference `ref`. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when it is ambiguous. */
 export function findVolume(state: ClusterState, ref: string, caller: Caller): Owned {
