@@ -12,6 +12,7 @@ export const IDLE_PORTS: Omit<Ports, 'storage' | 'transport' | 'random'> = {
     thaw: () => undefined,
     watch: () => undefined,
     keepSources: () => undefined,
+    orderShutdown: () => undefined,
   },
   fence: { arm: () => undefined },
   client: {

@@ -34,6 +34,7 @@ t.test('a VM is placed and built without waiting for a tick', async (t) => {
         thaw: () => undefined,
         watch: () => undefined,
         keepSources: () => undefined,
+        orderShutdown: () => undefined,
       },
       fence: { arm: () => undefined },
       networks: { keep: () => undefined, hold: () => undefined },

@@ -4,6 +4,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { healthOf, healthProbe, restartOf } from '@n3x/core/model/care';
 import type { Probe } from '@n3x/core/model/health';
 import { killedText } from '@n3x/core/model/killed-text';
+import { AFTER_TIMEOUT_SECONDS, skippedText } from '@n3x/core/model/start-order';
 import { printable } from '../sdk/texts/printable.ts';
 
 function probeText(probe: Probe): string {
@@ -43,7 +44,10 @@ function restartText(spec: VmView['spec']): string {
 export function careFields(vm: VmView): [string, string | undefined][] {
   const { spec, status } = vm;
   const again = status.startedAgain;
+  const afterSeconds = spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS;
   return [
+    ['Starts after', spec.after && `${spec.after.join(', ')} (waits at most ${afterSeconds}s)`],
+    ['Last start', status.skipped && printable(skippedText(status.skipped))],
     ['Ready when', `${probeText(spec.readiness)} (within ${spec.readyTimeoutSeconds}s)`],
     ['Healthy when', healthText(spec)],
     ['Restart', restartText(spec)],

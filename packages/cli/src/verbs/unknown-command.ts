@@ -117,6 +117,7 @@ const FLAGS: Readonly<Record<string, RegExp>> = {
   '--user-data': /^cicustom$/,
   '--label': /^tags?$/,
   '--forward': /^ports?$/,
+  '--after': /^(?:startup|(?:start-)?order|depends(?:-on)?)$/,
 };
 
 /** The flag of a verb that does what `flag` does in another tool. */

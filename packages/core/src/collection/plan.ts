@@ -29,6 +29,7 @@ import { shownSource } from '../model/image.ts';
 import { type Note, type NoteCode, noteLists } from '../model/note.ts';
 import { addConsequences, addPlacements, ofDeletion } from './consequences.ts';
 import { describedWhole, volumeChanges } from './described.ts';
+import { declaredOrder } from './start-order.ts';
 import { pruneSteps, stepsTowards } from './steps.ts';
 
 /** What the planner needs from its shell. */
@@ -123,10 +124,10 @@ class Trial {
   readonly state: ClusterState;
   writes = false;
   readonly #collection: string;
-  readonly #context: PlanContext;
+  readonly #context: Omit<PlanContext, 'sees'>;
   #newVolumes = 0;
 
-  constructor(state: ClusterState, collection: string, context: PlanContext) {
+  constructor(state: ClusterState, collection: string, context: Omit<PlanContext, 'sees'>) {
     this.#collection = collection;
     this.#context = context;
     this.state = state;
@@ -231,7 +232,9 @@ function* planOn(
   state.advance(index + 1);
   const hashes = { request: requestDigest(name, request), base: baseOf(state, name, request.objects) };
   yield;
-  const trial = new Trial(state, name, context);
+  const order = declaredOrder(request.objects.toSorted(byKindAndName));
+  const refusal = (declared: Declaration) => context.refusal(declared) ?? order.refusal(declared);
+  const trial = new Trial(state, name, { uid: () => context.uid(), refusal });
   const named = new Set(request.objects.map(referenceText));
   const left = membersOf(state, name)
     .filter((one) => !named.has(referenceText(one)) && context.sees(one))
@@ -243,7 +246,7 @@ function* planOn(
     (one) => trial.prune(one),
   );
   const later: Declaration[] = [];
-  for (const declared of request.objects.toSorted(byKindAndName)) {
+  for (const declared of order.sorted) {
     const first = trial.declare(declared, request.take);
     if (first.planned.action === 'refuse') later.push(declared);
     else outcomes.push(first);

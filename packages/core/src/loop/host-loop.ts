@@ -315,6 +315,7 @@ export class HostLoop {
         return;
       case 'restarting':
         this.#leases.restarting(input.cause);
+        if (input.cause === 'shutdown') this.#workers.goesDown(this.#nowMs);
         return;
       case 'guestsOff':
         this.#leases.guestsOff();

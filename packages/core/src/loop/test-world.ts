@@ -81,6 +81,7 @@ export class TestHost {
           thaw: () => undefined,
           watch: () => undefined,
           keepSources: () => undefined,
+          orderShutdown: () => undefined,
         },
         fence: {
           arm: (deadlineMs) => void this.arms.push(deadlineMs),

@@ -11,6 +11,7 @@ import { SecretWorker } from '../host/secrets/worker.ts';
 import { ShapingWorker } from '../host/shaping/worker.ts';
 import { SnapshotWorker } from '../host/snapshots/worker.ts';
 import { StandbyWorker } from '../host/standby/worker.ts';
+import { StopOrderWorker } from '../host/stop-order/worker.ts';
 import { SystemWorker } from '../host/system/worker.ts';
 import { VmWorker } from '../host/vm/worker.ts';
 import { VolumeWorker } from '../host/volumes/worker.ts';
@@ -34,6 +35,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   ShapingWorker,
   ChannelWorker,
   SecretWorker,
+  StopOrderWorker,
   VmWorker,
 ];
 
@@ -85,6 +87,12 @@ export class Workers {
     this.#restTicks = 0;
     this.#mayBeDue = true;
     this.find(VmWorker).wake();
+  }
+
+  /** Call this when the host begins to shut down. */
+  goesDown(nowMs: number): void {
+    this.#mayBeDue = true;
+    this.find(StopOrderWorker).goesDown(nowMs);
   }
 
   tick(): void {

@@ -75,6 +75,8 @@ export const NOTE_LEVELS = {
   RunsUnderLease: 'hint',
   NoInstantSnapshots: 'hint',
   GraceUnused: 'hint',
+  ReadyAtOnce: 'hint',
+  AfterStoppedVm: 'hint',
 
   AddressesStay: 'hint',
   OutsideLimited: 'hint',

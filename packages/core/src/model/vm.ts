@@ -18,6 +18,7 @@ import { vmSecretsSchema } from './secret.ts';
 import { since } from './since.ts';
 import { REMOVED_KEYS_MAX } from './ssh-key.ts';
 import { standbyHostsSchema } from './standby.ts';
+import { AFTER_MAX } from './start-order.ts';
 import { allocatedAddressSchema, FORMER_ADDRESSES_MAX, formerAddressSchema, seenAddressSchema } from './vm-address.ts';
 import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
 import { hardwareRevisionSchema, vmIoSchema } from './vm-io.ts';
@@ -34,6 +35,18 @@ export * from './vm-source.ts';
 export const failoverSchema = z.enum(['restart', 'stay']);
 /** What happens to a VM when its host is lost. */
 export type Failover = z.infer<typeof failoverSchema>;
+
+/** VMs and sets of the same project. */
+const afterSchema = z
+  .array(
+    z
+      .string()
+      .regex(/^[^.]*$/, 'a VM can only start after VMs of its project: leave the project out')
+      .pipe(nameSchema),
+  )
+  .min(1)
+  .max(AFTER_MAX)
+  .refine((names) => new Set(names).size === names.length, 'a VM is named twice');
 
 /** What the user requested. Specs are compared after defaults are filled in. */
 export const vmSpecSchema = z
@@ -85,6 +98,10 @@ export const vmSpecSchema = z
     restart: restartSchema.optional(),
     /** Seconds that a guest may take to shut down before it is killed. */
     stopTimeoutSeconds: z.int().min(1).max(3600).default(60),
+    /** It starts when these VMs or sets are ready, and stops before them. */
+    after: since(7, 'refuse', afterSchema.optional()),
+    /** Seconds after which it starts without them. 300 when absent. */
+    afterTimeoutSeconds: since(7, 'refuse', z.int().min(1).max(86_400).optional()),
   })
   .superRefine((spec, context) => {
     const { source } = spec;
@@ -201,6 +218,19 @@ export const vmStatusSchema = z.strictObject({
   emulated: since(7, 'omit', z.literal(true).optional()),
   /** Set from a pause after which its agent could not set its clock, until that works again. */
   clockNotSet: since(7, 'omit', z.literal(true).optional()),
+  /** Set while it waits for the VMs in `after`: the Raft index at which it began. */
+  waitIndex: since(7, 'omit', z.int().min(1).optional()),
+  /** The highest `waitIndex` of another VM at which its host has seen it ready. */
+  readyIndex: since(7, 'omit', z.int().min(1).optional()),
+  /** The VMs in `after` that were not ready when its process started. */
+  skipped: since(
+    7,
+    'omit',
+    z
+      .array(z.strictObject({ name: z.string().max(128), why: z.enum(['late', 'stopped', 'missing']) }))
+      .max(AFTER_MAX)
+      .optional(),
+  ),
 });
 /** The state that the VM's host last reported. */
 export type VmStatus = z.infer<typeof vmStatusSchema>;

@@ -12,6 +12,7 @@ import { smallDiskNotes } from '../model/root-disk.ts';
 import type { InlineSource, VmSpec, Volume } from '../model/vm.ts';
 import { otherMachineNotes } from './image.ts';
 import { specNotes } from './spec.ts';
+import { startOrderNotes } from './start-order.ts';
 
 /** Why a VM will restart whenever it moves. Undefined too if it has nowhere to move. */
 export function whyNeverLive(state: ClusterState, spec: VmSpec): string | undefined {
@@ -88,10 +89,10 @@ function* ofOwnSystem(
 /** All notes for a new VM or set. It need not exist in `state`. */
 export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Note[] {
   const { source } = spec;
-  if (source.kind !== 'inline') return specNotes(state, spec);
+  if (source.kind !== 'inline') return [...specNotes(state, spec), ...startOrderNotes(state, name, spec)];
   const notes = [...emptyVolumes(state, name, source.volumes), ...source.volumes.flatMap(smallDiskNotes)];
   if (source.boot !== undefined) notes.push(...ofOwnSystem(state, name, spec, source, source.boot));
-  notes.push(...specNotes(state, spec));
+  notes.push(...specNotes(state, spec), ...startOrderNotes(state, name, spec));
   const obstacle = whyNeverLive(state, spec);
   if (obstacle !== undefined)
     notes.push({ code: 'NoLiveMove', message: `${name} cannot migrate live, because ${obstacle}` });

@@ -13,6 +13,7 @@ import { keysText } from '../model/ssh-key.ts';
 import { bootOf, type Vm, type VmSpec, type Volume, vmFailover, vmVolumes } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/vm-set.ts';
 import { endedProtections } from './protections.ts';
+import { startOrderNotes } from './start-order.ts';
 
 /** Most fields that the note of a restart names. */
 const CAUSES_NAMED = 4;
@@ -122,6 +123,7 @@ export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm |
     ...replacedDevices(after.name, old, next),
     ...keptFailover(before, next),
     ...failedBefore(before, next),
+    ...startOrderNotes(state, after.name, next, old),
   ];
 }
 

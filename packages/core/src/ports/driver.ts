@@ -248,6 +248,14 @@ export interface ObservedVm {
   readonly volumes?: readonly UsedVolume[];
 }
 
+/** What a shutdown of the host waits for, because of the start order of VMs. The loop ends each wait in limited time. */
+export interface ShutdownOrder {
+  /** Names of the VMs whose guests must not begin to shut down. */
+  readonly held: readonly string[];
+  /** Whether n3xd must stay, even after its last guest, because other hosts need the quorum for their order. */
+  readonly staysUp: boolean;
+}
+
 /** A volume that a guest was given. */
 export interface UsedVolume {
   readonly uid: string;
@@ -300,6 +308,8 @@ export interface DriverPort {
   thaw(name: string, untilMs: number): void;
   /** Tells the driver which sources to keep. It tries once, in the background. */
   keepSources(sources: KeptSources): void;
+  /** Tells the driver what must wait if the host shuts down. Replaces the previous order. */
+  orderShutdown(order: ShutdownOrder): void;
   /** Tells the driver which VMs to probe, and how. Replaces the previous list. */
   watch(vms: readonly { readonly vm: DriverVm; readonly power: Power }[]): void;
 }

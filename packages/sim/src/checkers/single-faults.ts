@@ -7,6 +7,7 @@ import type { Proposal } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { restartOf } from '@n3x/core/model/care';
+import { WAITS_FOR_VM } from '@n3x/core/model/start-order';
 import { isFenced, isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import type { Fault } from '../faults/fault.ts';
 import { lastsMs, RECOVERY_MS } from '../faults/one-by-one.ts';
@@ -198,12 +199,15 @@ function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: Epi
     const isLost =
       (fault.type !== 'stuck-disk' && fault.type !== 'broken-switch') || found?.frozen === true || found === undefined;
     const hasGrace = (vm.spec.hostLossGraceSeconds ?? 0) > 0 && fault.type !== 'shutdown';
-    return isBorne && isLost && !mayWait && !hasGrace ? RUNS_ELSEWHERE : undefined;
+    // A leader that gets no large packets keeps its lease, but hears no report of the VM's predecessors.
+    const isInOrder = fault.type === 'small-packets' && vm.status.reason === WAITS_FOR_VM;
+    return isBorne && isLost && !mayWait && !hasGrace && !isInOrder ? RUNS_ELSEWHERE : undefined;
   }
   const isCutOff = fault.type === 'isolate' || fault.type === 'partition';
   const known = host.loop?.state.vm(vm.name);
   const isSettled = known?.modifiedIndex === vm.modifiedIndex && vm.moving === undefined && vmVolumes(vm).length === 0;
-  // Later restarts wait longer.
-  const isDue = found?.lastExit !== undefined && found.again.length < 2 && vm.spec.restart === undefined;
+  // Later restarts wait longer, and so does a VM whose predecessors are out of reach.
+  const isDue =
+    found?.lastExit !== undefined && found.again.length < 2 && (vm.spec.restart ?? vm.spec.after) === undefined;
   return isCutOff && isSettled && isDue && restartOf(vm.spec).policy === 'always' ? STAYS_UP : undefined;
 }

@@ -88,7 +88,7 @@ export class Nemesis {
         this.#help.join();
         return;
       default: {
-        const isAll = fault.type === 'shutdown' && fault.host === 'all';
+        const isAll = (fault.type === 'shutdown' || fault.type === 'power') && fault.host === 'all';
         for (const host of isAll ? this.#world.hosts : [this.#find(fault.host) ?? []].flat()) this.#onHost(host, fault);
       }
     }

@@ -20,8 +20,13 @@ export function lastsMs(fault: Fault): number {
   return downMs + (fault.type === 'shutdown' ? GUEST_SHUTDOWN_MS : 0);
 }
 
-/** Faults for `durationMs` among `names`, ordered by time. */
-export function oneByOne(random: Random, names: readonly string[], durationMs: number): TimedFault[] {
+/** Faults for `durationMs` among `names`, ordered by time. `only` limits them to one type. */
+export function oneByOne(
+  random: Random,
+  names: readonly string[],
+  durationMs: number,
+  only?: Fault['type'],
+): TimedFault[] {
   const between = ([least, most]: readonly [number, number]): number => least + random.below(most - least);
   const faults: TimedFault[] = [];
   for (let atMs = FIRST_MS + random.below(2_000); atMs < durationMs; ) {
@@ -35,7 +40,8 @@ export function oneByOne(random: Random, names: readonly string[], durationMs: n
       // The switch between all hosts is away.
       { type: 'partition', groups: names.map((name) => [name]), forMs },
     ];
-    const fault = kinds[random.below(kinds.length)] ?? { type: 'heal' };
+    const allowed = kinds.filter(({ type }) => type === (only ?? type));
+    const fault = allowed[random.below(allowed.length)] ?? { type: 'heal' };
     faults.push({ atMs, fault });
     atMs += lastsMs(fault) + RECOVERY_MS + 1_000;
   }

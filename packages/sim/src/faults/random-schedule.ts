@@ -68,6 +68,7 @@ const KINDS: Readonly<Record<keyof FaultRates, (draw: Draw) => Fault>> = {
   smallPackets: (draw) => ({ type: 'small-packets', host: someone(draw), forMs: lasting(draw) }),
   brokenSwitch: (draw) => ({ type: 'broken-switch', host: someone(draw), forMs: lasting(draw) }),
   power: (draw) => ({ type: 'power', host: someone(draw), downMs: lasting(draw) }),
+  blackout: (draw) => ({ type: 'power', host: 'all', downMs: lasting(draw) }),
   stall: (draw) => ({ type: 'stall', host: someone(draw), forMs: lasting(draw) }),
   slowDisk: (draw) => ({ type: 'slow-disk', host: someone(draw), forMs: lasting(draw) }),
   stuckDisk: (draw) => ({ type: 'stuck-disk', host: someone(draw), forMs: lasting(draw) }),
@@ -133,7 +134,7 @@ export function drawSchedule(
   names: readonly string[],
   durationMs: number,
 ): TimedFault[] {
-  if (profile.oneByOne === true) return oneByOne(random.fork('one by one'), names, durationMs);
+  if (profile.oneByOne === true) return oneByOne(random.fork('one by one'), names, durationMs, profile.only);
   const faults = profile.upgradesFrom === undefined ? [] : upgradeAll(random.fork('upgrades'), names, durationMs);
   for (const kind of Object.keys(KINDS) as (keyof FaultRates)[]) {
     const rate = profile.faults[kind];

@@ -47,6 +47,7 @@ import { SHAPING_MUTATIONS } from './shaping.ts';
 import { SNAPSHOT_MUTATIONS } from './snapshots.ts';
 import { SOURCE_MUTATIONS } from './sources.ts';
 import { STANDBY_MUTATIONS } from './standby.ts';
+import { START_ORDER_MUTATIONS } from './start-order.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
 import { UPKEEP_MUTATIONS } from './upkeep.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
@@ -106,4 +107,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...IMAGE_MUTATIONS,
   ...PROTECTED_MUTATIONS,
   ...CLONE_MUTATIONS,
+  ...START_ORDER_MUTATIONS,
 ];

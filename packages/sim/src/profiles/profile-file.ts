@@ -93,6 +93,7 @@ export const profileFileSchema = z.strictObject({
       driver: perMinute,
       misbehave: perMinute,
       fullDriver: perMinute,
+      blackout: perMinute,
       shutdown: perMinute,
       smallPackets: perMinute,
       brokenSwitch: perMinute,

@@ -10,6 +10,8 @@ import { LINK_PROFILES, type LinkProfile } from '../world/link-profile.ts';
 export interface FaultRates {
   readonly crash?: number;
   readonly power?: number;
+  /** A power cut of all hosts at once. */
+  readonly blackout?: number;
   /** An orderly stop of a daemon. */
   readonly stop?: number;
   /** An orderly shutdown of one host, or of all. */
@@ -54,6 +56,8 @@ export interface Profile {
   readonly lastsMs?: readonly [number, number];
   /** In place of `faults`: one fault at a time, each after the cluster has recovered. */
   readonly oneByOne?: true;
+  /** With `oneByOne`: the only type of fault. */
+  readonly only?: 'shutdown';
   /** Faults at critical moments. */
   readonly aims?: AimedRates;
   /**
@@ -314,6 +318,17 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     driftPpm: 200,
     faults: {},
   },
+  'power-offs': {
+    name: 'power-offs',
+    summary: 'one orderly shutdown at a time, of one host or of all',
+    oneByOne: true,
+    only: 'shutdown',
+    links: LINK_PROFILES.default,
+    disk: SSD,
+    driver: STEADY,
+    driftPpm: 200,
+    faults: {},
+  },
   shutdowns: {
     ...LEASED,
     name: 'shutdowns',
@@ -332,6 +347,14 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
       drift: 2,
       driver: 1,
     },
+  },
+  blackouts: {
+    ...LEASED,
+    name: 'blackouts',
+    summary: 'power cuts of all hosts at once, and hosts that come back late',
+    driftPpm: LEASE_DRIFT_PPM,
+    lastsMs: [2_000, 25_000],
+    faults: { blackout: 1, power: 1, crash: 1, stall: 1, isolate: 0.5, drift: 1 },
   },
   full: {
     name: 'full',

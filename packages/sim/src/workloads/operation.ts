@@ -151,6 +151,8 @@ export interface Workload {
   readonly shaping?: true;
   /** Adds devices, and VMs that compete for them. */
   readonly devices?: true;
+  /** Adds VMs that start after each other. */
+  readonly startOrder?: true;
   /** Adds machines that run the installer. */
   readonly installs?: true;
   /** Adds guests that move live, and faults that aim at them. */

@@ -21,6 +21,7 @@ import { RemovalParts } from './removals.ts';
 import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
+import { startOrderParts } from './start-order.ts';
 import { uplinkParts } from './uplink.ts';
 import { vouchingParts } from './vouching.ts';
 
@@ -49,6 +50,8 @@ export function partsOf(
   if (workload.removals) parts.push(new RemovalParts(world, state, random.fork('removals')));
   if (workload.lostChanges) parts.push(new LostChangeParts(world, random.fork('lost changes')));
   const isCalm = profile.name === 'calm' && !faults?.length;
+  if (workload.startOrder)
+    parts.push(startOrderParts(world, state, random.fork('start order'), profile.oneByOne === true));
   if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), isCalm));
   if (workload.uplink) parts.push(uplinkParts(world, random.fork('uplink'), isCalm));
   if (workload.congestion) parts.push(congestionParts(world, random.fork('congestion'), isCalm));

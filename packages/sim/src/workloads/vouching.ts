@@ -40,6 +40,7 @@ function checked(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports 
     ...ports,
     driver: {
       ...driver,
+      orderShutdown: (order) => driver.orderShutdown(order),
       keepSources: (sources) => {
         rules.uses(host, [...sources.keep, ...sources.copy]);
         driver.keepSources(sources);

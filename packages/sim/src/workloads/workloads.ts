@@ -560,6 +560,15 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
     installs: true,
     next: vmRead,
   },
+  'start-order': {
+    name: 'start-order',
+    summary: 'VMs that start after each other, while they are stopped, renamed and deleted',
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    startOrder: true,
+    next: vmRead,
+  },
   devices: {
     name: 'devices',
     summary: 'VMs that compete for devices while they change, move and fail over',

@@ -26,6 +26,7 @@ function observedPorts(ports: Ports, host: ObservedHost, observer: WorldObserver
       thaw: (name, untilMs) => ports.driver.thaw(name, untilMs),
       watch: (vms) => ports.driver.watch(vms),
       keepSources: (sources) => ports.driver.keepSources(sources),
+      orderShutdown: (order) => ports.driver.orderShutdown(order),
     },
     transport: {
       send: (to, message) => {

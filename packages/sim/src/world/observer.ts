@@ -65,6 +65,8 @@ export type VmCourse =
       readonly cause: 'itself' | 'order';
       /** Set when the guest had no time to shut down: the dead-man's switch killed it, or its host went down while it was frozen. */
       readonly cutShort?: 'switch' | 'shutdown';
+      /** Set when the guest has shut down because its host does. */
+      readonly withHost?: true;
       /** Null when it is unknown. */
       readonly code: number | null;
     };
@@ -74,6 +76,8 @@ export interface WorldObserver {
   /** A daemon starts with `stored`. Its loop does not exist yet. */
   started?(host: ObservedHost, stored: StoredState): void;
   stopped?(host: ObservedHost, kind: 'process' | 'power'): void;
+  /** The machine begins an orderly shutdown. */
+  goesDown?(host: ObservedHost): void;
   /** A host has left the cluster permanently and will not appear again. */
   discarded?(host: ObservedHost): void;
   /** A write was passed to the disk. */
@@ -134,6 +138,7 @@ type Telling<K extends keyof WorldObserver> = WorldObserver & Required<Pick<Worl
 export class Observers implements Required<WorldObserver> {
   readonly #started: readonly Telling<'started'>[];
   readonly #stopped: readonly Telling<'stopped'>[];
+  readonly #goesDown: readonly Telling<'goesDown'>[];
   readonly #discarded: readonly Telling<'discarded'>[];
   readonly #writing: readonly Telling<'writing'>[];
   readonly #sending: readonly Telling<'sending'>[];
@@ -152,6 +157,7 @@ export class Observers implements Required<WorldObserver> {
   constructor(list: readonly WorldObserver[]) {
     this.#started = told(list, 'started');
     this.#stopped = told(list, 'stopped');
+    this.#goesDown = told(list, 'goesDown');
     this.#discarded = told(list, 'discarded');
     this.#writing = told(list, 'writing');
     this.#sending = told(list, 'sending');
@@ -174,6 +180,10 @@ export class Observers implements Required<WorldObserver> {
 
   stopped(host: ObservedHost, kind: 'process' | 'power'): void {
     for (const observer of this.#stopped) observer.stopped(host, kind);
+  }
+
+  goesDown(host: ObservedHost): void {
+    for (const observer of this.#goesDown) observer.goesDown(host);
   }
 
   discarded(host: ObservedHost): void {

@@ -34,6 +34,8 @@ export interface StoppableHost {
   input(input: LoopInput): void;
   readonly driver: { shutDown(mostMs: number, off: () => void): void };
   keepDown(kind: 'process' | 'power'): void;
+  /** Tells the observers that the shutdown begins. */
+  goesDown(): void;
 }
 
 /** Stops the daemon of one machine in an orderly way, any number of times. */
@@ -85,6 +87,7 @@ export class OrderlyStop {
     const host = this.#host;
     const loop = this.#claim();
     if (loop === undefined) return;
+    host.goesDown();
     host.input({ type: 'restarting', cause: 'shutdown' });
     const end = (): void => {
       host.keepDown('power');

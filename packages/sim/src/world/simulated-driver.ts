@@ -14,6 +14,7 @@ import {
   type DriverVm,
   type LastExit,
   NO_LEASE,
+  type ShutdownOrder,
 } from '@n3x/core/ports/driver';
 import { cpuValue } from '@n3x/core/runner/cpu';
 import { BUILD_CANCELLED, failure, refusal } from './driver-failures.ts';
@@ -30,6 +31,7 @@ import {
 } from './driver-parts.ts';
 import { BAD_SOURCE, builtFor, planMishaps } from './guest-life.ts';
 import { type MicroVm, observedOf, unstarted } from './micro-vm.ts';
+import type { VmCourse } from './observer.ts';
 import { askForKeys, bootWithKeys } from './simulated-keys.ts';
 import { isOf, NOBODY, type Tenant } from './tenant.ts';
 
@@ -67,6 +69,8 @@ export class SimulatedDriver {
   #nextPid = 100;
   #fencedEnds = 0;
   #isShuttingDown = false;
+  /** Undefined without a daemon. */
+  #shutdownOrder: ShutdownOrder | undefined;
   #watched: readonly { readonly vm: DriverVm }[] = [];
   /** The member whose daemon runs here. */
   tenant: Tenant = NOBODY;
@@ -165,7 +169,7 @@ export class SimulatedDriver {
     for (const vm of due) {
       this.#fencedEnds++;
       if (vm.freezes) this.#freeze(vm, true);
-      else this.#order(vm, 'switch');
+      else this.#order(vm, { cutShort: 'switch' });
     }
     if (due.length > 0) this.#tell();
     return due.length < running.length;
@@ -197,22 +201,26 @@ export class SimulatedDriver {
     const left = [...this.#vms.values()].map((vm) => ({ vm, atMs: this.#time.nowMs + this.#between([1, mostMs]) }));
     const inspect = (): void => {
       if (power !== this.#power) return;
-      for (const { vm, atMs } of left) {
-        if (vm.frozen || this.#time.nowMs >= atMs) this.#order(vm, vm.frozen ? 'shutdown' : undefined);
+      for (const one of left) {
+        const { vm } = one;
+        if (this.#shutdownOrder?.held.includes(vm.name) === true) one.atMs += SHUTDOWN_POLL_MS;
+        else if (vm.frozen) this.#order(vm, { cutShort: 'shutdown' });
+        else if (this.#time.nowMs >= one.atMs) this.#order(vm, { withHost: true });
       }
       this.#tell();
-      if (left.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_POLL_MS, inspect);
+      const staysUp = this.#shutdownOrder?.staysUp === true;
+      if (staysUp || left.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_POLL_MS, inspect);
       else off();
     };
     inspect();
   }
 
   /** Ends a process, if there is one, which did not end on its own. */
-  #order(vm: MicroVm, cutShort?: 'switch' | 'shutdown'): void {
+  #order(vm: MicroVm, how: Pick<Extract<VmCourse, { type: 'ended' }>, 'cutShort' | 'withHost'> = {}): void {
     if (vm.process === undefined) return;
-    this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null, ...(cutShort && { cutShort }) });
+    this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null, ...how });
     this.#end(vm);
-    vm.leaseLost = cutShort === 'switch';
+    vm.leaseLost = how.cutShort === 'switch';
   }
 
   /** Uids of n3x's VMs with a running process. */
@@ -289,6 +297,9 @@ export class SimulatedDriver {
         this.#watched = vms;
       },
       keepSources: () => undefined,
+      orderShutdown: (order) => {
+        if (incarnation === this.#incarnation) this.#shutdownOrder = order;
+      },
     };
   }
 
@@ -297,6 +308,7 @@ export class SimulatedDriver {
     this.#incarnation++;
     this.#builds.clear();
     this.#listener = undefined;
+    this.#shutdownOrder = undefined;
     if (kind === 'process') return;
     this.#power++;
     this.#isShuttingDown = false;

@@ -148,6 +148,11 @@ export class SimulatedHost implements ObservedHost {
     this.orderly = new OrderlyStop(this, (delayMs, run) => timeline.after(delayMs, run), parts.onViolation);
   }
 
+  /** Tells the observers that an orderly shutdown begins. */
+  goesDown(): void {
+    this.#parts.observer.goesDown?.(this);
+  }
+
   /** 0 until it has joined. */
   get id(): NodeId {
     return this.#id;

@@ -120,6 +120,7 @@ export class SimulatedStores {
       thaw: (name, untilMs) => driver.thaw(name, untilMs),
       watch: (vms) => driver.watch(vms),
       keepSources: (sources) => driver.keepSources(sources),
+      orderShutdown: (order) => driver.orderShutdown(order),
       cancel: (token) => (cancels.has(token) ? cancels.set(token, true) : driver.cancel(token)),
       perform: (token, action) => {
         const runner = action.type === 'build' ? (action.vm.made ?? action.vm.claimed)?.runner : undefined;

@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
+import { STOP_WAIT_MAX_SECONDS } from '@n3x/core/machine/start-order/graph';
 import { SYSTEM_TIMEOUTS } from '@n3x/core/model/boot-limits';
-import type { DriverVm } from '@n3x/core/ports/driver';
+import type { DriverVm, ShutdownOrder } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { Marker } from '../microvm/marker.ts';
 import type { FoundVm } from './adoption.ts';
@@ -16,12 +17,18 @@ const STOP_SECONDS = SYSTEM_TIMEOUTS.stopTimeoutSeconds;
 /** Time in ms that a unit may take beyond its own limit, and that an action in progress may take to end. */
 const UNIT_LATE_MS = 30_000;
 const IDLE_MS = 10_000;
+/** Time in ms between two looks at the order. */
+const ORDER_POLL_MS = 100;
 
 /** The parts of the driver that this needs. */
 export interface GoingDown {
   readonly watched: readonly DriverVm[];
   readonly frozen: Pick<FrozenVms, 'has'>;
   readonly journal: JournalPort;
+  /** The loop's latest order. */
+  order(): ShutdownOrder;
+  /** Tells the loop that a guest has ended. */
+  ended(): void;
   /** Resolves once no action is in progress. */
   idle(): Promise<unknown>;
   findVms(): Promise<FoundVm[]>;
@@ -29,7 +36,14 @@ export interface GoingDown {
   supervisorOf(marker: Marker): Supervisor;
 }
 
-async function shutDown(host: GoingDown, name: string): Promise<void> {
+/** Waits while the order says so. The loop has its own limits, and this one is for a loop that no longer runs. */
+async function waitWhile(host: GoingDown, sinceMs: number, holds: (order: ShutdownOrder) => boolean): Promise<void> {
+  const deadline = sinceMs + STOP_WAIT_MAX_SECONDS * 1000 + IDLE_MS;
+  while (holds(host.order()) && performance.now() < deadline) await sleep(ORDER_POLL_MS);
+}
+
+async function shutDown(host: GoingDown, name: string, sinceMs: number): Promise<void> {
+  await waitWhile(host, sinceMs, ({ held }) => held.includes(name));
   const timeoutSeconds = host.watched.find((vm) => vm.name === name)?.spec.stopTimeoutSeconds ?? STOP_SECONDS;
   const marker = await host.marker(name);
   const supervisor = host.supervisorOf(marker);
@@ -37,17 +51,22 @@ async function shutDown(host: GoingDown, name: string): Promise<void> {
   if (supervisor.kind === 'direct') await supervisor.stop(name, host.frozen.has(name) ? 0 : timeoutSeconds * 1000);
   const deadline = performance.now() + unitStopSeconds(timeoutSeconds) * 1000 + UNIT_LATE_MS;
   while ((await supervisor.inspect(name, marker)) !== undefined && performance.now() < deadline) await sleep(500);
+  host.ended();
 }
 
-/** Resolves once each guest has ended or is out of time. Returns whether none runs, and none can start any more. */
+/**
+ * Resolves once each guest has ended or is out of time, and other hosts need this one no longer. Returns whether no guest runs,
+ * and none can start any more.
+ */
 export async function shutDownGuests(host: GoingDown): Promise<boolean> {
   const findRunning = async () => (await host.findVms()).filter(({ kind, pid }) => kind === 'managed' && pid !== null);
+  const sinceMs = performance.now();
   const asked = new Set<string>();
   const shutDownAll = async (): Promise<void> => {
     const names = (await findRunning()).map(({ name }) => name).filter((name) => !asked.has(name));
     for (const name of names) asked.add(name);
     if (names.length > 0) host.journal.log('info', 'microvm.hostGoesDown', { vms: names });
-    for (const ended of await Promise.allSettled(names.map((name) => shutDown(host, name)))) {
+    for (const ended of await Promise.allSettled(names.map((name) => shutDown(host, name, sinceMs)))) {
       if (ended.status === 'fulfilled') continue;
       host.journal.log('warn', 'microvm.notShutDown', { message: describeError(ended.reason) });
     }
@@ -56,5 +75,6 @@ export async function shutDownGuests(host: GoingDown): Promise<boolean> {
   // A start that was under way may have brought another process.
   const isIdle = await Promise.race([host.idle().then(() => true), sleep(IDLE_MS, false, { ref: false })]);
   await shutDownAll();
+  await waitWhile(host, sinceMs, ({ staysUp }) => staysUp);
   return isIdle && (await findRunning()).length === 0;
 }

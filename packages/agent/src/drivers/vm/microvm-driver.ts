@@ -4,6 +4,7 @@ import { type Duplex, PassThrough, type Readable, type Writable } from 'node:str
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { isVouched } from '@n3x/core/machine/vm/vouching';
 import type { Power } from '@n3x/core/model/vm';
+import type { ShutdownOrder } from '@n3x/core/ports/driver';
 import {
   CANCELLED,
   type DriverAction,
@@ -52,6 +53,7 @@ import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice } from './supervise/supervisor-choice.ts';
 import { SystemdSupervisor } from './supervise/systemd-supervisor.ts';
+import { UnitHolds } from './supervise/unit-holds.ts';
 import { VmActions } from './vm-actions.ts';
 
 const BUILD_CANCELLED: DriverOutcome = {
@@ -86,7 +88,9 @@ export class MicrovmDriver implements DriverPort {
   readonly #direct: DirectSupervisor;
   readonly #systemd: SystemdSupervisor;
   readonly #devices: VmDevices | undefined;
+  readonly #holds: UnitHolds | undefined;
   #watched: readonly DriverVm[] = [];
+  #shutdownOrder: ShutdownOrder = { held: [], staysUp: false };
   readonly choice: SupervisorChoice;
   readonly guests: RunningGuests;
   readonly agents: GuestAgents;
@@ -112,6 +116,7 @@ export class MicrovmDriver implements DriverPort {
       checkStateDirectory,
     });
     this.choice = choice;
+    this.#holds = choice.kind === 'systemd' ? new UnitHolds(exec, journal) : undefined;
     const lending = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
     const onChange = () => this.observeAgain();
     this.#devices = options.devices && new VmDevices({ ...options.devices, ...lending, onChange });
@@ -419,6 +424,11 @@ export class MicrovmDriver implements DriverPort {
     this.sources.keep(sources);
   }
 
+  orderShutdown(order: ShutdownOrder): void {
+    this.#shutdownOrder = order;
+    void this.#holds?.set(order.held);
+  }
+
   watch(vms: readonly { readonly vm: DriverVm; readonly power: Power }[]): void {
     this.#watched = vms.map(({ vm }) => vm);
     this.#observer.watch(this.#watched);
@@ -489,6 +499,8 @@ export class MicrovmDriver implements DriverPort {
       frozen: this.#frozen,
       journal: this.#options.journal,
       watched: this.#watched,
+      order: () => this.#shutdownOrder,
+      ended: () => this.#observer.refresh(),
       idle: () => this.#queue.idle(),
       findVms: () => this.findVms(),
       marker: (name) => this.#marker(name),

@@ -112,6 +112,7 @@ export class LoopMeter {
         thaw: (name, untilMs) => driver.thaw(name, untilMs),
         watch: (vms) => driver.watch(vms),
         keepSources: (sources) => driver.keepSources(sources),
+        orderShutdown: (order) => driver.orderShutdown(order),
       },
     };
     return { ...ports, ...metered };

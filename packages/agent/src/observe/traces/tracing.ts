@@ -71,6 +71,7 @@ export class Tracing {
         thaw: (name, untilMs) => driver.thaw(name, untilMs),
         watch: (vms) => driver.watch(vms),
         keepSources: (sources) => driver.keepSources(sources),
+        orderShutdown: (order) => driver.orderShutdown(order),
       },
       volumes: {
         perform: (token, action) => {

@@ -5,6 +5,7 @@ import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { forEachVm } from '../../verbs/several.ts';
+import { inOrderOf } from '../../verbs/start-order.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 import { waitForSetGone } from '../../wait/set-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
@@ -64,7 +65,7 @@ export async function remove(context: Context, args: readonly string[], options:
     deadlines = waitDeadlines(context, waits);
   }
   const query = keeps ? ({ keepVolumes: 'true' } as const) : {};
-  await forEachVm(context, args, async (name) => {
+  await forEachVm(context, await inOrderOf(context, 'stop', args, deadlines.request), async (name) => {
     const one = await find(name);
     const request = { deadline: deadlines.request, params: { name }, query };
     const { changed, index, ...notes } = await ('vm' in one

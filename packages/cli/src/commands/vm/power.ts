@@ -5,6 +5,7 @@ import { setLine } from '../../output/set-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { forEachVm } from '../../verbs/several.ts';
+import { inOrderOf } from '../../verbs/start-order.ts';
 import { either, refuseSet } from '../../verbs/vm-or-set.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import type { VmGoal } from '../../wait/vm-goal.ts';
@@ -60,7 +61,8 @@ async function change(context: Context, verb: Power, names: readonly string[], o
   context.refuseStale();
   const waits = options.wait === true;
   const deadlines = waitDeadlines(context, waits);
-  await forEachVm(context, names, async (name) => {
+  const sorted = await inOrderOf(context, verb === 'stop' ? 'stop' : 'start', names, deadlines.request);
+  await forEachVm(context, sorted, async (name) => {
     const found = await changeEither(context, verb, name, deadlines.request, options);
     const { changed, index } = 'set' in found ? found.set : found.vm;
     const done = !changed ? 'unchanged' : waits ? DONE[verb] : `${verb} requested`;

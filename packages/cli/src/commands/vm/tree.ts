@@ -174,6 +174,7 @@ function addChanges(add: AddVerb): void {
       examples: [
         'n3xctl vm update web --memory 2G --wait',
         'n3xctl vm update web --label env=test --label old-',
+        'n3xctl vm update app --after db --after dns',
         'n3xctl vm update web --host any --forward none',
         'n3xctl vm update site --rebuild --wait',
       ],

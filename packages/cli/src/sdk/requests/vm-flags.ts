@@ -257,6 +257,18 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('spec', 'maxLossSeconds', one(parseMaxLoss))
       .removedBy('none', 'off', 'default'),
   ],
+  'Start order:': [
+    flag('--after <vm>', 'start when this VM or set of its project is ready, and stop before it')
+      .sets(
+        'spec',
+        'after',
+        all((_, names) => [...new Set(names)].sort()),
+      )
+      .removedBy('none'),
+    flag('--after-timeout <duration>', 'start without them after this time (default: 5m)')
+      .sets('spec', 'afterTimeoutSeconds', SECONDS)
+      .removedBy('default'),
+  ],
   'Health and restarts:': [
     flag('--ready <probe>', `how to tell that the guest has booted: ${PROBE_FORMS}`)
       .sets('spec', 'readiness', one(parseProbe))

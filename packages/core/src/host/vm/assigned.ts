@@ -1,9 +1,11 @@
+import { firstFew } from '../../base/first-few.ts';
 import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
 import { asRecorded } from '../../machine/vm/vouching.ts';
 import { isLeaving, moveOf } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import { stoppingFirst } from '../stop-order/rules.ts';
 import { volumeHold } from '../volumes/start-hold.ts';
 import { withCdroms } from './cdroms.ts';
 import { withLack } from './devices.ts';
@@ -16,6 +18,7 @@ import { clearOrphan, isLeftOver, LEFT_OVER } from './orphans.ts';
 import { addAction, addLiveStep, type Pass, reportStatus } from './pass.ts';
 import { portsInUse } from './ports-in-use.ts';
 import { renamingStatus } from './renamed.ts';
+import { withStartOrder } from './start-order.ts';
 import { seenWhile } from './status.ts';
 import { stopSecondsOf } from './stop-limit.ts';
 import { type Step, stepFor, stepToGone } from './want.ts';
@@ -112,12 +115,29 @@ function confirmRelease({ input, result }: Pass, vm: Vm, { epoch }: Assignment, 
   result.removed.push({ type: 'vmRemoved', hostId: input.hostId, name: vm.name, uid: vm.uid, epoch });
 }
 
+/** The step, without a start that waits for the VM's predecessors, or a stop that waits for its successors. */
+function inOrder(pass: Pass, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
+  const { input, result } = pass;
+  const { action } = step;
+  if (action?.type === 'start') {
+    const ordered = withStartOrder(pass, vm, step);
+    if (ordered.wait !== undefined) result.startWaits.push([vm.uid, ordered.wait]);
+    return ordered.step;
+  }
+  if (action?.type !== 'stop' || action.timeoutSeconds === 0 || found?.process === undefined) return step;
+  const sinceMs = input.stopWaits?.get(vm.uid) ?? input.nowMs;
+  const first = stoppingFirst({ ...input, isInformed: true, waitedMs: input.nowMs - sinceMs }, vm);
+  if (first.length > 0 || input.stopWaits?.has(vm.uid) === true) result.stopWaits.push([vm.uid, sinceMs]);
+  if (first.length === 0) return step;
+  return { seen: { phase: 'stopping', reason: 'StopsLater', message: `waits for ${firstFew(first, 3)} to shut down` } };
+}
+
 /** Stops a VM that is deleted or leaves this host, removes its files, and reports when nothing is left. */
 function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
   const { input, result } = pass;
   const { state, hostId, backoff, nowMs } = input;
-  const step = stepToGone(found, stopSecondsOf(vm, found), backoff, nowMs);
-  if (step === undefined) {
+  const due = stepToGone(found, stopSecondsOf(vm, found), backoff, nowMs);
+  if (due === undefined) {
     const move = vm.deleting ? undefined : moveOf(vm);
     // The removal was reported before. Now the target copies the volumes.
     if (move?.step === 'copy') return;
@@ -125,6 +145,7 @@ function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: Observe
     result.removed.push(move === undefined ? removal : { ...removal, moveIndex: move.index });
     return;
   }
+  const step = inOrder(pass, vm, found, due);
   reportStatus(pass, vm, step.seen);
   // Only the VM's files record a kill, so they stay until the state has it.
   const isKillUnreported = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
@@ -152,7 +173,7 @@ function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: Obser
     step = withLack(found, step);
     step = withKeys(input, vm, found, step);
   }
-  step = withUnreadable(pass, vm, step);
+  step = inOrder(pass, vm, found, withUnreadable(pass, vm, step));
   const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
   if (inUse !== undefined) result.ports.push(inUse);
   // The VM will start with other ports, so do not report a failure to the user.

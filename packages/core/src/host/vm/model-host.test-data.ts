@@ -7,6 +7,7 @@ import type { Vm } from '../../model/vm.ts';
 import type { DriverAction } from '../../ports/driver.ts';
 import { Backoff } from './backoff.ts';
 import { ModelDriver } from './model-driver.test-data.ts';
+import { OrderWaits } from './order-waits.ts';
 import type { Reconciliation } from './pass.ts';
 import { reconcile } from './reconcile.ts';
 
@@ -16,6 +17,7 @@ export class Host {
   readonly driver = new ModelDriver();
   backoff = new Backoff();
   readonly inFlight = new Map<string, DriverAction>();
+  readonly order = new OrderWaits();
   readonly log: string[] = [];
   /** Its `nix.nixpkgs` and `nix.microvm`. */
   configured: SourceRefs | undefined;
@@ -44,8 +46,20 @@ export class Host {
     const { backoff, inFlight, nowMs, lease } = this;
     const volumes = { observed: new Map(), copies: new Map(), failure: () => undefined };
     const clocks = { nowMs, bootMs: nowMs, wallMs: nowMs + this.aheadMs, isAlone };
-    const host = { hostId: 1, configured: this.configured };
-    return reconcile({ state, ...host, observed, inFlight, backoff, volumes, networks: new Map(), ...clocks, lease });
+    const host = { hostId: 1, configured: this.configured, ...this.order };
+    const result = reconcile({
+      state,
+      ...host,
+      observed,
+      inFlight,
+      backoff,
+      volumes,
+      networks: new Map(),
+      ...clocks,
+      lease,
+    });
+    this.order.remember(result, state, 1, observed);
+    return result;
   }
 
   /**

@@ -24,6 +24,7 @@ import type { VmMoveBuilt } from './prepare.ts';
 import { secretHold } from './secret-hold.ts';
 import type { Seen } from './seen.ts';
 import { type Builder, type SourcesCommand, withSources } from './sources.ts';
+import { type StartWait, withOrderStatus } from './start-order.ts';
 import { statusIn, statusOf } from './status.ts';
 import type { Clocks } from './want.ts';
 
@@ -41,6 +42,10 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;
   /** The networks of this host, by name. */
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
+  /** The last entry of `startWaits` in a result, by the uid of the VM. */
+  readonly startWaits?: ReadonlyMap<string, StartWait>;
+  /** The `stopWaits` of the last result. */
+  readonly stopWaits?: ReadonlyMap<string, number>;
 }
 
 /** `vmDataFound`. */
@@ -67,6 +72,10 @@ export interface Reconciliation {
   readonly sources: readonly SourcesCommand[];
   /** VMs whose current build must be cancelled, because nobody needs it any more. */
   readonly unwanted: readonly string[];
+  /** Starts that wait for predecessors or have just ended their wait, each with the uid of its VM. */
+  readonly startWaits: readonly (readonly [string, StartWait])[];
+  /** VMs whose stop waits or has waited for successors: the uid, and the monotonic time at which it became due. */
+  readonly stopWaits: readonly (readonly [string, number])[];
 }
 
 /** What the steps of a reconciliation share. */
@@ -117,6 +126,8 @@ export function beginPass(input: ReconcileInput): Pass {
     ports: [],
     sources: [],
     unwanted: [],
+    startWaits: [],
+    stopWaits: [],
   };
   return { input, observed, misnamed, lost: lostChanges(input), startHold, result };
 }
@@ -129,12 +140,13 @@ export function addAction({ input, result }: Pass, vm: Vm, action: DriverAction)
 }
 
 /** Reports the status of an assigned VM if it differs from the state, or if `gate` has the outcome of a new build. */
-export function reportStatus({ input, observed, result }: Pass, vm: Vm, seen: Seen, gate?: TrialResult): void {
+export function reportStatus(pass: Pass, vm: Vm, seen: Seen, gate?: TrialResult): void {
+  const { input, observed, result } = pass;
   const { state, hostId } = input;
   // The state keeps the reason of a leaving VM. A report of another reason would have no effect and be repeated forever.
   const reported =
     isLeaving(vm) && !vm.deleting ? { ...seen, reason: vm.status.reason, message: vm.status.message } : seen;
-  const status = statusOf(vm, reported, observed.get(vm.name), input);
+  const status = withOrderStatus(pass, vm, statusOf(vm, reported, observed.get(vm.name), input));
   const report = { name: vm.name, uid: vm.uid, epoch: vm.assignment?.epoch ?? 0, status };
   if (gate !== undefined) {
     result.reports.push({ ...report, gate });

@@ -9,4 +9,6 @@ export interface Seen {
   readonly message: string;
   /** Set when n3x has given up starting it. */
   readonly halt?: Halt;
+  /** Set while it waits for its predecessors. */
+  readonly waitIndex?: number;
 }

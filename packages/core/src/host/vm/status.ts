@@ -39,6 +39,7 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   if (built !== undefined) status.built = built;
   if (startedAgain !== 0) status.startedAgain = startedAgain;
   if (halt !== undefined) status.halt = halt;
+  if (seen.waitIndex !== undefined) status.waitIndex = seen.waitIndex;
   if (own?.runState !== undefined) status.runState = own.runState;
   if (own?.killed !== undefined) status.killed = own.killed;
   if (own?.io !== undefined) status.io = own.io;

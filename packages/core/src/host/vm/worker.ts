@@ -22,6 +22,7 @@ import { type FindWorker, type Schedule, type WholeTurn, Worker, type WorkerHost
 import { Backoff } from './backoff.ts';
 import { deviceReleases } from './devices.ts';
 import { isLookup, Lookups } from './lookups.ts';
+import { OrderWaits } from './order-waits.ts';
 import { reconcile } from './reconcile.ts';
 import { type HostSelf, selfReport } from './self-report.ts';
 import { keptSources } from './sources.ts';
@@ -70,6 +71,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #backoff = new Backoff();
   readonly #stops = new StopDelay();
   readonly #lookups = new Lookups();
+  readonly #order = new OrderWaits();
   /** Builds that the driver was told to cancel. */
   readonly #cancelled = new WeakSet<DriverAction>();
   #observed: readonly ObservedVm[] | null = null;
@@ -129,6 +131,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     }
     this.#backoff.ended(action, outcome, nowMs);
     if (action.type === 'start') this.#networks.guestsChanged();
+    if (action.type === 'start' && outcome.ok) this.#order.started(action.vm.uid);
     // The latest observation already shows the effect of the action.
     if (this.#observed !== null) this.#backoff.observed(this.#observed, nowMs);
     const fields = { vm: actionName(action), action: action.type };
@@ -148,7 +151,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     if (current) this.#keepSources(state, nowMs);
     if (current) this.#lookUp(state, isLeader, nowMs);
     if (this.#observed === null || observed === null) return;
-    const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = reconcile({
+    const result = reconcile({
       state,
       hostId: this.host.id,
       observed,
@@ -164,7 +167,11 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       wallMs,
       lease,
       isAlone: !current,
+      startWaits: this.#order.startWaits,
+      stopWaits: this.#order.stopWaits,
     });
+    const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = result;
+    this.#order.remember(result, state, this.host.id, observed);
     this.#thaw(thaw, lease.untilMs);
     if (!current) {
       for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action);

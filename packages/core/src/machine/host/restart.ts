@@ -6,6 +6,7 @@ import type { RestartCause } from '../../model/restarting.ts';
 import { isFenced } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
 import type { Entry } from '../kind.ts';
+import { stopWaitSeconds } from '../start-order/graph.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
@@ -21,11 +22,11 @@ const PROMISES: Readonly<Record<RestartCause | 'restart', readonly [string, stri
   quorum: ['LeaseExtended', 'hosts go down that the quorum needs: its VMs run on without a quorum for up to'],
 };
 
-/** The longest time that a fenced guest of the host may take to shut down. */
+/** The longest time that a fenced guest of the host may take to shut down, including the wait for its successors. */
 function stopSecondsOn(tx: Transaction, hostId: number): number {
   let seconds = 0;
-  for (const { spec } of tx.state.vmsOnHost(hostId))
-    if (isFenced(spec)) seconds = Math.max(seconds, spec.stopTimeoutSeconds);
+  for (const vm of tx.state.vmsOnHost(hostId))
+    if (isFenced(vm.spec)) seconds = Math.max(seconds, stopWaitSeconds(tx.state, vm) + vm.spec.stopTimeoutSeconds);
   return seconds;
 }
 

@@ -22,6 +22,7 @@ import { clusterPortRefusal } from '../network/cluster-ports.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { missingSecret } from '../secret/uses.ts';
+import { startOrderRefusal } from '../start-order/changes.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -45,11 +46,13 @@ export function aboutSet(name: string): { kind: 'vmset'; name: string } {
 /** Why the set `name` cannot have this template, apart from its images. */
 export function templateRefusal(state: ClusterState, name: string, template: VmSpec): Verdict | undefined {
   const set = state.table('vmset').get(name);
+  const before = set && templateRevision(set, set.current)?.template;
   return (
     missingSecret(state, name, template) ??
     deviceRefusal(state, name, template) ??
     bootRefusal(name, template) ??
-    cpuRefusal(state, name, template, set && templateRevision(set, set.current)?.template) ??
+    cpuRefusal(state, name, template, before) ??
+    startOrderRefusal(state, name, template, before) ??
     agentRefusal({ name, spec: template, hardware: NEWEST_HARDWARE }) ??
     setMacRefusal(name, template) ??
     clusterPortRefusal(state, { kind: 'set', name }, template) ??

@@ -9,6 +9,7 @@ import type { Image } from '../../model/image.ts';
 import { displacedBy, moveTargetId } from '../../model/move.ts';
 import type { LabelPair } from '../../model/placement.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
+import { predecessorNames } from '../../model/start-order.ts';
 import { isFenced, type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
 import { awaitsLookup } from '../../model/vm-pins.ts';
 import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume.ts';
@@ -83,6 +84,22 @@ export class VmIndexes implements Loads {
   /** By host: names of the VMs that it is a standby host of. */
   readonly #standby = new Map<number, Set<string>>();
   readonly #lookups = new Set<string>();
+  readonly #successors = new Map<string, Set<string>>();
+
+  /** By the name of a VM or set, which need not exist: the names of the VMs that start after it, in no particular order. */
+  get successors(): ReadonlyMap<string, ReadonlySet<string>> {
+    return this.#successors;
+  }
+
+  #countSuccessor(vm: Vm, by: 1 | -1): void {
+    for (const name of predecessorNames(vm.name, vm.spec)) {
+      const names = this.#successors.get(name) ?? new Set<string>();
+      if (by === 1) names.add(vm.name);
+      else names.delete(vm.name);
+      if (names.size === 0) this.#successors.delete(name);
+      else this.#successors.set(name, names);
+    }
+  }
 
   /** Names of the VMs whose sources the leader must look up, in no particular order. */
   get lookups(): ReadonlySet<string> {
@@ -333,6 +350,8 @@ export class VmIndexes implements Loads {
     if (before?.standbyHosts !== after?.standbyHosts) this.#replaceStandby(before, after);
     if (before?.lookup !== undefined) this.#lookups.delete(before.name);
     if (after !== undefined && awaitsLookup(after)) this.#lookups.add(after.name);
+    if (before?.spec.after !== undefined) this.#countSuccessor(before, -1);
+    if (after?.spec.after !== undefined) this.#countSuccessor(after, 1);
     // Most changes leave the allocations of a VM as they are.
     const keeps =
       before?.allocation === after?.allocation &&

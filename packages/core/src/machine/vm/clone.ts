@@ -126,6 +126,7 @@ function creation({ to: name, uid, power }: Clone, spec: VmSpec, { snapshot }: D
     uid,
     power,
     spec,
+    isClone: true,
     ...(snapshot !== undefined && { isRestored: true as const }),
   } as const;
 }

@@ -11,9 +11,11 @@ import type { Network } from '../../model/network.ts';
 import { type GuestSelector, ruleText } from '../../model/network-rule.ts';
 import { isPending } from '../../model/snapshot.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
+import { localName } from '../../model/vm-name.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
+import { followingSuccessors, renameCycle, setsAfter } from '../start-order/changes.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -73,10 +75,14 @@ function followingNetworks(state: ClusterState, { name, allocation }: Vm, to: st
 
 /** Texts of users that have the name, and that n3x cannot change. */
 function textsNaming(state: ClusterState, vm: Vm, to: string): string[] {
-  const collections = [vm, ...followingNetworks(state, vm, to)].flatMap(({ collection }) => collection?.name ?? []);
+  const changed = [vm, ...followingNetworks(state, vm, to), ...followingSuccessors(state, vm, to)];
+  const collections = changed.flatMap(({ collection }) => collection?.name ?? []);
   return [
     ...policiesNaming(state, vm.name, to).map(
       (policy) => `policy ${policy} treats ${vm.name} and ${to} differently, so an admin must check it`,
+    ),
+    ...setsAfter(state, vm.name).map(
+      (set) => `the set ${set} starts after ${vm.name}, and needs --after ${localName(to)} after the rename`,
     ),
     ...[...new Set(collections)].map((one) => `the files of collection ${one} need the new name before the next apply`),
   ];
@@ -91,7 +97,7 @@ function draftRename(state: ClusterState, command: Rename): (NamedDraft & { read
   if (late !== undefined) return late;
   const refuse = (why: string, details = {}): Verdict =>
     no(ERROR_CODES.refused, `VM ${name} cannot be renamed: ${why}`, { name, ...details });
-  const problem = lastingProblem(before) ?? busyProblem(state, before, to);
+  const problem = lastingProblem(before) ?? busyProblem(state, before, to) ?? renameCycle(state, before, to);
   if (problem !== undefined) return refuse(problem);
   const texts = textsNaming(state, before, to);
   if (texts.length > 0 && force !== true) return refuse(`${texts.join('; ')}. Then add --force`, { needsForce: true });
@@ -123,6 +129,7 @@ export function applyVmRename(tx: Transaction, command: Rename): Verdict {
   const draft = draftRename(state, command);
   if ('ok' in draft) return draft;
   const { before, vm, notes } = draft;
+  for (const successor of followingSuccessors(state, before, to)) tx.put(successor);
   tx.delete(before);
   tx.put(vm);
   for (const network of followingNetworks(state, before, to)) tx.put(network);

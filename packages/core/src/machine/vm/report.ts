@@ -5,6 +5,7 @@ import type { ClusterEvent } from '../../model/event.ts';
 import { LEASE_LOST } from '../../model/health.ts';
 import { killedText, STOPPED_HARD } from '../../model/killed-text.ts';
 import { isLeaving, moveOf } from '../../model/move.ts';
+import { skippedText } from '../../model/start-order.ts';
 import type { Vm, VmPhase, VmStatus } from '../../model/vm.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
@@ -50,6 +51,13 @@ function fallbackEvents(tx: Transaction, vm: Vm, { io }: VmStatus): void {
   for (const fallback of io?.fallbacks ?? []) {
     if (!vm.status.io?.fallbacks.includes(fallback)) tx.event(aboutVm(vm.name), 'SlowerIo', fallback, 'warning');
   }
+}
+
+/** Says once for each process which of its predecessors were not ready. */
+function startOrderEvent(tx: Transaction, { name, status: before }: Vm, { skipped, pid }: VmStatus): void {
+  if (skipped === undefined || (before.skipped !== undefined && before.pid === pid)) return;
+  const severity = skipped.some(({ why }) => why === 'late') ? 'warning' : 'info';
+  tx.event(aboutVm(name), 'StartedOutOfOrder', skippedText(skipped), severity);
 }
 
 function phaseEvent(tx: Transaction, vm: Vm): void {
@@ -119,6 +127,7 @@ function statusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): vo
     tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
   }
   fallbackEvents(tx, vm, status);
+  startOrderEvent(tx, vm, status);
   // Giving up deserves an event, even if the VM had already failed before.
   const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
   // A guest that hangs is often unhealthy before its watchdog expires.

@@ -16,6 +16,7 @@ import { settleFormerAddresses } from '../network/address-release.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit, remedy } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
+import { startOrderRefusal } from '../start-order/changes.ts';
 import { same } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -127,10 +128,11 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     (next.restores === undefined ? macChangeRefusal(tx.state, vm, next.spec) : undefined) ??
     (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
   if (refusal !== undefined) return { refusal };
-  // A rollback must work without its images, and a set has checked the images of its members.
+  // A rollback must work without its images, and a set has checked the images and the start order of its members.
   const isAsked = next.restores === undefined && vm.memberOf === undefined;
   const images = isAsked ? newUses(neededImages(vm), neededImages({ ...vm, spec: next.spec })) : [];
-  const unusable = imageRefusal(tx.state, vm.name, images);
+  const disorder = isAsked ? startOrderRefusal(tx.state, vm.name, next.spec, vm.spec) : undefined;
+  const unusable = disorder ?? imageRefusal(tx.state, vm.name, images);
   if (unusable !== undefined) return { refusal: unusable };
   const changed = withSpec(tx, vm, next);
   const restarts = changed.revision !== vm.revision && vm.power === 'running';

@@ -24,6 +24,7 @@ import { unknownProject } from '../project/project.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import { missingSecret } from '../secret/uses.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
+import { startOrderRefusal } from '../start-order/changes.ts';
 import { type Difference, differences, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
@@ -145,6 +146,8 @@ export type VmDraft =
 interface Origin {
   /** Its volumes get their data from a backup, and so need no image. */
   readonly isRestored?: true;
+  /** It is a copy of another VM, whose predecessors may be gone. */
+  readonly isClone?: true;
   /** It becomes a member of this set. */
   readonly set?: string;
 }
@@ -177,6 +180,7 @@ export function draftVm(
     specRefusal(state, name, spec, command.set) ??
     cpuRefusal(state, name, spec, accepted) ??
     (accepted === undefined ? agentRefusal({ name, spec, hardware: NEWEST_HARDWARE }) : undefined) ??
+    (accepted === undefined && !command.isClone ? startOrderRefusal(state, name, spec) : undefined) ??
     imageRefusal(state, name, images);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
   const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes);

@@ -142,6 +142,8 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   failover: { ...POLICY, test: () => 'stay' },
   hostLossGraceSeconds: POLICY,
   maxLossSeconds: POLICY,
+  after: POLICY,
+  afterTimeoutSeconds: POLICY,
 };
 
 const PLACEMENT: Rows<VmSpec['placement']> = {

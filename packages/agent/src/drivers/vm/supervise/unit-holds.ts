@@ -1,0 +1,67 @@
+/**
+ * Keeps systemd from stopping a VM's unit while the host shuts down. systemd stops all units at once, unless they are ordered.
+ * A hold is a unit without a process, which is ordered between the VM's unit and n3xd's. So the VM stops only after n3xd has ended
+ * the hold, or has ended itself. A hold affects no other stop.
+ */
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { Exec } from '../../../base/exec.ts';
+import { namesIn } from '../../../base/files.ts';
+
+const CALL_TIMEOUT_MS = 30_000;
+const HOLD = /^n3x-hold-(.+)\.service$/;
+
+/** The holds of one host. */
+export class UnitHolds {
+  readonly #exec: Exec;
+  readonly #journal: JournalPort;
+  readonly #transientUnits: string;
+  #wanted: readonly string[] = [];
+  #last: Promise<void> = Promise.resolve();
+
+  /** `transientUnits` is the directory in which systemd lists the units of `systemd-run`. */
+  constructor(exec: Exec, journal: JournalPort, transientUnits = '/run/systemd/transient') {
+    this.#exec = exec;
+    this.#journal = journal;
+    this.#transientUnits = transientUnits;
+  }
+
+  /** Holds exactly these VMs, also if an earlier n3xd has held others. Never rejects: a failure is logged. */
+  set(names: readonly string[]): Promise<void> {
+    this.#wanted = names;
+    this.#last = this.#last
+      .then(() => this.#converge())
+      .catch((error: unknown) => this.#journal.log('warn', 'microvm.stopOrderFailed', { message: String(error) }));
+    return this.#last;
+  }
+
+  async #converge(): Promise<void> {
+    const held = (await namesIn(this.#transientUnits)).flatMap((unit) => HOLD.exec(unit)?.[1] ?? []);
+    const wanted = this.#wanted;
+    for (const name of held) {
+      // During a shutdown, the hold's stop job exists already, and waits for n3xd.
+      if (!wanted.includes(name))
+        await this.#run(name, ['systemctl', 'stop', '--job-mode=ignore-dependencies', holdOf(name)]);
+    }
+    for (const name of wanted) if (!held.includes(name)) await this.#hold(name);
+  }
+
+  #hold(name: string): Promise<void> {
+    return this.#run(name, [
+      ...(['systemd-run', '--quiet', '--collect', '--no-ask-password', '--no-block', '--remain-after-exit'] as const),
+      `--unit=${holdOf(name)}`,
+      `--description=n3x: VM ${name} shuts down after the VMs that start after it`,
+      `--property=After=microvm@${name}.service`,
+      '--property=Before=n3xd.service',
+      ...['/bin/sh', '-c', ':'],
+    ]);
+  }
+
+  async #run(vm: string, argv: Parameters<Exec>[0]): Promise<void> {
+    const { code, stderr, spawnError } = await this.#exec(argv, { timeoutMs: CALL_TIMEOUT_MS });
+    if (code !== 0) this.#journal.log('warn', 'microvm.stopOrderFailed', { vm, message: spawnError ?? stderr.trim() });
+  }
+}
+
+function holdOf(name: string): string {
+  return `n3x-hold-${name}.service`;
+}

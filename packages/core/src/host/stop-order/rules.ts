@@ -1,0 +1,102 @@
+/**
+ * The start order in reverse: a guest shuts down after the successors that shut down with it. These rules only delay a stop
+ * that is due for another reason, and only for a limited time.
+ */
+import { losesQuorum } from '../../lease/planned-work.ts';
+import {
+  ANNOUNCEMENT_SECONDS,
+  stopWaitSeconds,
+  successorsOf,
+  vmOrSet,
+  vmsOf,
+} from '../../machine/start-order/graph.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Host } from '../../model/host.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { ObservedVm, ShutdownOrder } from '../../ports/driver.ts';
+
+/** What a host knows while a stop waits. */
+export interface StopMoment {
+  readonly state: ClusterState;
+  readonly hostId: number;
+  readonly observed: readonly ObservedVm[];
+  /** Whether the state shows what happens on other hosts. */
+  readonly isInformed: boolean;
+  /** Time in ms since the stop became due. */
+  readonly waitedMs: number;
+}
+
+/** The host on which the VM has a process, as far as this host can tell. */
+function runsOn({ state, hostId, observed, isInformed }: StopMoment, vm: Vm): Host | undefined {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  if (host?.id === hostId)
+    return observed.some(({ managed, process }) => managed?.uid === vm.uid && process !== undefined) ? host : undefined;
+  return isInformed && host?.reachable === true && host.guestsOff !== true && vm.status.pid !== undefined
+    ? host
+    : undefined;
+}
+
+/** The successors of a VM that run and for which `isEnding` holds, until its time limit has passed. */
+function endingFirst(moment: StopMoment, vm: Vm, isEnding: (successor: Vm, host: Host) => boolean): Vm[] {
+  const ending = successorsOf(moment.state, vm).filter((successor) => {
+    const host = runsOn(moment, successor);
+    return host !== undefined && isEnding(successor, host);
+  });
+  return ending.length > 0 && moment.waitedMs < stopWaitSeconds(moment.state, vm) * 1000 ? ending : [];
+}
+
+function isTurnedOff({ power, deleting, releasing }: Vm): boolean {
+  return power === 'stopped' || (deleting && releasing !== true);
+}
+
+/** The names of the successors that a user has stopped or deleted along with this VM, and that still run. Sorted. */
+export function stoppingFirst(moment: StopMoment, vm: Vm): string[] {
+  const first = isTurnedOff(vm) ? endingFirst(moment, vm, isTurnedOff) : [];
+  return first.map(({ name }) => name).sort();
+}
+
+/** Whether the host shuts down too. `cluster shutdown` gives its orders one after another, so at first any host may. */
+function mayGoDown({ hostId, waitedMs }: StopMoment, { id, shutdownIndex }: Host): boolean {
+  return id === hostId || shutdownIndex !== undefined || waitedMs < ANNOUNCEMENT_SECONDS * 1000;
+}
+
+/** Whether any host that shuts down waits for a successor on another host. It learns of its end through the log. */
+function needsLog(moment: StopMoment): boolean {
+  const { state } = moment;
+  return [...state.indexes.successors.keys()].some((name) => {
+    const one = vmOrSet(state, name);
+    return (one === undefined ? [] : vmsOf(state, one)).some((vm) => {
+      const home = runsOn(moment, vm);
+      if (home === undefined || !mayGoDown(moment, home)) return false;
+      return endingFirst(moment, vm, (_, host) => host !== home && mayGoDown(moment, host)).length > 0;
+    });
+  });
+}
+
+/** Whether the quorum may go with this host. Of several voters that go at once, only the log can tell which one is spare. */
+function keepsQuorum({ state, hostId, waitedMs }: StopMoment): boolean {
+  const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter').map(({ id }) => id);
+  if (!voters.includes(hostId)) return false;
+  const isUnannounced = state.host(hostId)?.shutdownIndex === undefined && waitedMs < ANNOUNCEMENT_SECONDS * 1000;
+  return isUnannounced || losesQuorum(state, voters, hostId);
+}
+
+function namesOnHost(state: ClusterState, hostId: number, isHeld: (vm: Vm) => boolean): string[] {
+  const held = [...state.vmsOnHost(hostId)].filter(isHeld);
+  return held.map(({ name }) => name).sort();
+}
+
+/** What may have to wait if the host shuts down. The driver must know it before systemd begins to stop units. */
+export function orderInAdvance(state: ClusterState, hostId: number): ShutdownOrder {
+  if (state.indexes.successors.size === 0) return { held: [], staysUp: false };
+  return { held: namesOnHost(state, hostId, (vm) => successorsOf(state, vm).length > 0), staysUp: true };
+}
+
+/** What must still wait while the host shuts down. */
+export function orderAtShutdown(moment: StopMoment): ShutdownOrder {
+  const isHeld = (vm: Vm) => endingFirst(moment, vm, (_, host) => mayGoDown(moment, host)).length > 0;
+  return {
+    held: namesOnHost(moment.state, moment.hostId, isHeld),
+    staysUp: moment.isInformed && keepsQuorum(moment) && needsLog(moment),
+  };
+}

@@ -1,0 +1,58 @@
+/** Tells the driver which guests must wait for their successors when the host shuts down. */
+import { same } from '../../machine/state/difference.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { ObservedVm, ShutdownOrder } from '../../ports/driver.ts';
+import type { DriverInput } from '../../ports/driver-input.ts';
+import { type Schedule, type Turn, Worker } from '../worker.ts';
+import { orderAtShutdown, orderInAdvance } from './rules.ts';
+
+/** Time in ms without a current state after which other hosts are not awaited. A change of the leader takes less. */
+const UNINFORMED_MS = 5_000;
+
+/** It runs on any state: a power failure may have taken the quorum, and the order on this host still holds. */
+export class StopOrderWorker extends Worker<'driver'> {
+  protected override readonly schedule: Schedule = {
+    runsAlways: true,
+    revision: ({ index, indexes }) => (indexes.successors.size === 0 ? 0 : index),
+  };
+  #observed: readonly ObservedVm[] = [];
+  #order: ShutdownOrder | undefined;
+  /** Monotonic times of the start of the shutdown, and of the last current state since then. */
+  #downSinceMs: number | undefined;
+  #informedMs = Number.NEGATIVE_INFINITY;
+
+  /** Call this when the host begins to shut down. */
+  goesDown(nowMs: number): void {
+    this.#downSinceMs ??= nowMs;
+    this.#informedMs = nowMs;
+    this.wake();
+  }
+
+  override handle(input: DriverInput): void {
+    if (input.type !== 'observed') return;
+    this.#observed = input.vms;
+    if (this.#downSinceMs !== undefined) this.wake();
+  }
+
+  protected override isSettled(): boolean {
+    return this.#downSinceMs === undefined;
+  }
+
+  protected reconcile({ state, current, nowMs }: Turn): void {
+    if (current) this.#informedMs = nowMs;
+    const order =
+      this.#downSinceMs === undefined
+        ? orderInAdvance(state, this.host.id)
+        : this.#atShutdown(state, nowMs, nowMs - this.#downSinceMs);
+    if (same(order, this.#order)) return;
+    this.#order = order;
+    this.host.ports.driver.orderShutdown(order);
+  }
+
+  #atShutdown(state: ClusterState, nowMs: number, waitedMs: number): ShutdownOrder {
+    const isInformed = nowMs - this.#informedMs < UNINFORMED_MS;
+    const order = orderAtShutdown({ state, hostId: this.host.id, observed: this.#observed, isInformed, waitedMs });
+    // A guest that has begun to shut down cannot be held again.
+    return { ...order, held: order.held.filter((name) => this.#order?.held.includes(name)) };
+  }
+}

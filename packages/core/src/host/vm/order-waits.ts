@@ -1,0 +1,28 @@
+/** One daemon's memory of the starts and stops that wait because of the start order. */
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { ObservedVm } from '../../ports/driver.ts';
+import type { Reconciliation } from './pass.ts';
+import type { StartWait } from './start-order.ts';
+
+/** The waits, by the uid of the VM. Both maps are inputs of the next reconciliation. */
+export class OrderWaits {
+  readonly startWaits = new Map<string, StartWait>();
+  stopWaits: ReadonlyMap<string, number> = new Map();
+
+  /** Call this when a start has succeeded, so that the VM's next start waits again. */
+  started(uid: string): void {
+    const wait = this.startWaits.get(uid);
+    if (wait !== undefined && wait.isUsed !== true) this.startWaits.set(uid, { ...wait, isUsed: true });
+  }
+
+  /** Call this with the result of each reconciliation of a host. */
+  remember(result: Reconciliation, state: ClusterState, hostId: number, observed: readonly ObservedVm[]): void {
+    if (result.stopWaits.length + this.stopWaits.size > 0) this.stopWaits = new Map(result.stopWaits);
+    for (const [uid, wait] of result.startWaits) this.startWaits.set(uid, wait);
+    if (this.startWaits.size === 0) return;
+    // An earlier daemon's start may take effect late, and a start that has failed may have left a process.
+    for (const { managed, process } of observed) if (managed && process) this.started(managed.uid);
+    const here = new Set([...state.vmsOnHost(hostId)].map(({ uid }) => uid));
+    for (const uid of this.startWaits.keys()) if (!here.has(uid)) this.startWaits.delete(uid);
+  }
+}

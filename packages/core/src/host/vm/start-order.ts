@@ -1,0 +1,160 @@
+/**
+ * Holds the start of a VM back until its predecessors are ready, or its time limit has passed.
+ *
+ * After a power cut, the state still says that all VMs run. So the last report of a predecessor on another host proves
+ * nothing. The waiting host reports the index at which it began to wait, and the predecessor's host repeats that index
+ * in its own report once it sees the guest ready.
+ */
+import { cycleOf, successorsOf, vmOrSet, vmsOf } from '../../machine/start-order/graph.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { effectivePhase } from '../../machine/vm/effective.ts';
+import { isLeaving } from '../../model/move.ts';
+import { AFTER_TIMEOUT_SECONDS, predecessorNames, type Skipped, WAITS_FOR_VM } from '../../model/start-order.ts';
+import { isHalted, type Vm, type VmStatus } from '../../model/vm.ts';
+import type { VmSet } from '../../model/vm-set.ts';
+import type { ObservedVm } from '../../ports/driver.ts';
+import type { Seen } from './seen.ts';
+import type { Step } from './want.ts';
+
+/** The wait before one start. A new daemon begins it again. */
+export interface StartWait {
+  /** The request and the assignment that it is for. */
+  readonly wish: string;
+  /** Monotonic. The time limit counts from here. */
+  readonly sinceMs: number;
+  /** Index of the first current state during the wait. */
+  readonly index: number | undefined;
+  /** Set once the wait is over. */
+  readonly skipped?: readonly Skipped[];
+  /** Set once the VM has started, so that its next start waits again. */
+  readonly isUsed?: true;
+}
+
+/** The parts of a reconciliation that this needs. */
+interface Moment {
+  readonly input: {
+    readonly state: ClusterState;
+    readonly hostId: number;
+    readonly nowMs: number;
+    readonly isAlone?: boolean;
+    /** By the uid of the VM. */
+    readonly startWaits?: ReadonlyMap<string, StartWait>;
+  };
+  readonly observed: ReadonlyMap<string, ObservedVm>;
+}
+
+function limitMs({ spec }: Vm): number {
+  return (spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS) * 1000;
+}
+
+function wishOf({ assignment, poweredGeneration, restarts }: Vm): string {
+  return `${assignment?.epoch}/${poweredGeneration}/${restarts}`;
+}
+
+/** Whether n3x will start it, or keep it running. */
+function isWanted(one: Vm | VmSet): boolean {
+  if (one.deleting || one.power === 'stopped') return false;
+  return one.kind === 'vm' ? !isHalted(one) : one.replicas > 0;
+}
+
+function isReadyHere(vm: Vm, found: ObservedVm | undefined): boolean {
+  const managed = found?.managed;
+  if (found?.process === undefined || managed?.uid !== vm.uid || managed.epoch !== vm.assignment?.epoch) return false;
+  const isWell = found.ready && found.unhealthy !== true && found.frozen !== true && found.runState === undefined;
+  return isWell && managed.restarts === vm.restarts;
+}
+
+function isReady({ input, observed }: Moment, vm: Vm, index: number | undefined): boolean {
+  if (vm.assignment === null || !isWanted(vm) || isLeaving(vm)) return false;
+  if (vm.assignment.hostId === input.hostId) return isReadyHere(vm, observed.get(vm.name));
+  const { readyIndex = 0, observedRestarts } = vm.status;
+  const isConfirmed = index !== undefined && readyIndex >= index;
+  const host = input.state.host(vm.assignment.hostId);
+  return isConfirmed && observedRestarts === vm.restarts && effectivePhase(vm, host) === 'running';
+}
+
+/** Whether a predecessor waits for its own predecessors. */
+function isWaiting({ input: { state, hostId, nowMs, isAlone, startWaits } }: Moment, vm: Vm): boolean {
+  if (vm.assignment === null || !isWanted(vm)) return false;
+  if (vm.assignment.hostId !== hostId)
+    return (
+      isAlone !== true && vm.status.reason === WAITS_FOR_VM && state.host(vm.assignment.hostId)?.reachable === true
+    );
+  const wait = startWaits?.get(vm.uid);
+  return wait !== undefined && wait.skipped === undefined && nowMs < wait.sinceMs + limitMs(vm);
+}
+
+/** The predecessors that are not ready. One ready VM is enough for a set. */
+function unready(moment: Moment, vm: Vm, index: number | undefined): Skipped[] {
+  const { state } = moment.input;
+  return predecessorNames(vm.name, vm.spec).flatMap((name): Skipped[] => {
+    const one = vmOrSet(state, name);
+    if (one === undefined || one.deleting) return [{ name, why: 'missing' }];
+    if (!isWanted(one)) return [{ name, why: 'stopped' }];
+    return vmsOf(state, one).some((member) => isReady(moment, member, index)) ? [] : [{ name, why: 'late' }];
+  });
+}
+
+/** Whether the time limit has not begun yet, because a predecessor has not had its turn. */
+function isQueued(moment: Moment, vm: Vm, awaited: readonly string[]): boolean {
+  const { state } = moment.input;
+  return awaited.some((name) => {
+    const one = vmOrSet(state, name);
+    const waits = one !== undefined && vmsOf(state, one).some((member) => isWaiting(moment, member));
+    // A restore or the rollback of a set can close a cycle, whose VMs would wait for each other forever.
+    return waits && cycleOf(state, vm.name, [name]) === undefined;
+  });
+}
+
+/** The step of a VM, without its start while it must wait. `wait` is what to remember. */
+export function withStartOrder(moment: Moment, vm: Vm, step: Step): { readonly step: Step; readonly wait?: StartWait } {
+  const { state, nowMs, isAlone, startWaits } = moment.input;
+  const last = startWaits?.get(vm.uid);
+  if (step.action?.type !== 'start' || (vm.spec.after === undefined && last === undefined)) return { step };
+  const wish = wishOf(vm);
+  const known = last?.wish === wish && last.isUsed !== true ? last : undefined;
+  if (known?.skipped !== undefined) return { step };
+  const index = known?.index ?? (isAlone === true ? undefined : state.index);
+  const skipped = unready(moment, vm, index);
+  const awaited = skipped.filter(({ why }) => why === 'late').map(({ name }) => name);
+  const sinceMs = known === undefined || isQueued(moment, vm, awaited) ? nowMs : known.sinceMs;
+  const wait = { wish, sinceMs, index };
+  if (awaited.length === 0 || nowMs >= sinceMs + limitMs(vm)) return { step, wait: { ...wait, skipped } };
+  const message = `waits for ${awaited.join(', ')} to get ready, for at most ${limitMs(vm) / 1000} s`;
+  const seen: Seen = {
+    phase: 'starting',
+    reason: WAITS_FOR_VM,
+    message,
+    ...(index !== undefined && { waitIndex: index }),
+  };
+  const { action: _start, ...rest } = step;
+  return { step: { ...rest, seen }, wait };
+}
+
+/** The index up to which a running VM confirms to its successors that it is ready; undefined if none has ever asked. */
+function readyIndexOf(state: ClusterState, vm: Vm): number | undefined {
+  let index = vm.status.readyIndex;
+  for (const { assignment, status } of successorsOf(state, vm)) {
+    const { waitIndex = 0 } = status;
+    const isAsking = waitIndex <= state.index && assignment?.hostId !== vm.assignment?.hostId;
+    if (isAsking && waitIndex > (index ?? 0)) index = waitIndex;
+  }
+  return index;
+}
+
+/** A VM's `status`, with the parts that concern the start order. */
+export function withOrderStatus({ input }: Moment, vm: Vm, status: VmStatus): VmStatus {
+  const { state, startWaits } = input;
+  const isServing = status.phase === 'running' && status.observedRestarts === vm.restarts;
+  const readyIndex = isServing ? readyIndexOf(state, vm) : undefined;
+  const isSameRun = status.pid === vm.status.pid;
+  const wait = startWaits?.get(vm.uid);
+  const ofStart = wait?.wish === wishOf(vm) ? wait.skipped : undefined;
+  const skipped = status.pid === undefined ? undefined : (ofStart ?? (isSameRun ? vm.status.skipped : undefined));
+  if (readyIndex === undefined && skipped === undefined) return status;
+  return {
+    ...status,
+    ...(readyIndex !== undefined && { readyIndex }),
+    ...(skipped !== undefined && skipped.length > 0 && { skipped: [...skipped] }),
+  };
+}

@@ -1,0 +1,63 @@
+/** The predecessors and successors of VMs in the state. The name of a set stands for its VMs. */
+import { chainTo, predecessorNames } from '../../model/start-order.ts';
+import type { Vm } from '../../model/vm.ts';
+import { isMember, memberName, templateRevision, type VmSet } from '../../model/vm-set.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** Time in seconds that a host which shuts down gives the hosts of its VMs' successors to announce their own shutdown. */
+export const ANNOUNCEMENT_SECONDS = 10;
+/** Longest time in seconds that a stop waits for successors. systemd forces a power-off after twice as long. */
+export const STOP_WAIT_MAX_SECONDS = 900;
+
+/** The VM or set of this name. */
+export function vmOrSet(state: ClusterState, name: string): Vm | VmSet | undefined {
+  return state.vm(name) ?? state.table('vmset').get(name);
+}
+
+/** The VM itself, or the VMs of the set. */
+export function vmsOf(state: ClusterState, one: Vm | VmSet): Vm[] {
+  if (one.kind === 'vm') return [one];
+  const places = Array.from({ length: one.span }, (_, ordinal) => state.vm(memberName(one.name, ordinal)));
+  return places.filter((vm) => isMember(one, vm));
+}
+
+/** The predecessors of a VM. For a set, those of its template and of its VMs, which differ during an update. */
+export function predecessorsOf(state: ClusterState, name: string): string[] {
+  const one = vmOrSet(state, name);
+  if (one === undefined) return [];
+  const template = one.kind === 'vmset' ? templateRevision(one, one.current)?.template : undefined;
+  const specs = [template ?? {}, ...vmsOf(state, one).map(({ spec }) => spec)];
+  return [...new Set(specs.flatMap((spec) => predecessorNames(name, spec)))];
+}
+
+/** The chain from one of `predecessors` back to the VM or set `name`, if it would have to wait for itself. */
+export function cycleOf(state: ClusterState, name: string, predecessors: readonly string[]): string[] | undefined {
+  const set = state.vm(name)?.memberOf?.set;
+  const isOwn = (one: string) => one === name || one === set || state.vm(one)?.memberOf?.set === name;
+  return chainTo(predecessors, isOwn, (one) => predecessorsOf(state, one));
+}
+
+/** The VMs that start after this one or its set, in no particular order. */
+export function successorsOf(state: ClusterState, { name, memberOf }: Vm): Vm[] {
+  const { successors } = state.indexes;
+  if (successors.size === 0) return [];
+  const names = new Set([...(successors.get(name) ?? []), ...(successors.get(memberOf?.set ?? '') ?? [])]);
+  names.delete(name);
+  return [...names].flatMap((one) => state.vm(one) ?? []);
+}
+
+/** The longest time in seconds that the stop of a VM waits: its successors may shut down one after another. 0 if it has none. */
+export function stopWaitSeconds(state: ClusterState, vm: Vm): number {
+  const longest = new Map<Vm, number>();
+  const open: (readonly [Vm, number])[] = [[vm, ANNOUNCEMENT_SECONDS]];
+  for (const [from, before] of open) {
+    for (const next of successorsOf(state, from)) {
+      const seconds = before + next.spec.stopTimeoutSeconds;
+      if (seconds >= STOP_WAIT_MAX_SECONDS) return STOP_WAIT_MAX_SECONDS;
+      if (seconds <= (longest.get(next) ?? 0)) continue;
+      longest.set(next, seconds);
+      open.push([next, seconds]);
+    }
+  }
+  return Math.max(0, ...longest.values());
+}
