@@ -21,6 +21,8 @@ const timeoutMs = 900_000;
 const WEB_UI = 'https://192.168.1.10:7443';
 
 const VARIABLES: Variables = [
+  // It appears only if the guest takes long to boot.
+  [/^note: waiting for the ssh server .*$/gm, ''],
   [/^n3x1\.\S+/gm, 'TOKEN'],
   [/\b[0-9a-f]{8,}\b(?:\.\.\.)?/g, 'ID'],
   [/\bv\d+-\d\b/g, 'VOLUME'],
