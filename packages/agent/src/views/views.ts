@@ -56,6 +56,7 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
   const { phase, reason, message, sinceMs } = effectiveStatus(vm, host);
   const { vcpu, memoryMib } = vmResources(vm);
   const move = moveOf(vm);
+  const ports = portsOf(vm);
   return {
     kind: 'vm',
     name: vm.name,
@@ -74,10 +75,20 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
     memoryMib,
     labels: vm.spec.labels,
     addresses: vm.allocation.addresses && addressTexts(vm),
+    ports: ports.length > 0 ? ports : undefined,
+    backup: lastBackup(vm),
     revision: vm.revision && { state: vm.revision.state },
     set: vm.memberOf?.set,
     replicaProblem: vm.replication?.problem,
   };
+}
+
+/** Only from the record of the VM, so that a watch tells of each change. */
+function lastBackup({ volumes, backups }: Vm): VmBrief['backup'] {
+  if (backups === undefined) return volumes && { atMs: null };
+  const atMs = backups.good[0]?.atMs ?? null;
+  if (backups.failure !== undefined) return { atMs, problem: 'failed' };
+  return backups.schedules.some(({ overdue }) => overdue) ? { atMs, problem: 'late' } : { atMs };
 }
 
 function shownMove(moving: Moving): Moving {

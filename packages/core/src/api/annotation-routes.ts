@@ -39,6 +39,7 @@ export function annotationRoutes<Path extends Route['path'], Tag extends Route['
       params,
       query: changeQuerySchema,
       changes: true,
+      dryRun: true,
       access: { action: 'write', resource, verb: 'annotate' },
       summary: `Set or remove annotations of ${what}`,
       description: 'A string sets an annotation, null removes it, and all others stay. n3x never interprets them.',

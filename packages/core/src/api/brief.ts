@@ -16,6 +16,10 @@ export const vmBriefSchema = vmViewSchema
     labels: z.record(z.string(), z.string()),
     /** Its addresses on networks, for display. Absent if it is on no network. */
     addresses: z.array(z.string()).optional(),
+    /** Absent if it has no forwarded port. */
+    ports: vmViewSchema.shape.ports.optional(),
+    /** Its newest good backup, in ms since 1970, and what is amiss. Absent if it has neither volumes nor backups. */
+    backup: z.object({ atMs: z.number().nullable(), problem: z.enum(['failed', 'late']).optional() }).optional(),
     /** When its move began, and how far a live one is, for display. */
     move: z.object({ sinceMs: z.number(), text: z.string() }).optional(),
     /** The state of its latest build. */

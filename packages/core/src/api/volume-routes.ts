@@ -182,6 +182,7 @@ export const VOLUME_ROUTES = routeTable('volumes', {
       'The volume keeps its name unless `name` is given. `mountPoint` says where to mount it. The VM must be stopped and on ' +
       'the host that has the volume. A VM of a set gives up its volume of that name, which is kept.',
     access: { action: 'write', resource: 'volume', verb: 'attach', anywhere: true },
+    dryRun: true,
     params: refParams,
     query: changeQuerySchema,
     body: z.strictObject({
@@ -198,6 +199,7 @@ export const VOLUME_ROUTES = routeTable('volumes', {
     summary: 'Detach a volume from its VM and keep its data',
     description: 'The volume stays on its host without a VM. Refused unless the VM is stopped.',
     access: { action: 'write', resource: 'volume', verb: 'detach', anywhere: true },
+    dryRun: true,
     params: refParams,
     query: changeQuerySchema,
     answer: { type: 'json', schema: volumeChangeResponseSchema },
@@ -209,6 +211,7 @@ export const VOLUME_ROUTES = routeTable('volumes', {
     summary: 'Add a new, empty volume to an existing VM',
     description: 'A running VM keeps running. `notes` says whether its guest gets the disk now, or at its next start.',
     access: { action: 'write', resource: 'volume', verb: 'create' },
+    dryRun: true,
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
     body: volumeSchema.omit({ from: true }),

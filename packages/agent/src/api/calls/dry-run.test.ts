@@ -6,8 +6,10 @@ import { withData } from '../../access/test-data.ts';
 
 t.test('a dry run changes nothing, and ends as the request does', async (t) => {
   const lab = await guarded(t);
-  const { state, vm } = withData(lab);
+  const { state, vm, stop } = withData(lab);
   vm('blog.db');
+  const uid = vm('blog.old', ['data', 'logs']);
+  stop('blog.old');
   lab.vm('shop.web', PLAIN, 1);
   const dev = lab.user('dev', { role: 'member', project: 'blog' }).ask;
   // The log notes the first use of a key.
@@ -16,6 +18,11 @@ t.test('a dry run changes nothing, and ends as the request does', async (t) => {
     [dev, 'vms', { name: 'blog.new', spec: PLAIN }, 200],
     [dev, 'vms/blog.db/snapshots', { name: 'first' }, 200],
     [dev, 'vms/blog.dbb/snapshots', {}, 404],
+    [dev, 'vms/blog.old/volumes', { name: 'more', sizeMib: 64 }, 200],
+    [dev, `volumes/${uid}/detach`, undefined, 200],
+    [dev, `volumes/${uid}/attach`, { vm: 'blog.old' }, 200],
+    [dev, 'volumes/blog.db.data/detach', undefined, 422],
+    [dev, 'vms/blog.db/annotations', { set: { notes: 'mine' } }, 200],
     [dev, 'vms/shop.web/migrate', {}, 403],
     [dev, 'vms', { name: 'blog.own', spec: { source: { kind: 'flake', ref: 'path:/vms', attribute: 'a' } } }, 403],
     [lab.root, 'vms/shop.web/migrate', {}, 200],
