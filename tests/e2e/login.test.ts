@@ -146,7 +146,7 @@ t.test('a VM with --disk keeps a file wherever it was written, and one without s
     t.match(await n1.ctl(['vm', 'restart', name, ...BOOT], PATIENT), { code: 0 });
     const { stdout } = await inside('cat /opt/app/file || echo gone');
     t.match(stdout, /^(?:kept|gone)\n$/);
-    t.match((await n1.ctl(['vm', 'show', name])).stdout, stdout === 'kept\n' ? 'all its files last' : 'starts empty');
+    t.match((await n1.ctl(['vm', 'show', name])).stdout, stdout === 'kept\n' ? 'keeps all its files' : 'starts empty');
     t.match(await n1.ctl(['vm', 'stop', name, ...BOOT], PATIENT), { code: 0 });
     return stdout === 'kept\n';
   };

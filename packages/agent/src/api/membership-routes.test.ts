@@ -13,7 +13,7 @@ t.test('what is wanted of the cluster and of a host', async (t) => {
   t.match((await call(socket, 'POST', '/v1/cluster/settings', more)).json, { changed: true });
   const all = (await call(socket, 'GET', '/v1/cluster')).at('cluster.settings');
   t.same(all, { voters: 5, replaceAfterSeconds: 60, ...more }, 'every setting that there is arrives');
-  t.match(status.at('quorum.note'), /^5 hosts should vote/);
+  t.match(status.at('quorum.note'), /needs 5 hosts that may vote/);
   for (const body of [{ voters: 4 }, {}, { replaceAfterSeconds: 1 }, { x: 1 }]) {
     const wrong = await call(socket, 'POST', '/v1/cluster/settings', body);
     t.same([wrong.status, wrong.at('error.code')], [400, 'N3X_INVALID'], JSON.stringify(body));

@@ -9,10 +9,13 @@ t.test('what is amiss with the voters is said, with a way out', async (t) => {
   const note = (lab: MembershipLab) => votersNote(lab.cluster.state);
   const lose = (lab: MembershipLab, hostId: number) =>
     lab.cluster.apply({ type: 'hostReachable', hostId, reachable: false });
-  t.equal(note(new MembershipLab([auto], conf([1]))), '3 hosts should vote, but only 1 may: join 2 more hosts');
+  t.equal(
+    note(new MembershipLab([auto], conf([1]))),
+    'to survive the loss of a host, the cluster needs 3 hosts that may vote, and it has 1: join 2 more hosts',
+  );
   t.equal(
     note(new MembershipLab([auto, auto, agent], conf([1], [2, 3]))),
-    '3 hosts should vote, but only 2 may, and only 1 of them does, to keep the number odd: join 1 more host, or let n3 vote with `n3xctl host set n3 --role auto`',
+    'to survive the loss of a host, the cluster needs 3 hosts that may vote, and it has 2, of which only 1 does to keep the number odd: join 1 more host, or let n3 vote with `n3xctl host set n3 --role auto`',
   );
   const lab = new MembershipLab([auto, auto, auto, auto], conf([1, 2, 3], [4]));
   t.equal(note(lab), undefined);
@@ -22,7 +25,7 @@ t.test('what is amiss with the voters is said, with a way out', async (t) => {
   t.equal(note(lab), 'n3 is unreachable, and no other host may vote: bring it back, or join another');
   t.match(
     note(new MembershipLab([auto, auto, auto], conf([1], [2, 3]))),
-    /^3 hosts should vote, but only 1 do: others/,
+    /^only 1 of 3 hosts votes so far: the others/,
   );
 });
 

@@ -44,10 +44,12 @@ export function votersNote(state: ClusterState): string | undefined {
     return 'the states of the hosts differ: join no host until they agree';
   const total = voters.length + spare.length;
   if (total < settings.voters) {
+    const lost = (settings.voters - 1) / 2;
+    const aim = `to survive the loss of ${lost === 1 ? 'a host' : `${lost} hosts`}`;
     const odd =
-      total % 2 === 0 ? `, and only ${total - 1} of them ${total === 2 ? 'does' : 'do'}, to keep the number odd` : '';
+      total % 2 === 0 ? `, of which only ${total - 1} ${total === 2 ? 'does' : 'do'} to keep the number odd` : '';
     const more = settings.voters - total;
-    return `${settings.voters} hosts should vote, but only ${total} may${odd}: join ${more} more ${more === 1 ? 'host' : 'hosts'}${letAgent}`;
+    return `${aim}, the cluster needs ${settings.voters} hosts that may vote, and it has ${total}${odd}: join ${more} more ${more === 1 ? 'host' : 'hosts'}${letAgent}`;
   }
-  return `${settings.voters} hosts should vote, but only ${voters.length} do: others follow once they have caught up and were reachable for a while`;
+  return `only ${voters.length} of ${settings.voters} hosts ${voters.length === 1 ? 'votes' : 'vote'} so far: the others follow once they have caught up and were reachable for a while`;
 }

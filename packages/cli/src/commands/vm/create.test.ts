@@ -327,8 +327,14 @@ t.test('beside the note PoolInMemory, the answer does not promise that files las
     return { vm: makeVm({ spec }), changed: true, index: 12, notes, noteCodes: ['PoolInMemory'] };
   });
   const run = (...flags: string[]) => runCli(['vm', 'create', 'web', '--no-ssh', ...flags, '--socket', api.socket]);
-  t.match(await run('--disk', '20G'), { stdout: /, its files last only in a pool on a disk,/, stderr: /is in memory/ });
-  t.match((await run('--volume', 'data:1G:/data')).stdout, ', files in /data last only in a pool on a disk, the rest');
+  t.match(await run('--disk', '20G'), {
+    stdout: /, keeps its files only in a pool on a disk,/,
+    stderr: /is in memory/,
+  });
+  t.match(
+    (await run('--volume', 'data:1G:/data')).stdout,
+    ', keeps the files in /data only in a pool on a disk, the rest',
+  );
 });
 
 t.test('--disk is a volume at /, and the answer says which files last', async (t) => {
@@ -339,8 +345,11 @@ t.test('--disk is a volume at /, and the answer says which files last', async (t
   });
   const run = (...flags: string[]) => runCli(['vm', 'create', 'web', '--no-ssh', ...flags, '--socket', api.socket]);
   t.match((await run()).stdout, 'user network, starts empty each time (--disk SIZE keeps its files), no ssh');
-  t.match((await run('--volume', 'data:1G:/data')).stdout, 'only files in /data last, the rest starts empty each time');
-  t.match((await run('--disk', '20G', '--volume', 'data:1G:/data')).stdout, ', all its files last,');
+  t.match(
+    (await run('--volume', 'data:1G:/data')).stdout,
+    'keeps only the files in /data, the rest starts empty each time',
+  );
+  t.match((await run('--disk', '20G', '--volume', 'data:1G:/data')).stdout, ', keeps all its files,');
   const volumes = [{ name: 'root', sizeMib: 20_480, mountPoint: '/' }, { name: 'data' }];
   t.match(api.requests.at(-1)?.body, { spec: { source: { volumes } } });
   const sent = api.requests.length;

@@ -38,15 +38,15 @@ export function keepsAllFiles({ volumes, boot }: InlineSource): boolean {
  */
 export function filesText(source: InlineSource, noteCodes: readonly string[] = [], remedy = '--disk SIZE'): string {
   const isInMemory = noteCodes.includes('PoolInMemory' satisfies NoteCode);
-  if (keepsAllFiles(source)) return isInMemory ? 'its files last only in a pool on a disk' : 'all its files last';
+  if (keepsAllFiles(source)) return isInMemory ? 'keeps its files only in a pool on a disk' : 'keeps all its files';
   const { volumes, modules } = source;
   const paths = volumes.flatMap(({ mountPoint }) => mountPoint ?? []);
   const own = modules.length === 0 ? '' : ', except for what its modules mount';
   if (paths.length === 0) return `starts empty each time${own} (${remedy} keeps its files)`;
-  const last = isInMemory ? 'last only in a pool on a disk' : 'last';
-  return printable(
-    `${isInMemory ? '' : 'only '}files in ${paths.join(', ')} ${last}, the rest starts empty each time${own}`,
-  );
+  const kept = isInMemory
+    ? `the files in ${paths.join(', ')} only in a pool on a disk`
+    : `only the files in ${paths.join(', ')}`;
+  return printable(`keeps ${kept}, the rest starts empty each time${own}`);
 }
 
 /** Sizes, network, volumes and login in one line that ends with the command to log in; empty for a VM with a flake of the user's. */
