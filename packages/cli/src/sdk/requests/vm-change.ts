@@ -106,7 +106,11 @@ function changedVolumes(
 ): VolumeInput[] {
   const isRoot = ({ mountPoint }: VolumeInput) => mountPoint === DISK_MOUNT;
   const root = before.find(isRoot);
-  const all = [...(given ?? before)];
+  // An update takes no `from=`, and a volume that was attached must keep it.
+  const all = (given ?? before).map((one) => {
+    const from = before.find((old) => old.name === one.name)?.from;
+    return from === undefined ? one : { ...one, from };
+  });
   if (root !== undefined && !all.some((one) => isRoot(one) || one.name === root.name)) {
     all.splice(before.indexOf(root), 0, root);
   }

@@ -6,6 +6,14 @@ import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
 /** The name of each firmware. */
 export const FIRMWARE_NAMES = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' } as const;
 
+/** The name of each device that a firmware can boot from. */
+export const BOOT_NAMES = { disk: 'Disk', cdrom: 'CD-ROM', net: 'Network' } as const;
+
+/** Like `Disk, then CD-ROM`. */
+export function bootOrderText(order: Boot['order']): string {
+  return order.map((device) => BOOT_NAMES[device]).join(', then ');
+}
+
 /** The fields of `vm show` for a VM that boots its own system. */
 export function machineFields({ identity }: VmView, boot: Boot): [string, string][] {
   const firmware = FIRMWARE_NAMES[boot.firmware];

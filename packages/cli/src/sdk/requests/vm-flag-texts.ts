@@ -1,0 +1,100 @@
+/** The way back from a spec to its flags, so that a form can show what a VM has, and repeat the rest of a list. */
+import type { Probe } from '@n3x/core/model/health';
+import { formatSizeMib } from '@n3x/core/model/quantity';
+import type { Forward, Interface, VmSpec, Volume } from '@n3x/core/model/vm';
+import type { NetworkChoice } from '@n3x/core/model/vm-address';
+import type { VmFlag } from './flag-kinds.ts';
+
+const joined = (...parts: readonly (string | false | undefined)[]) => parts.filter(Boolean).join(',');
+const option = (key: string, value: string | undefined) => value !== undefined && `${key}=${value}`;
+
+/** A value of `--net`. */
+export function interfaceText(one: Interface): string {
+  if (one.type === 'user') return joined('user', option('mac', one.mac));
+  const options = [option('network', one.network), option('address', one.ipv4), option('address', one.ipv6)];
+  const mac = option('mac', one.mac);
+  if (one.type === 'bridge') return joined(`bridge:${one.bridge}`, ...options, mac);
+  if (one.type === 'macvtap') return joined(`macvtap:${one.link}:${one.mode}`, ...options, mac);
+  return joined((one.routed || one.network === undefined) && 'tap', ...options, one.routed && 'routed', mac);
+}
+
+/** A value of `--network`. */
+export function networkChoiceText({ network, ipv4, ipv6 }: NetworkChoice): string {
+  return joined(network, option('address', ipv4), option('address', ipv6));
+}
+
+/** A value of `--forward`. It cannot name both a port of the host and one of the cluster. */
+export function forwardText({ protocol, hostPort, guestPort, clusterPort }: Forward): string {
+  const outer = clusterPort ?? hostPort;
+  const ports = `${outer === undefined ? '' : `${outer}:`}${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
+  return joined(ports, clusterPort !== undefined && 'cluster');
+}
+
+/** A value of `--volume` for an update, which keeps the origin of a volume. */
+export function volumeText({ name, sizeMib, mountPoint, fsType, pool, bus, keep }: Volume): string {
+  return joined(
+    `name=${name},size=${formatSizeMib(sizeMib)}`,
+    option('mount', mountPoint),
+    fsType !== 'ext4' && `fs=${fsType}`,
+    option('pool', pool),
+    option('bus', bus),
+    keep && 'keep',
+  );
+}
+
+function probeText(probe: Probe): string {
+  if (probe.type === 'console') return `console:${probe.pattern}`;
+  if (probe.type === 'tcp') return `tcp:${probe.port}`;
+  if (probe.type === 'http') return `http:${probe.port}${probe.path}`;
+  return probe.type === 'command' ? `command:${JSON.stringify(probe.argv)}` : probe.type;
+}
+
+function secondsText(seconds: number): string {
+  if (seconds > 0 && seconds % 3600 === 0) return `${seconds / 3600}h`;
+  return seconds > 0 && seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
+}
+
+type Writer = (spec: VmSpec) => readonly string[] | undefined;
+
+const inline = ({ source }: VmSpec) => (source.kind === 'inline' ? source : undefined);
+const pairs = (labels: Readonly<Record<string, string>>) => Object.entries(labels).map((pair) => pair.join('='));
+const wishes = (all: VmSpec['placement']['spread']) =>
+  all?.map(({ label, per, weight }) => `${label}:${per}:${weight}`);
+
+/** The flags whose settings are more than a word, a number or a list of words. */
+const WRITERS: Readonly<Record<string, Writer>> = {
+  flake: ({ source }) => (source.kind === 'flake' ? [`${source.ref}#${source.attribute}`] : []),
+  network: ({ source }) => (source.kind === 'flake' ? source.networks?.map(networkChoiceText) : []),
+  net: (spec) => inline(spec)?.interfaces.map(interfaceText),
+  forward: (spec) => inline(spec)?.forwards.map(forwardText),
+  volume: (spec) => inline(spec)?.volumes.map(volumeText),
+  share: (spec) => inline(spec)?.shares?.map(({ name, mountPoint }) => `${name}:${mountPoint}`),
+  module: (spec) =>
+    inline(spec)?.modules.map((one) => (one.kind === 'flake' ? `${one.ref}#${one.attribute}` : one.name)),
+  iso: (spec) => inline(spec)?.boot?.cdroms.filter((image) => image !== null),
+  boot: (spec) => [inline(spec)?.boot?.order.join() ?? []].flat(),
+  cloudInit: (spec) => [inline(spec)?.boot ?? []].flat().map(({ cloudInit }) => (cloudInit ? 'on' : 'off')),
+  label: ({ labels }) => pairs(labels),
+  require: ({ placement }) => pairs(placement.requireLabels),
+  atMost: ({ placement }) => placement.limits?.map(({ max, label, per }) => `${max}:${label}:${per}`),
+  prefer: ({ placement }) => placement.prefer?.map(({ label, weight }) => `${label}:${weight}`),
+  spread: ({ placement }) => wishes(placement.spread),
+  pack: ({ placement }) => wishes(placement.pack),
+  ready: ({ readiness }) => [probeText(readiness)],
+  health: ({ health }) => health?.probe && [probeText(health.probe)],
+};
+
+/**
+ * The texts with which a flag would give a spec its present setting. A flag without a value has `true` or nothing. A module
+ * from a file has only its name, which no flag can read again.
+ */
+export function presentTexts(spec: VmSpec, { name, path }: Pick<VmFlag, 'name' | 'path'>): readonly string[] {
+  const writer = WRITERS[name];
+  if (writer !== undefined) return writer(spec) ?? [];
+  const field = path.at(-1);
+  if (field === undefined) return [];
+  const value = path.reduce<unknown>((part, key) => Reflect.get(Object(part), key), spec);
+  if (typeof value !== 'number') return [value || []].flat().map(String);
+  if (field.endsWith('Seconds')) return [secondsText(value)];
+  return [field.includes('Mib') ? formatSizeMib(value) : String(value)];
+}

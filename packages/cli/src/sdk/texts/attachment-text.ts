@@ -1,0 +1,28 @@
+/** The network cards and the forwarded ports of a VM, for people who know no flags. */
+import type { VmView } from '@n3x/core/api/schemas';
+import { addressTexts } from '@n3x/core/model/allocated-texts';
+import type { Forward, Interface } from '@n3x/core/model/vm';
+
+/** The name of user networking in lists. */
+export const USER_NETWORK = 'User networking with NAT';
+
+/** Where a network card leads. */
+export function cardPlace(card: Interface): string {
+  if (card.type === 'user') return USER_NETWORK;
+  const { network } = card;
+  if (card.type === 'tap' && !card.routed) return network ?? 'A tap without a network';
+  const how =
+    card.type === 'tap' ? 'routed' : card.type === 'bridge' ? `bridge ${card.bridge}` : `macvtap on ${card.link}`;
+  return network === undefined ? `The ${how}` : `${network} (${how})`;
+}
+
+/** The addresses of the card at a position. */
+export function cardAddresses(vm: VmView, position: number): string[] {
+  return addressTexts(vm, vm.allocation.addresses?.filter((one) => one.position === position) ?? []);
+}
+
+/** Like `8080 → 80`, or `cluster:53 → 53/udp`. */
+export function portText({ protocol, hostPort, guestPort, clusterPort }: Forward): string {
+  const outer = clusterPort === undefined ? (hostPort ?? 'a free port') : `cluster:${clusterPort}`;
+  return `${outer} → ${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
+}
