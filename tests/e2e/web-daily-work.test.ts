@@ -134,9 +134,10 @@ await t.test('a failure leaves nothing behind, and the form can be sent again', 
   await me.fill({ Name: 'own', Disk: '256M', Memory: '256M' });
   await me.tick('Start it now');
   await me.submit('create-iso', /Placement/);
-  await me.press('Edit');
-  await me.choose('CD-ROM', 'Eject');
-  await me.submit('eject', /cdroms/);
+  await me.follow('Hardware', '.tabs');
+  await me.press('Edit CD-ROM');
+  await me.choose('Drive 1', 'Empty');
+  await me.submit('eject', /CD-ROM: removes tools/);
 
   await me.follow('Backups');
   await me.press('Add target');

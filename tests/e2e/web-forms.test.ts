@@ -46,7 +46,7 @@ await t.test('VMs are created and changed', { timeout }, async (t) => {
   for (const [texts, says] of [
     [{ Name: '-q' }, /would fail.*name: /],
     [{ Name: 'web' }, /would fail.*web: choose another name/],
-    [{ Name: 'app', Memory: ODD }, /would fail--memory: /],
+    [{ Name: 'app', Memory: ODD }, /would failMemory: /],
     [{ Memory: '60T' }, /take note.*memory/],
   ] as const) {
     await me.fill(texts);
@@ -60,8 +60,8 @@ await t.test('VMs are created and changed', { timeout }, async (t) => {
   await me.fill({
     Memory: '512M',
     'Public ssh keys': `${SSH_KEY} ${ODD}`,
-    '--forward': '8080:80\n53/udp',
-    '--priority': '-5',
+    'Forwarded ports': '8080:80\n53/udp',
+    Priority: '-5',
   });
   t.match((await me.submit('create-nixos', /Placement/)).sent, JSON.stringify(ODD).slice(1));
   await me.sees('h1', 'blog.app');
@@ -84,10 +84,11 @@ await t.test('VMs are created and changed', { timeout }, async (t) => {
   t.match(await me.dryRun(), 'Nothing would change');
   await me.fill({ Labels: '' });
   t.notMatch(await me.dryRun(), 'restarts');
+  t.same((await me.submit('edit', /Labels: removes tier=edge/)).lines, ['n3xctl vm update web --label none']);
+  await me.follow('Hardware', '.tabs');
+  await me.press('Edit Memory');
   await me.fill({ Memory: '3G' });
-  t.same((await me.submit('edit', /restarts.*memoryMib: \d+ → 3072/)).lines, [
-    'n3xctl vm update web --memory 3G --label none',
-  ]);
+  t.same((await me.submit('memory', /restarts.*Memory: 512M → 3G/)).lines, ['n3xctl vm update web --memory 3G']);
   t.same(me.errors, []);
 });
 
@@ -105,7 +106,8 @@ await t.test('a member changes the own project, on a phone', { timeout }, async 
   await me.page.keyboard.press('Escape');
   t.equal(await me.page.locator(':focus').textContent(), 'Restore');
   data.stop('shop.db');
-  await me.press('Grow');
+  await me.follow('Hardware', '.tabs');
+  await me.press('Grow disk data');
   await me.fill({ 'New size': '+64M' });
   await me.submit('grow', /accept/);
   data.vm('shop.old');
@@ -171,6 +173,7 @@ await t.test('a viewer and a read-only page get no button that changes something
       .on('requestfinished', (one) => asking.delete(one));
     for (const path of [
       '/vms/shop.db',
+      '/vms/shop.db?tab=hardware',
       '/vms/shop.db?tab=backups',
       '/images',
       '/backups',

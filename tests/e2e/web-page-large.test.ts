@@ -58,7 +58,11 @@ await t.test('10,000 VMs: few are drawn, and all can be reached', async (t) => {
   await row('vm-9999');
   t.ok((await page.locator('tr').count()) < 60);
   for (let number = 9000; number < 10_000; number++) tell(brief(number, { phase: 'starting', message: '<b>up</b>' }));
-  await row(/vm-9999.*starting.*<b>up<\/b>/);
+  await row(/starting.*<b>up<\/b>/);
+  // Those rows have a second line.
+  await page.evaluate('document.querySelector(".table").scrollTo(0, 36 * 9000 + 54 * 500)');
+  await row('vm-9500');
+  t.equal((await page.locator('[aria-rowindex="9502"]').boundingBox())?.y, first?.y);
   t.match(await page.getByLabel('Running work').textContent(), /starting\s+1,000 VMs/);
   t.equal(api.seen('listVms').length, 1, 'changes need no new list');
 });

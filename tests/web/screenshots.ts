@@ -22,6 +22,7 @@ const PAGES: Readonly<Record<string, string>> = {
   cluster: '/',
   ...Object.fromEntries(LISTS.map((name) => [name, `/${name}`])),
   vm: '/vms/shop.db',
+  'vm-hardware': '/vms/shop.db?tab=hardware',
   'vm-pending': '/vms/analytics',
   'vm-failed': '/vms/wiki',
   'vm-build-log': '/vms/wiki?tab=logs&log=build',

@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { guarded } from '@n3x/agent/access/test-access';
 import { settle, withData } from '@n3x/agent/access/test-data';
+import { VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
 import { runCli } from '@n3x/cli/testing/run-cli';
 import type { NoteCode, WithNotes } from '@n3x/core/model/note';
 import t, { type Test } from 'tap';
@@ -113,8 +114,8 @@ const CHANGES: (readonly [string, string, Declared, ...(NoteCode | `N3X_${string
 ];
 
 async function edit(t: Test, me: Person, flag: string, value: string): Promise<Said> {
-  await me.press('Edit');
-  const field = me.page.getByLabel(flag, { exact: true });
+  await me.press(flag === '--nic' ? 'Edit Card model' : 'Edit');
+  const field = me.page.locator(`#field-${VM_FLAGS.find(({ long }) => long === flag)?.name}`);
   await me.dryRun();
   for (const part of await me.page.locator('dialog summary').all()) await part.click();
   const isList = await field.evaluate((node) => node.tagName === 'SELECT');
@@ -127,7 +128,7 @@ await t.test('changes of a running VM', { timeout }, async (t) => {
   settle(lab.cluster);
   t.equal(state.vm('web')?.status.phase, 'running');
   const me = await person(t, browser, socket, directory);
-  await show(me.page, '/vms/web');
+  await show(me.page, '/vms/web?tab=hardware');
   const before = state.vm('web');
   for (const [flag, value, declared, ...codes] of CHANGES) {
     await t.test(`${flag} gets ${codes.join(', ')}`, { timeout }, async (t) => {

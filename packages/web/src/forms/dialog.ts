@@ -6,9 +6,9 @@ import { problemOf } from '../api/request.ts';
 import { go } from '../live/address.ts';
 import { command } from '../parts/command.ts';
 import { announce, closeDialog, openDialog } from '../parts/dialog.ts';
-import { box, button, notice, type Tone, type View } from '../parts/elements.ts';
+import { badge, box, button, notice, type Tone, type View } from '../parts/elements.ts';
 import { prose } from '../parts/page.ts';
-import { type Form, pause, type Running, type Step, type Values } from './form.ts';
+import { type Field, type Form, pause, type Running, type Step, type Values } from './form.ts';
 import { inputs, valuesOf } from './inputs.ts';
 
 /** Times in ms after the last key: until the commands follow, and from then until the dry run. */
@@ -19,8 +19,14 @@ const REFUSALS = ['N3X_INVALID', 'N3X_REFUSED', 'N3X_CONFLICT', 'N3X_NOT_FOUND',
 
 type Preview = readonly [Tone, string, ...string[]];
 
-function messageOf(error: unknown): string {
-  return error instanceof UsageError ? [error.message, error.hint ?? []].flat().join('; ') : problemOf(error).message;
+/** n3xctl's messages begin with a flag. The user knows it by the label of its field. */
+function messageOf(error: unknown, fields: readonly Field[]): string {
+  if (!(error instanceof UsageError)) return problemOf(error).message;
+  const message = error.message.replace(/^--([a-z-]+)(, in MiB)?: /, (_, flag: string, unit = '') => {
+    const field = fields.find(({ name }) => name.toLowerCase() === flag.replaceAll('-', ''));
+    return field ? `${field.label}${unit}: ` : '';
+  });
+  return [message, error.hint ?? []].flat().join('; ');
 }
 
 async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Preview> {
@@ -61,6 +67,7 @@ function FormDialog({ form }: { form: Form }): View {
   const [tried, setTried] = useState<{ key: string; verdict: Preview }>();
   const [work, setWork] = useState<{ text: string; share?: number | undefined }>();
   const [failure, setFailure] = useState('');
+  const [isHeld, setHeld] = useState(false);
   const [done, closed] = useMemo(() => [new Set<string>(), new AbortController()] as const, []);
   const fields = form.fields(entered).filter((field) => field !== false);
   const values = valuesOf(fields, entered);
@@ -69,10 +76,6 @@ function FormDialog({ form }: { form: Form }): View {
   const isBusy = work !== undefined;
 
   useEffect(() => () => closed.abort(), []);
-  // On a phone, progress and failures appear below the fields.
-  useEffect(() => {
-    if (isBusy || failure) document.querySelector('.closing')?.scrollIntoView({ block: 'nearest' });
-  }, [isBusy, failure]);
   useEffect(() => {
     const outdated = new AbortController();
     const { signal } = outdated;
@@ -88,7 +91,7 @@ function FormDialog({ form }: { form: Form }): View {
     if (isBusy) addEventListener('beforeunload', (event) => event.preventDefault(), { signal });
     else
       void look()
-        .catch((error): Preview => ['bad', 'This would fail', messageOf(error)])
+        .catch((error): Preview => ['bad', 'This would fail', messageOf(error, fields)])
         .then((verdict) => signal.aborted || setTried({ key, verdict }));
     return () => outdated.abort();
   }, [key, isBusy]);
@@ -96,6 +99,7 @@ function FormDialog({ form }: { form: Form }): View {
   const enter = (name: string, text: string, chosen?: File) => {
     setEntered((before) => ({ ...before, [name]: text }));
     setFailure('');
+    setHeld(false);
     if (chosen) setFile(chosen);
   };
   const onSubmit = async (event: SubmitEvent) => {
@@ -107,9 +111,21 @@ function FormDialog({ form }: { form: Form }): View {
     const { signal } = closed;
     const tell = (text: string, share?: number) => setWork({ text, share });
     setFailure('');
+    setHeld(false);
     tell('Checking…');
     try {
-      const warnings = await carryOut(await form.steps(values, file), done, { signal, tell });
+      const steps = await form.steps(values, file);
+      if (form.disrupts && done.size === 0) {
+        const verdict = await dryRun(steps, signal);
+        const seen: readonly string[] = tried?.key === key ? tried.verdict : [];
+        // The user was faster than the dry run, or the VM has started since.
+        if (verdict[0] === 'warn' && seen[0] !== 'warn') {
+          setTried({ key, verdict });
+          setHeld(true);
+          return setWork(undefined);
+        }
+      }
+      const warnings = await carryOut(steps, done, { signal, tell });
       signal.throwIfAborted();
       closeDialog();
       announce(warnings.length > 0 ? 'warn' : 'good', `${form.title}: accepted`, warnings);
@@ -117,7 +133,7 @@ function FormDialog({ form }: { form: Form }): View {
     } catch (error) {
       if (signal.aborted)
         announce('warn', `${form.title}: cancelled`, ['What the cluster had already accepted stays.']);
-      setFailure(messageOf(error));
+      setFailure(messageOf(error, fields));
       setWork(undefined);
     }
   };
@@ -137,6 +153,12 @@ function FormDialog({ form }: { form: Form }): View {
     ),
     box(
       'closing',
+      // On a phone, the dry run is below the fields, and may be out of sight.
+      !failure &&
+        (tone === 'warn' || tone === 'bad') &&
+        h('div', { class: 'gist', 'aria-hidden': true }, badge(tone, title), ' ', prose(texts[0] ?? '')),
+      isHeld &&
+        h('div', { role: 'alert' }, `Nothing has changed yet. Read the dry run, and press ${form.submit} again.`),
       failure && h('div', { role: 'alert' }, notice('bad', 'That did not work', prose(failure))),
       work &&
         h(

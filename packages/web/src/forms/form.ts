@@ -17,6 +17,8 @@ export interface Field {
   readonly type?: 'lines' | 'check' | 'password' | 'file' | 'radio' | undefined;
   readonly options?: readonly Option[] | undefined;
   readonly initial?: string | undefined;
+  /** The least height of a field with lines. */
+  readonly rows?: number;
   readonly placeholder?: string;
   readonly hint?: string;
   readonly required?: boolean;
@@ -59,6 +61,8 @@ export interface Form {
   /** The text of its button. */
   readonly submit: string;
   readonly intro?: string;
+  /** Set if it may interrupt a guest. Its button then waits until the user has seen the warnings of the dry run. */
+  readonly disrupts?: true;
   /** `entered` has what the user has changed so far. */
   fields(entered: Values): readonly (Field | false)[];
   /** It is also called while required fields are empty. */

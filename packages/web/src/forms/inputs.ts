@@ -38,7 +38,8 @@ function control(field: Field, value: string, enter: Enter): View {
       checked: value !== '',
       onChange: () => enter(name, value ? '' : 'true'),
     });
-  if (type === 'lines') return h('textarea', { ...typed, rows: Math.min(6, value.split('\n').length) });
+  if (type === 'lines')
+    return h('textarea', { ...typed, rows: Math.max(field.rows ?? 1, Math.min(6, value.split('\n').length)) });
   if (type === 'password') return h('input', { ...typed, type, autocomplete: 'new-password' });
   if (type !== 'file') return h('input', { ...typed, type: 'text', autocomplete: 'off' });
   const onChange = ({ currentTarget: { files } }: { currentTarget: HTMLInputElement }) =>

@@ -1,5 +1,6 @@
 /** The strip at the bottom of every page: the work that runs in the cluster. */
 import { type Work, workOf } from '@n3x/cli/sdk/texts/work';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { h } from 'preact';
 import { LOCAL } from '../api/client.ts';
 import { session } from '../api/session.ts';
@@ -17,12 +18,18 @@ import { count } from '../parts/words.ts';
 const NAMES_MAX = 3;
 const NOUNS: Partial<Record<Work['kind'], string>> = { vm: 'VM', vmset: 'set', backup: 'job' };
 
-/** Objects of one kind with the same work. A VM's own page has its details. */
-function objects(kind: Work['kind'], work: string, group: readonly Work[]): View[] {
+/** Nobody knows a volume by its uid. */
+function volumeName(uid: string, volumes: readonly VolumeView[]): View {
+  const { name = uid, vm } = volumes.find((one) => one.uid === uid) ?? {};
+  return [`disk ${name}`, vm && [' of ', objectLink('vm', vm)]];
+}
+
+/** Objects of one kind with the same work. A VM's own page has its details, but a move shows how far it is. */
+function objects(kind: Work['kind'], work: string, group: readonly Work[], volumes: readonly VolumeView[]): View[] {
   if (group.length <= NAMES_MAX) {
     return group.flatMap(({ name, detail }) => [
-      objectLink(kind, name),
-      kind !== 'vm' && kind !== 'vmset' && detail && dim(detail),
+      kind === 'volume' ? volumeName(name, volumes) : objectLink(kind, name),
+      (kind !== 'vm' || work === 'moving') && kind !== 'vmset' && detail && dim(detail),
     ]);
   }
   const counted = count(group.length, NOUNS[kind] ?? kind);
@@ -31,12 +38,13 @@ function objects(kind: Work['kind'], work: string, group: readonly Work[]): View
 
 /** The strip. */
 export function Strip(): View {
+  const volumes = useRead('listVolumes', { query: LOCAL }, ['volume']).data?.items ?? [];
   const all = workOf({
     rollout: useCell(rollouts).data?.items,
     host: useCell(cluster).data?.hosts,
     vm: useCell(vms).data,
     vmset: useRead('listSets', { query: LOCAL }, ['vmset', 'vm']).data?.items,
-    volume: useRead('listVolumes', { query: LOCAL }, ['volume']).data?.items,
+    volume: volumes,
     image: useRead('listImages', { query: LOCAL }, ['image']).data?.items,
     snapshot: useRead('listSnapshots', { query: LOCAL }, ['snapshot']).data?.items,
     backup: useRead('listBackupJobs', { query: LOCAL }, ['backup']).data?.items,
@@ -47,7 +55,7 @@ export function Strip(): View {
         'li',
         null,
         badge('busy', work),
-        objects(kind, work, group).map((one) => one && [' ', one]),
+        objects(kind, work, group, volumes).map((one) => one && [' ', one]),
       ),
     ),
   );

@@ -15,9 +15,10 @@ import { vms } from '../live/vms.ts';
 import { ctl } from '../parts/command.ts';
 import { age, badge, box, card, dim, link, notice, type View } from '../parts/elements.ts';
 import { hostState, objectLink } from '../parts/objects.ts';
-import { loaded, page } from '../parts/page.ts';
+import { loaded, page, prose } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
 import { count, figure, sentence, some } from '../parts/words.ts';
+import { backupSummary, Storage } from './data-summary.ts';
 import { LastEvents } from './events/table.ts';
 import { rooms } from './host/rooms.ts';
 import { createButton, noVms } from './vm/list.ts';
@@ -60,14 +61,14 @@ function verdict(
   const tolerates = spare > 0 ? `and tolerates ${count(spare, 'more failure')}` : 'but tolerates no more failure';
   const title =
     voters === 1
-      ? 'The cluster works, and depends on its only voter'
+      ? `The cluster works, but only as long as ${hosts.find(({ leader }) => leader)?.name ?? 'its leader'} does`
       : `The cluster has a quorum with ${reachable} of ${voters} voters, ${tolerates}`;
   const down = hosts.filter((host) => hostState(host)[0] === 'bad').map(({ name }) => name);
   const isWell = down.length === 0 && (spare > 0 || voters === 1) && !coverage?.uncovered.length;
   return notice(
-    isWell ? 'good' : 'warn',
+    isWell ? (voters === 1 ? 'quiet' : 'good') : 'warn',
     down.length === 0 ? title : `${some(down, 3)} ${down.length === 1 ? 'is' : 'are'} down. ${title}`,
-    note,
+    note && prose(sentence(note)),
     coverage && box('actions', `${sentence(coverage.summary)}.`, link('/whatif', 'See the forecast')),
   );
 }
@@ -118,6 +119,7 @@ export function ClusterPage(): View {
         link('/hosts', status.hosts.length > HOSTS_SHOWN ? `All ${status.hosts.length} hosts` : 'All hosts'),
         rooms(status.hosts.slice(0, HOSTS_SHOWN), all),
       ),
+    box('columns', status && h(Storage, { hosts: status.hosts }), backupSummary(all)),
     h(LastEvents, { about: undefined }),
   ];
   return page(

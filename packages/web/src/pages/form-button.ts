@@ -9,8 +9,11 @@ import { announce } from '../parts/dialog.ts';
 import type { View } from '../parts/elements.ts';
 import { loadStyle } from '../parts/on-demand.ts';
 
-interface Opener {
+/** A button and its form. */
+export interface Opener {
   readonly label: string;
+  /** What it acts on, for a screen reader that finds the same label in many rows. */
+  readonly about?: string;
   /** The permission, such as `vm.create`. */
   readonly needs: string;
   readonly target?: Target;
@@ -20,7 +23,7 @@ interface Opener {
 
 let hasStyle = false;
 
-function FormButton({ label, needs, target, primary, form }: Opener): View {
+function FormButton({ label, about, needs, target, primary, form }: Opener): View {
   const [loads, setLoads] = useState(false);
   if (!useMay(needs, target)) return null;
   const onClick = async () => {
@@ -39,7 +42,14 @@ function FormButton({ label, needs, target, primary, form }: Opener): View {
   };
   return h(
     'button',
-    { type: 'button', class: primary ? 'primary' : '', 'aria-haspopup': 'dialog', 'aria-disabled': loads, onClick },
+    {
+      type: 'button',
+      class: primary ? 'primary' : '',
+      'aria-label': about ? `${label} ${about}` : undefined,
+      'aria-haspopup': 'dialog',
+      'aria-disabled': loads,
+      onClick,
+    },
     label,
   );
 }

@@ -6,7 +6,9 @@ import { box, type View } from './elements.ts';
 
 /** A word for a shell. Names from the address can contain anything. */
 function quoted(word: string): string {
-  return /^(?!=)[\w.,:/=@%+-]+$/.test(word) ? word : `'${word.replaceAll(/\p{Cc}/gu, '').replaceAll("'", `'\\''`)}'`;
+  return /^(?!=)[\w.,:/=@%+-]+$/.test(word)
+    ? word
+    : `'${word.replaceAll(/(?!\n)\p{Cc}/gu, '').replaceAll("'", `'\\''`)}'`;
 }
 
 /** The line of n3xctl for this cluster. `verb` is taken as it is, and `names` are quoted. */

@@ -6,6 +6,8 @@ import { box, button, dim, type View } from './elements.ts';
 
 /** Height of a row of a long table in pixels, as in `styles/tables.css`. */
 const ROW_PX = 36;
+/** What a second line adds to it. */
+const LINE_PX = 18;
 /** Rows that are drawn above and below the view. */
 const SPARE_ROWS = 10;
 /** A table with more rows is long. */
@@ -17,7 +19,10 @@ export interface Column<Row> {
   cell(row: Row): View;
   /** The value to sort by. */
   readonly sort?: (row: Row) => string | number;
-  /** CSS classes. `minor` is left out on narrow screens, and `prose` takes the spare width. */
+  /**
+   * CSS classes. `minor` is left out on narrow screens, and `prose` takes the spare width. In a long table, `below` is a
+   * second line across the row, and `lines` has room for two small lines.
+   */
   readonly classes?: string;
 }
 
@@ -44,20 +49,30 @@ function sorted<Row>(rows: readonly Row[], by: Column<Row>['sort'], sign: number
   });
 }
 
+/** The distance in pixels from the first row to each row, and to the end. */
+function edgesOf<Row>(rows: readonly Row[], below: Column<Row> | undefined): number[] {
+  const edges = [0];
+  for (const row of rows) edges.push((edges.at(-1) ?? 0) + ROW_PX + (below?.cell(row) ? LINE_PX : 0));
+  return edges;
+}
+
 function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHORT_MAX }: TableProps<Row>): View {
   const [order, setOrder] = useState({ column: -1, sign: 1 });
-  const [top, setTop] = useState(0);
+  const [topPx, setTop] = useState(0);
   const frame = useRef<HTMLDivElement>(null);
-  const onScroll = () => setTop(Math.floor((frame.current?.scrollTop ?? 0) / ROW_PX));
+  const onScroll = () => setTop(Math.floor((frame.current?.scrollTop ?? 0) / ROW_PX) * ROW_PX);
   useLayoutEffect(() => {
     frame.current?.scrollTo(0, 0);
     setTop(0);
   }, [filter, order]);
   const all = useMemo(() => sorted(rows, columns[order.column]?.sort, order.sign), [rows, order]);
   const size = long ? Math.ceil(Math.max(innerHeight, screen.height) / ROW_PX) + 2 * SPARE_ROWS : all.length;
+  const below = long ? columns.find(({ classes }) => classes?.includes('below')) : undefined;
+  const edges = useMemo(() => edgesOf(all, below), [all]);
+  const top = edges.findLastIndex((edge) => edge <= topPx);
   const first = Math.max(0, Math.min(top - SPARE_ROWS, all.length - size));
-  const gap = (key: string, left: number) =>
-    left > 0 && h('tr', { key, 'aria-hidden': true, style: { height: `${left * ROW_PX}px` } });
+  const gap = (key: string, from: number, to: number) =>
+    from < to && h('tr', { key, 'aria-hidden': true, style: { height: `${(edges[to] ?? 0) - (edges[from] ?? 0)}px` } });
 
   const heads = columns.map(({ head, sort, classes }, column) => {
     const sign = order.column === column ? order.sign : 0;
@@ -73,11 +88,18 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
       const value = cell(row);
       if (!value && value !== 0) return h('td', { class: `${classes} blank` }, classes.includes('prose') || dim('–'));
       const title = long && typeof value === 'string' ? value : undefined;
-      return h('td', { class: classes, title, 'data-head': typeof head === 'string' ? head : undefined }, value);
+      const content = long && /below|lines/.test(classes) ? box('', value) : value;
+      return h('td', { class: classes, title, 'data-head': typeof head === 'string' ? head : undefined }, content);
     });
   const drawn = all
     .slice(first, first + size)
-    .map((row, at) => h('tr', { key: id(row), 'aria-rowindex': first + at + 2 }, cellsOf(row)));
+    .map((row, at) =>
+      h(
+        'tr',
+        { key: id(row), class: below?.cell(row) ? 'tall' : undefined, 'aria-rowindex': first + at + 2 },
+        cellsOf(row),
+      ),
+    );
   return h(
     'div',
     {
@@ -92,7 +114,7 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
       'table',
       { 'aria-label': label, 'aria-rowcount': all.length + 1 },
       h('thead', null, h('tr', { 'aria-rowindex': 1 }, heads)),
-      h('tbody', null, gap('above', first), drawn, gap('below', all.length - first - size)),
+      h('tbody', null, gap('above', 0, first), drawn, gap('below', first + size, all.length)),
     ),
   );
 }

@@ -26,7 +26,7 @@ export function matcher(search: string): (text: string) => boolean {
 
 /** Gives a summary of the API a capital letter. A host's name stays as it is. */
 export const sentence = (text: string): string =>
-  text.replace(/^(if|the|no|every|all) /, (word) => word.charAt(0).toUpperCase() + word.slice(1));
+  text.replace(/^(if|the|no|every|all|to) /, (word) => word.charAt(0).toUpperCase() + word.slice(1));
 
 /** Roles with their scopes. */
 export const roles = (grants: readonly { role: string; project?: string | undefined }[] = []): string =>

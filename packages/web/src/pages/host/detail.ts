@@ -4,6 +4,7 @@ import { absenceText } from '@n3x/cli/sdk/texts/host-absence';
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
+import { useMemo } from 'preact/hooks';
 import { call, LOCAL } from '../../api/client.ts';
 import { useCell } from '../../live/cell.ts';
 import { useRead } from '../../live/reading.ts';
@@ -32,7 +33,7 @@ import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
 import { formButton } from '../form-button.ts';
 import { Usage } from '../usage.ts';
-import { VM_COLUMNS } from '../vm/list.ts';
+import { useVmColumns } from '../vm/columns.ts';
 import { Doctor, Leftovers } from './findings.ts';
 
 const MOVES = { moving: 'busy', waiting: 'quiet', stuck: 'warn' } as const;
@@ -82,17 +83,14 @@ function Drain({ name }: { name: string }): View {
 }
 
 function Guests({ name }: { name: string }): View {
+  const reading = useCell(vms);
+  const rows = useMemo(() => reading.data?.filter((vm) => vm.hostName === name) ?? [], [reading, name]);
+  const columns = useVmColumns(rows, name);
   return card(
     'VMs',
     link(`/vms?q=host=${name}`, 'Open in the list'),
-    loaded(useCell(vms), (all) =>
-      table({
-        label: 'VMs',
-        rows: all.filter((vm) => vm.hostName === name),
-        id: (vm) => vm.name,
-        columns: VM_COLUMNS.filter(({ head }) => head !== 'Host'),
-        empty: empty('No VMs on this host'),
-      }),
+    loaded(reading, () =>
+      table({ label: 'VMs', long: true, rows, id: (vm) => vm.name, columns, empty: empty('No VMs on this host') }),
     ),
   );
 }

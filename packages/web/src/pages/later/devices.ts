@@ -80,7 +80,7 @@ export function DevicesPage(): View {
       text: (one) => [one.type, ...one.users.map(({ usedBy }) => usedBy)].join(' '),
       empty: empty(
         'No devices yet',
-        'An admin names a PCI or USB device for passthrough, or a folder to share. A VM gets it under Edit.',
+        'An admin names a PCI or USB device for passthrough, or a folder to share. A VM gets it in its tab Hardware.',
       ),
       columns: [
         { head: 'Name', cell: (one) => one.name, sort: (one) => one.name },

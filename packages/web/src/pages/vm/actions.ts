@@ -51,7 +51,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void): View {
       confirm: {
         verb: 'vm stop',
         effect: `${guest} shuts down and stays stopped. Its volumes stay.`,
-        option: ['Kill it now, as in a power cut', '--force'],
+        option: ['Hard stop: kill it now, as in a power cut', '--force'],
       },
       run: (name, force) => call('stopVm', { params: { name }, query: force ? { force: 'true' } : {} }),
     }),

@@ -1,10 +1,10 @@
 /** The page of one VM. */
 
+import { portText } from '@n3x/cli/sdk/texts/attachment-text';
 import { cpuText, moveFields, moveText } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { hasScreen } from '@n3x/core/model/screen';
@@ -13,19 +13,30 @@ import { LOCAL, send } from '../../api/client.ts';
 import { go, useParameter } from '../../live/address.ts';
 import { useRead } from '../../live/reading.ts';
 import { ctl } from '../../parts/command.ts';
-import { age, box, card, choice, code, dim, fields, link, notice, tags, type View } from '../../parts/elements.ts';
+import {
+  age,
+  box,
+  card,
+  choice,
+  code,
+  dim,
+  fields,
+  link,
+  meter,
+  notice,
+  tags,
+  type View,
+} from '../../parts/elements.ts';
 import { Log, TAIL } from '../../parts/log.ts';
 import { objectLink, PHASES, vmBadge } from '../../parts/objects.ts';
 import { onDemand } from '../../parts/on-demand.ts';
 import { empty, loaded, page, prose } from '../../parts/page.ts';
-import { actionColumn, table } from '../../parts/table.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
 import { formButton } from '../form-button.ts';
 import { replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
-import { volumeSize } from '../volumes.ts';
 import { vmActions } from './actions.ts';
 import { Builds } from './builds.ts';
 import { ifHostDies } from './if-host-dies.ts';
@@ -35,10 +46,26 @@ import { Placement } from './placement.ts';
 const Console = onDemand<{ name: string }>('terminal', async () => (await import('./terminal.ts')).Console);
 const Screen = onDemand<{ vm: VmView; runs: boolean }>('screen', async () => (await import('./screen/view.ts')).Screen);
 const Guest = onDemand<{ name: string }>(null, async () => (await import('../later/guest.ts')).Guest);
+const Hardware = onDemand<{ vm: VmView }>(null, async () => (await import('../later/hardware.ts')).Hardware);
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
 const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
 const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
+
+/** How far a live migration has copied the disks, or after them the memory. */
+function moveMeter({ moving }: VmView): View {
+  const { doneMib = 0, totalMib = 0 } = (moving && 'step' in moving && moving.live?.progress) || {};
+  return totalMib > 0 && meter(doneMib, totalMib, roughSizeMib, 'busy');
+}
+
+function notesCard(vm: VmView): View {
+  const { name, annotations } = vm;
+  return card(
+    'Notes',
+    formButton({ label: 'Edit notes', needs: 'vm.annotate', target: { name }, form: (forms) => forms.editNotes(vm) }),
+    h('p', { class: 'notes' }, annotations?.notes ?? dim('No notes.')),
+  );
+}
 
 /** The reason for the state, and the way to its details. */
 function reasons(vm: VmView): View {
@@ -54,7 +81,7 @@ function reasons(vm: VmView): View {
         box('reason', lacksPart ? prose(status.message) : status.message),
         hasLog && link(`/vms/${name}?tab=logs&log=${log}`, `Read the ${log} log`),
       ),
-    movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm)),
+    movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm), moveMeter(vm)),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
     Object.entries(copies ?? {}).map(
@@ -76,6 +103,7 @@ function reasons(vm: VmView): View {
 function overview(vm: VmView): View {
   const { spec, status, memberOf } = vm;
   const { vcpu, memoryMib } = status.evaluated ?? spec;
+  const { notes: _, ...annotations } = vm.annotations ?? {};
   return [
     reasons(vm),
     vm.phase === 'pending' && h(Placement, { vm }),
@@ -92,24 +120,19 @@ function overview(vm: VmView): View {
           Addresses: code(addressTexts(vm).join(', ')),
           Networks: vm.allocation.addresses?.map(({ network }) => network).join(', '),
           MACs: code(vm.allocation.macs.join(', ')),
-          Ports: vm.ports
-            .map(
-              (port) =>
-                `${port.clusterPort ? `cluster:${port.clusterPort}` : port.hostPort} → ${port.guestPort}/${port.protocol}`,
-            )
-            .join(', '),
+          Ports: vm.ports.map(portText).join(', '),
           Replica: replicaState(vm.replicas),
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
           ...Object.fromEntries(moveFields(vm)),
           'Recent restarts': status.startedAgain,
           'Last stop': status.killed === undefined ? undefined : killedText(vm, status.killed),
           Created: age(vm.createdAtMs, ' ago'),
-          Annotations: tags(vm.annotations),
+          Annotations: tags(annotations),
         }),
       ),
       card(
         'Spec',
-        null,
+        link(`/vms/${vm.name}?tab=hardware`, 'All hardware'),
         fields({
           Size: `${count(vcpu, 'vCPU')}, ${roughSizeMib(memoryMib)} of memory`,
           'CPU model': cpuText(vm),
@@ -129,34 +152,8 @@ function overview(vm: VmView): View {
         ),
       ),
     ),
+    notesCard(vm),
     hasProcess(vm) && h(Guest, { name: vm.name }),
-    vm.volumes &&
-      card(
-        'Volumes',
-        null,
-        table({
-          label: 'Volumes',
-          rows: vm.volumes,
-          id: (one) => one.uid,
-          columns: [
-            { head: 'Name', cell: (one) => one.name },
-            { head: 'Host', cell: (one) => objectLink('host', one.place?.host) },
-            { head: 'Pool', cell: (one) => one.pool },
-            { head: 'File system', cell: ({ fsType }) => (fsType === 'none' ? dim('raw') : fsType) },
-            { head: 'Space', cell: volumeSize },
-            actionColumn<(typeof vm.volumes)[number]>(
-              (one) =>
-                !isMachineVolume(one) &&
-                formButton({
-                  label: 'Grow',
-                  needs: 'volume.grow',
-                  target: { project: vm.project },
-                  form: (forms) => forms.growVolume(one),
-                }),
-            ),
-          ],
-        }),
-      ),
     vm.volumes && h(Snapshots, { vm: vm.name }),
     h(LastEvents, { about: { kind: 'vm', name: vm.name } }),
   ];
@@ -164,12 +161,17 @@ function overview(vm: VmView): View {
 
 function consoleTab(vm: VmView): View {
   const none = empty('The guest does not run', `${vm.name} is ${vm.phase}. The console opens when it starts.`);
-  return [box('card', hasProcess(vm) ? h(Console, { name: vm.name, key: vm.status.pid }) : none), usage(vm)];
+  const remark = box(
+    'remark',
+    'The serial console is a text terminal on the serial port of the guest. It needs no network.',
+  );
+  return [box('card', hasProcess(vm) ? h(Console, { name: vm.name, key: vm.status.pid }) : none, remark), usage(vm)];
 }
 
 function screenTab(vm: VmView): View {
   const none = empty('This VM has no VNC console', 'Nix builds its guest. Use its serial console.');
-  return box('card', hasScreen(vm.spec) ? h(Screen, { vm, runs: hasProcess(vm) }) : none);
+  const remark = box('remark', 'The VNC console is the monitor, keyboard and mouse of the guest. It needs no network.');
+  return box('card', hasScreen(vm.spec) ? [h(Screen, { vm, runs: hasProcess(vm) }), remark] : none);
 }
 
 /** The page. */
@@ -194,6 +196,7 @@ export function VmPage({ name }: { name: string }): View {
   };
   const [tab, tabs] = useTabs<VmView>([
     { title: 'Overview', command: ctl('vm show', name), draw: overview },
+    { title: 'Hardware', command: ctl('vm show', name), draw: (vm) => [reasons(vm), h(Hardware, { vm })] },
     {
       title: 'VNC console',
       name: 'screen',

@@ -1,7 +1,6 @@
 /** The list of VMs. */
 
 import type { VmBrief } from '@n3x/core/api/brief';
-import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { session } from '../../api/session.ts';
@@ -9,30 +8,14 @@ import { useParameter } from '../../live/address.ts';
 import { useCell } from '../../live/cell.ts';
 import { vms } from '../../live/vms.ts';
 import { ctl } from '../../parts/command.ts';
-import { age, box, button, choice, dim, search, type View } from '../../parts/elements.ts';
-import { objectLink, PHASES, vmBadge } from '../../parts/objects.ts';
+import { box, button, choice, dim, search, type View } from '../../parts/elements.ts';
+import { PHASES } from '../../parts/objects.ts';
 import { empty, loaded, page } from '../../parts/page.ts';
 import { type Column, table } from '../../parts/table.ts';
 import { count, figure } from '../../parts/words.ts';
 import { formButton } from '../form-button.ts';
 import { vmActions } from './actions.ts';
-
-/** The columns of every table of VMs. */
-export const VM_COLUMNS: readonly Column<VmBrief>[] = [
-  { head: 'Name', cell: (vm) => objectLink('vm', vm.name), sort: (vm) => vm.name },
-  { head: 'State', classes: 'word', cell: vmBadge, sort: (vm) => vm.phase },
-  { head: 'Host', classes: 'host', cell: (vm) => objectLink('host', vm.hostName), sort: (vm) => vm.hostName ?? '' },
-  { head: 'vCPU', classes: 'number minor', cell: (vm) => vm.vcpu, sort: (vm) => vm.vcpu },
-  { head: 'Memory', classes: 'number minor', cell: (vm) => roughSizeMib(vm.memoryMib), sort: (vm) => vm.memoryMib },
-  { head: 'Since', classes: 'number minor', cell: (vm) => age(vm.sinceMs), sort: (vm) => -vm.sinceMs },
-  { head: 'Why', classes: 'prose', cell: (vm) => (vm.movingTo ? `moves to ${vm.movingTo}` : vm.message) },
-];
-
-const ADDRESSES: Column<VmBrief> = {
-  head: 'Addresses',
-  classes: 'address minor',
-  cell: (vm) => vm.addresses?.join(', '),
-};
+import { labelsText, useVmColumns } from './columns.ts';
 
 /** The button that creates a VM. */
 export const createButton = (): View =>
@@ -54,7 +37,9 @@ function testOf(word: string): (vm: VmBrief) => boolean {
   const part = word.toLowerCase();
   if (value === undefined)
     return (vm) =>
-      `${vm.name} ${vm.phase} ${vm.hostName ?? ''} ${vm.message} ${vm.addresses ?? ''}`.toLowerCase().includes(part);
+      `${vm.name} ${vm.phase} ${vm.hostName ?? ''} ${vm.message} ${vm.addresses ?? ''} ${labelsText(vm)}`
+        .toLowerCase()
+        .includes(part);
   const field = key === 'host' ? 'hostName' : key === 'project' || key === 'set' ? key : undefined;
   return (vm) => (field === undefined ? vm.labels[key] : vm[field]) === value;
 }
@@ -96,7 +81,7 @@ function Browser({ all }: { all: readonly VmBrief[] }): View {
         onChange: () => toggle(uid),
       }),
   };
-  const columns = all.some((vm) => vm.addresses) ? VM_COLUMNS.toSpliced(3, 0, ADDRESSES) : VM_COLUMNS;
+  const columns = useVmColumns(all);
   const options = ['', ...Object.keys(PHASES).filter((one) => groups.has(one) || one === phase)].map(
     (one) => [one, [one || 'all', ' ', dim(figure((one === '' ? found : groups.get(one))?.length ?? 0))]] as const,
   );

@@ -2,6 +2,7 @@
 import { FIRMWARE_NAMES, hardwareFields, isImported, machineFields } from '@n3x/cli/sdk/texts/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import { roughSizeMib } from '@n3x/core/model/quantity';
 import { box, code, dim, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 
@@ -11,7 +12,10 @@ export function sourceFields(vm: VmView): Record<string, View> {
   if (source.kind === 'flake') return { Source: code(`${source.ref}#${source.attribute}`) };
   const { boot } = source;
   const hardware = Object.fromEntries(hardwareFields(vm));
-  if (boot === undefined) return { Source: `inline, ${source.hypervisor}`, ...hardware };
+  if (boot === undefined) {
+    const Disks = vm.volumes?.map(({ name, sizeMib }) => `${name} (${roughSizeMib(sizeMib)})`).join(', ');
+    return { Source: `generated NixOS, ${source.hypervisor}`, Disks, ...hardware };
+  }
   // A disk outlives its image, so only CD-ROMs have links.
   const disks = source.volumes
     .filter((one) => !isMachineVolume(one))

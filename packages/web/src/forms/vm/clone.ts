@@ -1,12 +1,29 @@
 /** The forms that clone and rename a VM. */
+import { parseInterfaces } from '@n3x/cli/sdk/requests/network';
 import { vmNameIn } from '@n3x/cli/sdk/requests/project-name';
 import type { VmView } from '@n3x/core/api/schemas';
-import { call, LOCAL } from '../api/client.ts';
-import { hostField, NAME, QUIESCE } from './common-fields.ts';
-import { checked, type Form, lineOf, type Option, step } from './form.ts';
+import { call, LOCAL } from '../../api/client.ts';
+import { hostField, NAME, QUIESCE } from '../common-fields.ts';
+import { checked, type Field, type Form, lineOf, type Option, step } from '../form.ts';
+import { networkOptions } from './fields.ts';
+import { cardOption } from './lists.ts';
+
+/** A choice for each card of the source, and for one more. */
+async function cardFields({ source }: VmView['spec']): Promise<Field[]> {
+  if (source.kind === 'flake') return [];
+  const own = source.interfaces.map(cardOption);
+  const options: Option[] = [...new Map([...(await networkOptions()), ...own]), ['', 'None']];
+  return [...own, undefined].map((card, at) => ({
+    name: `card${at}`,
+    label: `Network ${at + 1}`,
+    options,
+    initial: card?.[0] ?? '',
+  }));
+}
 
 /** `vm clone`. */
-export async function cloneVm({ name, project }: VmView): Promise<Form> {
+export async function cloneVm({ name, project, spec }: VmView): Promise<Form> {
+  const cards = await cardFields(spec);
   const { items } = await call('listSnapshots', { query: { ...LOCAL, vm: name } });
   const snapshots = items
     .filter((one) => one.purpose === 'user' && one.state === 'ready')
@@ -14,20 +31,28 @@ export async function cloneVm({ name, project }: VmView): Promise<Form> {
   return {
     title: `Clone ${name}`,
     submit: 'Clone',
+    intro: 'The clone gets its own MACs, addresses and host ports.',
     fields: ({ snapshot }) => [
       NAME,
       snapshots.length > 0 && { name: 'snapshot', label: 'Data', options: [['', 'As it is now'], ...snapshots] },
       hostField('host'),
+      ...cards,
       !snapshot && QUIESCE,
       { name: 'start', label: 'Start it afterwards', type: 'check', initial: 'true' },
     ],
-    steps: ({ name: to = 'NAME', snapshot, host, quiesce, start }) => {
+    steps: ({ name: to = 'NAME', snapshot, host, quiesce, start, ...values }) => {
+      const chosen = cards.flatMap((card) => values[card.name] ?? []);
+      const isChanged = cards.some((card) => (values[card.name] ?? '') !== card.initial);
+      const net = isChanged ? (chosen.length > 0 ? chosen : ['none']) : undefined;
       const flags = { snapshot, host, quiesce: checked(quiesce), start: start ? undefined : false };
       return [
         step(
-          lineOf('vm clone', [name, to], flags),
+          lineOf('vm clone', [name, to], { ...flags, net }),
           'cloneVm',
-          () => ({ params: { name }, body: { to: vmNameIn(project, to), ...flags } }),
+          () => ({
+            params: { name },
+            body: { to: vmNameIn(project, to), ...flags, interfaces: net && parseInterfaces('--net', net) },
+          }),
           ({ vm }) => ({ effects: [`${vm.name} is created${vm.hostName ? ` on ${vm.hostName}` : ''}.`] }),
         ),
       ];

@@ -6,12 +6,12 @@ import { nameOfFile } from '@n3x/cli/sdk/requests/image-source';
 import { namingFlags, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
 import { localImageName } from '@n3x/core/model/image-names';
-import { call, LOCAL } from '../api/client.ts';
-import { checkPassword, NAME, passwordFields, projectChoice } from './common-fields.ts';
-import { type Field, type Flags, type Form, lineOf, NO_FILES, type Option, type Step, type Values } from './form.ts';
-import { CATALOGUE, FILE, imageOptions, uploadStep } from './images.ts';
-import { hashPassword, newSalt } from './password-hash.ts';
-import { networkOptions, vmFlags, withOtherFlags } from './vm-fields.ts';
+import { call, LOCAL } from '../../api/client.ts';
+import { checkPassword, NAME, passwordFields, projectChoice } from '../common-fields.ts';
+import { type Field, type Flags, type Form, lineOf, NO_FILES, type Option, type Step, type Values } from '../form.ts';
+import { CATALOGUE, FILE, imageOptions, uploadStep } from '../images.ts';
+import { hashPassword, newSalt } from '../password-hash.ts';
+import { networkOptions, otherFields, vmFlags } from './fields.ts';
 
 /** The option that asks for a further field. No name looks like it. */
 const OTHER = '+';
@@ -58,8 +58,7 @@ function sourceFields({ from = 'image', ...entered }: Values, disks: Option[], i
 function guestFields({ from = 'image', os, link, password }: Values, networks: Option[]): (Field | false)[] {
   if (from === 'flake') return [];
   const isWindows = from === 'iso' && os === 'windows';
-  const disk =
-    from === 'image' ? { placeholder: '10G or more' } : { initial: isWindows ? '80G' : '20G', placeholder: 'none' };
+  const disk = from === 'image' ? { placeholder: '10G' } : { initial: isWindows ? '80G' : '20G', placeholder: 'none' };
   return [
     { name: 'vcpu', label: 'vCPUs', short: true, placeholder: isWindows ? '2' : '1' },
     { name: 'memory', label: 'Memory', short: true, placeholder: isWindows ? '4G' : '1G' },
@@ -67,7 +66,8 @@ function guestFields({ from = 'image', os, link, password }: Values, networks: O
     {
       name: 'link',
       label: 'Network',
-      options: [['', 'Private, through its host'], ...networks, ['none', 'None'], [OTHER, 'Other…']],
+      options: [...networks, ['none', 'None'], [OTHER, 'Other…']],
+      hint: 'The tab Hardware changes it later, and adds further networks.',
     },
     link === OTHER && {
       name: 'net',
@@ -121,7 +121,7 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
       return {
         effects: [
           ...(choice ? [place] : []),
-          ...(source.kind === 'inline' ? [`Files: ${filesText(source, noteCodes, 'a disk')}`] : []),
+          ...(source.kind === 'inline' ? [`The guest ${filesText(source, noteCodes, 'a disk')}.`] : []),
         ],
         warnings: [...(choice ? [] : [place]), ...notes],
       };
@@ -161,9 +161,8 @@ export async function createVm(): Promise<Form> {
         start,
       ];
       // The choice of a network stands for --net.
-      return withOtherFlags(own, from === 'flake' || from === 'nixos' ? from : 'own', 'create').filter(
-        (field) => field && !(field.group && field.name === 'net'),
-      );
+      const taken = ['net', ...own.flatMap((field) => (field ? field.name : []))];
+      return [...own, ...otherFields(taken, from === 'flake' || from === 'nixos' ? from : 'own')];
     },
     steps: async (values, file) => {
       const { from = 'image', link = OTHER, sshKey, start } = values;
@@ -171,7 +170,7 @@ export async function createVm(): Promise<Form> {
       const uploaded = values.file && nameOfFile(values.file);
       const source = uploaded ?? (values[from] === OTHER ? undefined : values[from]) ?? from.toUpperCase();
       const flags = {
-        ...vmFlags({ ...values, [from]: source, ...(link !== OTHER && { net: link }) }),
+        ...vmFlags({ ...values, [from]: source, ...(link !== OTHER && link !== 'user' && { net: link }) }),
         // n3xctl would add the keys of its caller.
         ...(from !== 'flake' && sshKey === undefined && { ssh: false }),
         ...(start === undefined && { start: false }),

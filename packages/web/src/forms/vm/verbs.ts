@@ -1,9 +1,11 @@
 /** The short forms of one VM. */
-import { parseSize } from '@n3x/cli/sdk/requests/volume';
+import { parseAnnotations } from '@n3x/cli/sdk/requests/annotations';
+import type { VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
-import { formatSizeMib } from '@n3x/core/model/quantity';
-import { hostField, QUIESCE } from './common-fields.ts';
-import { checked, type Form, lineOf, step } from './form.ts';
+import { call } from '../../api/client.ts';
+import { hostField, QUIESCE } from '../common-fields.ts';
+import { checked, type Form, lineOf, step } from '../form.ts';
+import { changedMeanwhile } from './update.ts';
 
 /** `vm migrate`. */
 export const migrate = (name: string, from: string | null): Form => ({
@@ -60,22 +62,29 @@ export const restoreSnapshot = ({ vm, id, name }: SnapshotView): Form => ({
   ],
 });
 
-/** `volume grow`. */
-export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; sizeMib: number }): Form => ({
-  title: `Grow the volume ${name}`,
-  submit: 'Grow',
+/** `vm annotate`, for the annotation `notes`. */
+export const editNotes = ({ name, annotations }: VmView): Form => ({
+  title: `Notes of ${name}`,
+  submit: 'Save',
   fields: () => [
     {
-      name: 'size',
-      label: 'New size',
-      required: true,
-      hint: `It has ${formatSizeMib(sizeMib)}, and cannot shrink again.`,
+      name: 'notes',
+      label: 'Notes',
+      type: 'lines',
+      rows: 10,
+      initial: annotations?.notes,
+      hint: 'Plain text. Everybody who sees the VM can read it, so it is no place for passwords.',
     },
   ],
-  steps: ({ size = 'SIZE' }) => [
-    step(lineOf('volume grow', [uid, size]), 'growVolume', () => ({
-      params: { ref: uid },
-      body: { sizeMib: parseSize('size', size.replace(/^\+/, '')) + (size.startsWith('+') ? sizeMib : 0) },
-    })),
-  ],
+  steps: ({ notes }) => {
+    const text = notes === undefined ? 'notes-' : `notes=${notes}`;
+    const input = async () => {
+      const present = await call('getVmAnnotations', { params: { name } });
+      if (present.annotations.notes !== annotations?.notes) throw changedMeanwhile('the notes');
+      const query = { ifModifiedIndex: present.modifiedIndex };
+      return { params: { name }, query, body: { set: parseAnnotations([text]) } };
+    };
+    const effects = [notes === undefined ? 'The notes are removed.' : 'The guest is not affected.'];
+    return [step(lineOf('vm annotate', [name, text]), 'annotateVm', input, () => ({ effects }))];
+  },
 });

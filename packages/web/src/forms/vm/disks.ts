@@ -1,0 +1,190 @@
+/** The forms for the disks of a VM. */
+import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
+import { FILE_SYSTEMS } from '@n3x/cli/sdk/requests/choices';
+import { volumeText } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { parseMountPoint, parseSize, parseVolume } from '@n3x/cli/sdk/requests/volume';
+import type { VmView } from '@n3x/core/api/schemas';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
+import { formatSizeMib } from '@n3x/core/model/quantity';
+import { smallDiskNotes } from '@n3x/core/model/root-disk';
+import { bootOf } from '@n3x/core/model/vm';
+import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { call, LOCAL } from '../../api/client.ts';
+import { NAME, optionsOf } from '../common-fields.ts';
+import { type Field, type Form, lineOf, type Step, step } from '../form.ts';
+import { itemStep } from './lists.ts';
+
+/** The choice of a bus, for a VM that boots its own system. */
+function busField({ spec }: VmView, initial?: string): Field | false {
+  const boot = bootOf(spec.source);
+  const options = boot && [['', `As its other disks: ${boot.diskBus}`] as const, ...optionsOf(DISK_BUSES)];
+  return options !== undefined && { name: 'bus', label: 'Bus', options, initial };
+}
+
+/** The mount point. A guest with its own system needs cloud-init for it. */
+function mountField({ spec }: VmView, initial?: string): Field | false {
+  const boot = bootOf(spec.source);
+  const hint = boot
+    ? 'Optional: n3x makes a file system, and cloud-init mounts it. Without it, the guest gets a blank disk.'
+    : 'Where the guest has it, like /data. With /, the guest keeps all its files there.';
+  return boot?.cloudInit !== false && { name: 'mount', label: 'Mount point', initial, hint };
+}
+
+/** `volume create`. */
+export function createDiskStep(vm: string, text: string): Step {
+  const bodyOf = () => {
+    const { from, sizeMib, ...asked } = parseVolume(text, '--volume');
+    if (from !== undefined || sizeMib === undefined) throw new UsageError('a new disk needs a name and a size');
+    return { ...asked, sizeMib };
+  };
+  return step(
+    lineOf('volume create', [vm, text]),
+    'createVolume',
+    () => ({ params: { name: vm }, body: bodyOf() }),
+    ({ volume, ended }) => {
+      const { name, sizeMib } = bodyOf();
+      return {
+        effects: [
+          `${vm} gets the empty disk ${name} of ${formatSizeMib(sizeMib)}${volume?.host ? `, on ${volume.host}` : ''}.`,
+        ],
+        warnings: [...smallDiskNotes(bodyOf()).map(({ message }) => message), ...(ended?.notes ?? [])],
+      };
+    },
+  );
+}
+
+/** Adds an empty disk. */
+export async function addDisk(vm: VmView): Promise<Form> {
+  const { items } = await call('listPools', { query: LOCAL });
+  const pools = new Set(items.filter(({ host }) => host === (vm.hostName ?? host)).map(({ name }) => name));
+  const isOwn = bootOf(vm.spec.source) !== undefined;
+  const taken = (vm.volumes ?? []).map(({ name }) => name);
+  const free = ['data', ...taken.map((_, at) => `data${at + 2}`)].find((name) => !taken.includes(name));
+  return {
+    title: `Add a disk to ${vm.name}`,
+    submit: 'Add',
+    fields: ({ mount }) => [
+      { ...NAME, initial: free },
+      { name: 'size', label: 'Size', required: true, short: true, placeholder: '20G' },
+      pools.size > 1 && {
+        name: 'pool',
+        label: 'Pool',
+        short: true,
+        options: optionsOf([...pools]),
+        initial: DEFAULT_POOL,
+      },
+      mountField(vm),
+      (!isOwn || Boolean(mount?.trim())) && {
+        name: 'fs',
+        label: 'File system',
+        options: optionsOf(FILE_SYSTEMS.filter((one) => one !== 'none')),
+      },
+      busField(vm),
+      { name: 'keep', label: 'Keep it when the VM is deleted', type: 'check' },
+    ],
+    steps: ({ name = 'NAME', size = 'SIZE', pool, mount, fs = 'none', bus, keep }) => {
+      const given = { name, size, mount, fs: fs !== 'ext4' && fs, pool: pool !== DEFAULT_POOL && pool, bus };
+      const parts = Object.entries(given).flatMap(([key, value]) => (value ? `${key}=${value}` : []));
+      return [createDiskStep(vm.name, [...parts, ...(keep ? ['keep'] : [])].join())];
+    },
+  };
+}
+
+/** Changes the bus of a disk in an image-based VM, or its mount point in a generated one. */
+export function editDisk(vm: VmView, name: string): Form {
+  const { source } = vm.spec;
+  const disks = source.kind === 'inline' ? source.volumes : [];
+  const position = disks.findIndex((one) => one.name === name);
+  const disk = disks[position];
+  if (disk === undefined) throw new UsageError(`${vm.name} has no disk ${name}`);
+  const boot = bootOf(source);
+  const buses: Field = {
+    name: 'bus',
+    label: 'Bus',
+    options: optionsOf(DISK_BUSES),
+    initial: disk.bus ?? boot?.diskBus,
+  };
+  return {
+    title: `Change the disk ${name} of ${vm.memberOf ? `the set ${vm.memberOf.set}` : vm.name}`,
+    submit: 'Save',
+    intro: 'Its data stays.',
+    disrupts: true,
+    fields: () => [boot ? buses : mountField(vm, disk.mountPoint)],
+    steps: async ({ bus, mount }) => {
+      const chosen = DISK_BUSES.find((one) => one === bus && one !== buses.initial) ?? disk.bus;
+      const text = volumeText(boot ? { ...disk, bus: chosen } : { ...disk, mountPoint: mount });
+      return [await itemStep(vm, 'volume', position, text)];
+    },
+  };
+}
+
+/** `volume detach`. */
+export const detachDisk = (vm: VmView, { uid, name }: { uid: string; name: string }): Form => ({
+  title: `Detach the disk ${name} from ${vm.name}`,
+  submit: 'Detach',
+  intro:
+    'The guest loses the disk, but no data is deleted. The disk stays on its host, under "Detached disks". There you can attach it again, or delete it for good. The VM must be stopped.',
+  disrupts: true,
+  fields: () => [],
+  steps: () => [
+    step(
+      lineOf('volume detach', [uid]),
+      'detachVolume',
+      () => ({ params: { ref: uid } }),
+      ({ volume }) => ({
+        effects: [
+          volume?.state === 'kept' ? `Its data stays on ${volume.host}.` : 'It has no data yet, so nothing is kept.',
+        ],
+        warnings:
+          name === ROOT_VOLUME ? [`This is the system disk of ${vm.name}, which then starts without its files.`] : [],
+      }),
+    ),
+  ],
+});
+
+/** `volume attach`. */
+export const attachDisk = (vm: VmView, { uid, name: old, fsType }: VolumeView): Form => ({
+  title: `Attach the disk ${old} to ${vm.name}`,
+  submit: 'Attach',
+  intro: 'The disk keeps its data. The VM must be stopped.',
+  fields: () => [{ ...NAME, initial: old }, fsType !== 'none' && mountField(vm)],
+  steps: ({ name: given, mount }) => {
+    const name = given === old ? undefined : given;
+    return [
+      step(
+        lineOf('volume attach', [uid, vm.name], { name, mount }),
+        'attachVolume',
+        () => ({
+          params: { ref: uid },
+          body: { vm: vm.name, name, mountPoint: mount && parseMountPoint('--mount', mount) },
+        }),
+        ({ mountPoint }) => ({
+          effects: [
+            `${vm.name} gets the disk ${given}, ${mountPoint ? `at ${mountPoint}` : 'which n3x does not mount'}.`,
+          ],
+        }),
+      ),
+    ];
+  },
+});
+
+/** `volume grow`. */
+export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; sizeMib: number }): Form => ({
+  title: `Grow the disk ${name}`,
+  submit: 'Grow',
+  fields: () => [
+    {
+      name: 'size',
+      label: 'New size',
+      required: true,
+      hint: `It has ${formatSizeMib(sizeMib)}, and cannot shrink again. +10G adds that much.`,
+    },
+  ],
+  steps: ({ size = 'SIZE' }) => [
+    step(lineOf('volume grow', [uid, size]), 'growVolume', () => ({
+      params: { ref: uid },
+      body: { sizeMib: parseSize('size', size.replace(/^\+/, '')) + (size.startsWith('+') ? sizeMib : 0) },
+    })),
+  ],
+});

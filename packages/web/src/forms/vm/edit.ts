@@ -1,0 +1,171 @@
+/** The forms that change settings of a VM. Each field shows the present value, and only a changed one becomes a flag. */
+import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
+import { presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
+import { type BOOT_NAMES, bootOrderText, FIRMWARE_NAMES } from '@n3x/cli/sdk/texts/machine-text';
+import type { VmView } from '@n3x/core/api/schemas';
+import { same } from '@n3x/core/machine/state/difference';
+import { BOOT_DEVICES, CDROMS, FIRMWARES, machineVolumes } from '@n3x/core/model/boot-limits';
+import { bootOf, type VmSpec } from '@n3x/core/model/vm';
+import { call, LOCAL } from '../../api/client.ts';
+import { optionsOf } from '../common-fields.ts';
+import { checked, type Field, type Flags, type Form, type Option, type Step, type Values } from '../form.ts';
+import { imageOptions } from '../images.ts';
+import { valuesOf } from '../inputs.ts';
+import { createDiskStep } from './disks.ts';
+import { flagField, guestOf, otherFields, takes, vmFlags } from './fields.ts';
+import { labelOf } from './labels.ts';
+import { changedMeanwhile, flagsNamed, type Subject, subjectName, subjectOf, updateStep } from './update.ts';
+
+/** The rows of the tab Hardware, with the flags of each. */
+const PARTS = {
+  Processors: ['vcpu', 'cpu'],
+  Memory: ['memory'],
+  Firmware: ['firmware', 'tpm'],
+  'Boot order': ['boot'],
+  Machine: ['hypervisor', 'machine', 'os', 'hardware'],
+  'Disk settings': ['diskBus', 'diskCache', 'diskRate', 'diskIops'],
+  'Card model': ['nic', 'netQueues'],
+} as const;
+/** A row of the tab Hardware. */
+export type Part = keyof typeof PARTS;
+
+/** The lists of the tab Hardware, and the zone, which is one of the required labels. */
+const ELSEWHERE = ['volume', 'net', 'network', 'forward', 'device', 'share', 'zone'];
+/** The fields of Edit that are not folded. */
+const FIRST = ['label', 'after', 'afterTimeout', 'host'];
+
+type Device = keyof typeof BOOT_NAMES;
+
+function ordersAfter(first: readonly Device[]): Device[][] {
+  return BOOT_DEVICES.filter((one) => !first.includes(one)).flatMap((one) => [
+    [...first, one],
+    ...ordersAfter([...first, one]),
+  ]);
+}
+
+function fieldOf(flag: VmFlag, spec: VmSpec): Field {
+  const { hint: _, ...plain } = flagField(flag, spec);
+  if (flag.name === 'firmware') return { ...plain, options: FIRMWARES.map((one) => [one, FIRMWARE_NAMES[one]]) };
+  if (flag.name !== 'boot') return flagField(flag, spec);
+  // To n3xctl, the network alone means the disk and then the network.
+  const orders = ordersAfter([]).filter((order) => order.join() !== 'net' || plain.initial === 'net');
+  return { ...plain, options: orders.map((order) => [order.join(), bootOrderText(order)]) };
+}
+
+/** The flag that takes a setting away. */
+function removal({ name, usage, long, removes }: VmFlag): Flags {
+  if (name === 'sshKey') return { ssh: false };
+  if (usage === long) return { [name]: false };
+  return vmFlags({ [name]: removes[0] ?? 'none' });
+}
+
+/** The flags for the fields that differ from their first values. Throws if somebody else has changed one of those too. */
+function changedFlags(fields: readonly Field[], values: Values, opened: VmSpec, present: VmSpec): Flags {
+  const first = valuesOf(fields, {});
+  let flags: Flags = {};
+  for (const flag of VM_FLAGS.filter(({ name }) => values[name] !== first[name])) {
+    if (!same(presentTexts(opened, flag), presentTexts(present, flag))) throw changedMeanwhile(`"${labelOf(flag)}"`);
+    const text = values[flag.name];
+    flags = { ...flags, ...(text === undefined ? removal(flag) : vmFlags({ [flag.name]: text })) };
+  }
+  return flags;
+}
+
+/** UEFI and a TPM keep their state in small volumes, which a stopped VM gets before the update. */
+function withMachineVolumes({ vm, spec }: Subject, { firmware, tpm }: Values, update: Step): Step[] {
+  if (vm?.power !== 'stopped' || firmware === undefined || bootOf(spec.source) === undefined) return [update];
+  const missing = machineVolumes({ firmware, tpm: tpm !== undefined }).filter(
+    ({ name }) => !vm.volumes?.some((one) => one.name === name),
+  );
+  if (missing.length === 0) return [update];
+  const flags = { firmware, tpm: tpm !== undefined };
+  const later: Step = {
+    line: updateStep({ name: vm.name, generation: vm.generation, spec, vm }, flags).line,
+    dryRun: async () => ({ effects: ['The firmware changes once the VM has those volumes for its state.'] }),
+    run: async (running) => updateStep(await subjectOf(vm), flags).run(running),
+  };
+  return [
+    ...missing.map(({ name, sizeMib }) => createDiskStep(vm.name, `name=${name},size=${sizeMib}M,fs=none`)),
+    later,
+  ];
+}
+
+/** `vm update` for one row of the tab Hardware. */
+export async function editPart(vm: VmView, part: Part): Promise<Form> {
+  const opened = await subjectOf(vm);
+  const fields = flagsNamed(...PARTS[part])
+    .filter((flag) => takes(guestOf(opened.spec), flag))
+    .map((flag) => fieldOf(flag, opened.spec));
+  return {
+    title: `${part} of ${subjectName(opened)}`,
+    submit: 'Save',
+    disrupts: true,
+    fields: () => fields,
+    steps: async (values) => {
+      const present = await subjectOf(vm);
+      const update = updateStep(present, changedFlags(fields, values, opened.spec, present.spec));
+      return withMachineVolumes(present, values, update);
+    },
+  };
+}
+
+/** `vm update --iso`. */
+export async function changeCdroms(vm: VmView): Promise<Form> {
+  const [opened, { items }] = await Promise.all([subjectOf(vm), call('listImages', { query: LOCAL })]);
+  const drivesOf = ({ spec }: Subject) => bootOf(spec.source)?.cdroms ?? [];
+  const known = imageOptions(items, vm.project, 'iso').map(([name]) => name);
+  const options: Option[] = [
+    ['', 'Empty'],
+    ...optionsOf([...new Set([...known, ...drivesOf(opened)])].flatMap((one) => one ?? [])),
+  ];
+  const fields = Array.from({ length: CDROMS }, (_, at) => ({
+    name: `drive${at}`,
+    label: `Drive ${at + 1}`,
+    options,
+    initial: drivesOf(opened)[at] ?? '',
+  }));
+  return {
+    title: `CD-ROM of ${subjectName(opened)}`,
+    submit: 'Save',
+    intro: 'The page Images adds further ISOs.',
+    disrupts: true,
+    fields: () => fields,
+    steps: async (values) => {
+      const present = await subjectOf(vm);
+      if (!same(drivesOf(opened), drivesOf(present))) throw changedMeanwhile('the CD-ROMs');
+      const images = fields.flatMap(({ name }) => values[name] ?? []);
+      const isChanged = !same(values, valuesOf(fields, {}));
+      return [updateStep(present, isChanged ? { iso: images.length > 0 ? images : ['none'] } : {})];
+    },
+  };
+}
+
+/** `vm update` for all that is no hardware. */
+export async function editVm(vm: VmView): Promise<Form> {
+  const opened = await subjectOf(vm);
+  const { spec } = opened;
+  const { source } = spec;
+  const guest = guestOf(spec);
+  // The page cannot send a file again, so a new list of modules would lose it.
+  const hasFiles = source.kind === 'inline' && source.modules.some(({ kind }) => kind === 'text');
+  const hardware = guest === 'flake' ? [] : Object.values(PARTS).flat();
+  const fields: Field[] = [
+    ...flagsNamed(...(guest === 'flake' ? ['flake'] : []), ...FIRST).map((flag) => flagField(flag, spec)),
+    ...(guest === 'own'
+      ? []
+      : [{ name: 'rebuild', label: 'Build it again from the newest sources', type: 'check' } as const]),
+    ...otherFields([...FIRST, ...ELSEWHERE, ...hardware, ...(hasFiles ? ['module'] : [])], guest, spec),
+  ];
+  return {
+    title: `Edit ${subjectName(opened)}`,
+    submit: 'Save',
+    intro: 'Processors, memory, disks, networks, ports and devices are in the tab Hardware.',
+    disrupts: true,
+    fields: () => fields,
+    steps: async (values) => {
+      const present = await subjectOf(vm);
+      return [updateStep(present, changedFlags(fields, values, spec, present.spec), checked(values.rebuild))];
+    },
+  };
+}

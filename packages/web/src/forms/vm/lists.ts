@@ -1,0 +1,242 @@
+/** The forms that add, change and remove one network card, port, device or folder. They repeat the others of its list. */
+import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
+import { namesMac, parseInterfaces } from '@n3x/cli/sdk/requests/network';
+import { changedSpec } from '@n3x/cli/sdk/requests/vm-change';
+import { interfaceText, presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { checkedSpec } from '@n3x/cli/sdk/requests/vm-request';
+import { cardPlace } from '@n3x/cli/sdk/texts/attachment-text';
+import type { VmView } from '@n3x/core/api/schemas';
+import { same } from '@n3x/core/machine/state/difference';
+import { pairInterfaces } from '@n3x/core/model/interface-pairs';
+import type { Interface } from '@n3x/core/model/vm';
+import { call, LOCAL } from '../../api/client.ts';
+import { optionsOf } from '../common-fields.ts';
+import { type Field, type Form, NO_FILES, type Option, type Step, type Values } from '../form.ts';
+import { networkOptions } from './fields.ts';
+import { changedMeanwhile, type Subject, subjectName, subjectOf, updateStep } from './update.ts';
+
+/** The lists by their flags, with the word for one item. */
+const NOUNS = {
+  net: 'network card',
+  network: 'reserved address',
+  forward: 'port',
+  device: 'device',
+  share: 'shared folder',
+  volume: 'disk',
+} as const;
+/** A list of a VM. */
+export type List = keyof typeof NOUNS;
+
+/** The option that asks for a further field. No network looks like it. */
+const OTHER = '+';
+
+const textsOf = ({ spec }: Pick<Subject, 'spec'>, name: List) =>
+  presentTexts(spec, { name, path: name === 'device' ? ['source', 'devices'] : [] });
+
+/** n3xctl gives a card without `mac=` the chosen MAC of the card that was at its position. */
+function withOwnMacs(before: readonly string[], texts: readonly string[]): readonly string[] {
+  return before.some(namesMac) ? texts.map((text) => (namesMac(text) ? text : `${text},mac=auto`)) : texts;
+}
+
+/** Of two cards that lead to the same place, n3xd keeps the MAC and the address of the first. */
+function checkRemovedCard(before: readonly string[], at: number): void {
+  const cards = parseInterfaces('--net', before);
+  if (pairInterfaces(cards, cards.toSpliced(at, 1)).includes(at))
+    throw new UsageError(
+      'another card on this network would lose its MAC and address instead: remove the last of them',
+    );
+}
+
+/**
+ * Replaces the item at a position of the list that the page has shown. Without a position it adds one, and without a text it
+ * removes one. Rejects if somebody has changed that item, or if the flags would lose a setting of another one.
+ */
+export async function itemStep(vm: VmView, list: List, position?: number, text?: string): Promise<Step> {
+  const present = await subjectOf(vm);
+  const before = textsOf(present, list);
+  const shown = position === undefined ? undefined : textsOf(vm, list)[position];
+  const at =
+    position === undefined ? before.length : before[position] === shown ? position : before.indexOf(shown ?? '');
+  if (at < 0) throw changedMeanwhile(`this ${NOUNS[list]}`);
+  const repeated = before.length > 0 && changedSpec(present.spec, present.name, { [list]: before }, NO_FILES);
+  if (repeated && !same(await checkedSpec(repeated), present.spec))
+    throw new UsageError(
+      `a ${NOUNS[list]} has a setting that this form would lose: use \`n3xctl vm edit ${present.name}\``,
+    );
+  if (list === 'net' && text === undefined) checkRemovedCard(before, at);
+  const texts = before.toSpliced(at, 1, ...(text === undefined ? [] : [text]));
+  const all = list === 'net' ? withOwnMacs(before, texts) : texts;
+  return updateStep(present, { [list]: all.length > 0 ? all : ['none'] });
+}
+
+async function itemForm(
+  vm: VmView,
+  list: List,
+  position: number | undefined,
+  fields: Form['fields'],
+  textOf: (values: Values) => string,
+): Promise<Form> {
+  const owner = subjectName(await subjectOf(vm));
+  return {
+    title: position === undefined ? `Add a ${NOUNS[list]} to ${owner}` : `Change a ${NOUNS[list]} of ${owner}`,
+    submit: position === undefined ? 'Add' : 'Save',
+    disrupts: true,
+    fields,
+    steps: async (values) => [await itemStep(vm, list, position, textOf(values))],
+  };
+}
+
+/** Removes one item. `what` describes it. */
+export async function removeItem(vm: VmView, list: List, position: number, what: string): Promise<Form> {
+  const owner = subjectName(await subjectOf(vm));
+  const rest = list === 'share' ? 'The files stay on the host.' : `The other ${NOUNS[list]}s stay.`;
+  return {
+    title: `Remove a ${NOUNS[list]} from ${owner}`,
+    submit: 'Remove',
+    intro: `This removes ${what}. ${list === 'network' ? '' : rest}`,
+    disrupts: true,
+    fields: () => [],
+    steps: async () => [await itemStep(vm, list, position)],
+  };
+}
+
+/** A card without its MAC and its addresses, as a choice. */
+export function cardOption(card: Interface): Option {
+  const own = /,(?:mac|address)=[^,]+/g;
+  return [interfaceText(card).replace(own, ''), cardPlace(card)];
+}
+
+const addressField = (...fixed: readonly (string | undefined)[]): Field => ({
+  name: 'address',
+  label: 'Fixed address',
+  initial: fixed.filter(Boolean).join(' '),
+  placeholder: 'automatic',
+  hint: 'Optional: IPv4, IPv6, or both with a space between them.',
+});
+const addressOptions = (text = '') => text.split(/[\s,]+/).flatMap((one) => (one ? `address=${one}` : []));
+
+/** Adds a network card, or changes the one at a position. */
+export async function editCard(vm: VmView, position?: number): Promise<Form> {
+  const { source } = vm.spec;
+  const cards = source.kind === 'inline' ? source.interfaces : [];
+  const card = cards[position ?? -1];
+  const places = new Map([...(await networkOptions()), ...(card ? [cardOption(card)] : [])]);
+  const unused = [...places.keys()].find((place) => !cards.some((one) => cardOption(one)[0] === place));
+  const initial = card ? cardOption(card)[0] : (unused ?? OTHER);
+  const fields = ({ link = initial }: Values): (Field | false)[] => [
+    { name: 'link', label: 'Network', options: [...places, [OTHER, 'Other…']], initial },
+    link === OTHER && {
+      name: 'net',
+      label: 'Network or bridge',
+      required: true,
+      hint: 'The name of a network, bridge:BRIDGE or macvtap:LINK.',
+    },
+    link !== 'user' &&
+      !vm.memberOf &&
+      (card && card.type !== 'user' ? addressField(card.ipv4, card.ipv6) : addressField()),
+    !vm.memberOf && { name: 'mac', label: 'Fixed MAC', initial: card?.mac, placeholder: 'automatic' },
+  ];
+  return itemForm(vm, 'net', position, fields, ({ link, net = 'NETWORK', address, mac }) =>
+    [link === OTHER ? net : link, ...addressOptions(address), ...(mac ? [`mac=${mac}`] : [])].join(),
+  );
+}
+
+/** Reserves an address for a VM with its own flake. */
+export function reserveAddress(vm: VmView): Promise<Form> {
+  const hint = 'The flake must give the guest a card with this address.';
+  const fields = () => [{ name: 'network', label: 'Network', required: true, hint }, addressField()];
+  return itemForm(vm, 'network', undefined, fields, ({ network = 'NETWORK', address }) =>
+    [network, ...addressOptions(address)].join(),
+  );
+}
+
+/** Adds a forwarded port, or changes the one at a position. */
+export function editPort(vm: VmView, position?: number): Promise<Form> {
+  const { source } = vm.spec;
+  const port = source.kind === 'inline' ? source.forwards[position ?? -1] : undefined;
+  const wasOfCluster = port?.clusterPort === undefined ? '' : 'true';
+  const fields = ({ cluster = wasOfCluster }: Values): Field[] => [
+    { name: 'guest', label: 'Port in the guest', required: true, short: true, initial: port?.guestPort.toString() },
+    {
+      name: 'outer',
+      label: cluster ? 'Port of the cluster' : 'Port on the host',
+      short: true,
+      initial: (port?.clusterPort ?? port?.hostPort)?.toString(),
+      placeholder: cluster ? 'the same' : 'automatic',
+    },
+    {
+      name: 'protocol',
+      label: 'Protocol',
+      short: true,
+      options: [
+        ['tcp', 'TCP'],
+        ['udp', 'UDP'],
+      ],
+      initial: port?.protocol,
+    },
+    {
+      name: 'cluster',
+      label: 'On the virtual IP of the cluster',
+      type: 'check',
+      initial: wasOfCluster,
+      hint: 'The address then stays the same when the VM moves.',
+    },
+  ];
+  return itemForm(
+    vm,
+    'forward',
+    position,
+    fields,
+    ({ guest = 'PORT', outer, protocol, cluster }) =>
+      `${outer ? `${outer}:` : ''}${guest}${protocol === 'udp' ? '/udp' : ''}${cluster ? ',cluster' : ''}`,
+  );
+}
+
+/** A choice among the devices or folders of the VM's project that it does not have yet. */
+async function deviceField({ project, spec: { source } }: VmView, isFolder: boolean, own?: string): Promise<Field> {
+  const { devices = [], shares = [] } = source.kind === 'inline' ? source : {};
+  const taken = [...devices, ...shares.map(({ name }) => name)];
+  const free = (await call('listDevices', { query: LOCAL })).items
+    .filter(
+      ({ name, type, projects }) =>
+        projects.includes(project) && (type === 'folder') === isFolder && !taken.includes(name),
+    )
+    .map(({ name }) => name);
+  const names = own === undefined ? free : [own, ...free];
+  return {
+    name: 'name',
+    label: isFolder ? 'Folder' : 'Device',
+    required: true,
+    options: names.length > 0 ? optionsOf(names) : [['', 'None is available']],
+    hint: `An admin adds ${isFolder ? 'folders' : 'PCI and USB devices'} of the hosts on the page Devices.`,
+  };
+}
+
+/** Passes a PCI or USB device through. */
+export async function passDevice(vm: VmView): Promise<Form> {
+  const field = await deviceField(vm, false);
+  return itemForm(
+    vm,
+    'device',
+    undefined,
+    () => [field],
+    ({ name = 'DEVICE' }) => name,
+  );
+}
+
+/** Adds a shared folder, or changes the one at a position. */
+export async function editShare(vm: VmView, position?: number): Promise<Form> {
+  const { source } = vm.spec;
+  const share = source.kind === 'inline' ? source.shares?.[position ?? -1] : undefined;
+  const fields = [
+    await deviceField(vm, true, share?.name),
+    { name: 'path', label: 'Mount point', required: true, initial: share?.mountPoint, placeholder: '/media' },
+  ];
+  return itemForm(
+    vm,
+    'share',
+    position,
+    () => fields,
+    ({ name = 'FOLDER', path = '/PATH' }) => `${name}:${path}`,
+  );
+}

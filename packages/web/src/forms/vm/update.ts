@@ -1,0 +1,91 @@
+/** `vm update` as the step of a form. It starts from the newest spec, so that the changes of others stay. */
+import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
+import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
+import { changedSpec, keptFailover } from '@n3x/cli/sdk/requests/vm-change';
+import { presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
+import { checkedSpec } from '@n3x/cli/sdk/requests/vm-request';
+import { cardAddresses, cardPlace, portText } from '@n3x/cli/sdk/texts/attachment-text';
+import type { VmView } from '@n3x/core/api/schemas';
+import { same } from '@n3x/core/machine/state/difference';
+import type { VmSpec } from '@n3x/core/model/vm';
+import { call } from '../../api/client.ts';
+import { type Findings, type Flags, lineOf, NO_FILES, type Step, step } from '../form.ts';
+import { labelOf } from './labels.ts';
+
+/** What an update changes: a VM, or the template of a set. */
+export interface Subject {
+  readonly name: string;
+  readonly generation: number;
+  readonly spec: VmSpec;
+  /** Absent for a set. */
+  readonly vm?: VmView;
+}
+
+/** Reads a VM, or the set that it belongs to. */
+export async function subjectOf({ name, memberOf }: VmView): Promise<Subject> {
+  if (memberOf === undefined) {
+    const vm = await call('getVm', { params: { name } });
+    return { name, generation: vm.generation, spec: vm.spec, vm };
+  }
+  const { generation, template } = await call('getSet', { params: { name: memberOf.set } });
+  return { name: memberOf.set, generation, spec: template };
+}
+
+/** For titles. */
+export const subjectName = ({ name, vm }: Subject): string => (vm ? name : `the set ${name}`);
+
+/** The error for a setting that is no longer what the form has shown. */
+export const changedMeanwhile = (what: string): UsageError =>
+  new UsageError(`somebody has changed ${what} meanwhile: cancel, and open this form again`);
+
+/** The flags with these names. */
+export const flagsNamed = (...names: readonly string[]): VmFlag[] =>
+  names.flatMap((name) => VM_FLAGS.filter((flag) => flag.name === name));
+
+/** The setting of a flag for people. Cards and ports have what the cluster has given them. */
+function settingTexts({ spec, vm }: Pick<Subject, 'spec' | 'vm'>, flag: VmFlag): readonly string[] {
+  const { source } = spec;
+  if (source.kind === 'inline' && flag.name === 'forward') return (vm?.ports ?? source.forwards).map(portText);
+  if (source.kind !== 'inline' || flag.name !== 'net') return presentTexts(spec, flag);
+  return source.interfaces.map((card, at) => {
+    const given = vm ? [...cardAddresses(vm, at), vm.allocation.macs[at]] : [];
+    return given.length === 0 ? cardPlace(card) : `${cardPlace(card)} (${given.join(', ')})`;
+  });
+}
+
+function effectsOf(before: Subject, after: Pick<Subject, 'spec' | 'vm'>): Findings {
+  const changed = VM_FLAGS.filter((flag) => !same(presentTexts(before.spec, flag), presentTexts(after.spec, flag)));
+  const effects = changed.flatMap((flag) => {
+    const label = flag.name === 'volume' ? 'Disks' : labelOf(flag);
+    const old = settingTexts(before, flag);
+    const next = settingTexts(after, flag);
+    if (!flag.form.repeats) return `${label}: ${old[0] ?? 'not set'} → ${next[0] ?? 'not set'}`;
+    const parts = {
+      removes: old.filter((one) => !next.includes(one)),
+      adds: next.filter((one) => !old.includes(one)),
+      keeps: old.filter((one) => next.includes(one)),
+    };
+    return Object.entries(parts).flatMap(([verb, all]) =>
+      all.length > 0 ? `${label}: ${verb} ${all.join('; ')}` : [],
+    );
+  });
+  return { effects };
+}
+
+/** The step for flags that follow from `subject`. n3xd refuses it if the subject has changed since it was read. */
+export function updateStep(subject: Subject, flags: Flags, rebuild?: true): Step {
+  const { name, spec: present, vm, generation: ifGeneration } = subject;
+  const line = lineOf('vm update', [name], { ...flags, rebuild });
+  const params = { name };
+  const next = async () => {
+    const asked = await checkedSpec(changedSpec(present, name, flags, NO_FILES));
+    return { ...asked, ...(vm?.assignment !== null && (await keptFailover(present, asked))) };
+  };
+  if (vm === undefined) {
+    const input = async () => ({ params, body: { template: await next(), rebuild, ifGeneration } });
+    return step(line, 'updateSet', input, ({ set }) => effectsOf(subject, { spec: set.template }));
+  }
+  const input = async () => ({ params, body: { spec: await next(), rebuild, ifGeneration } });
+  return step(line, 'updateVm', input, (answer) => effectsOf(subject, { spec: answer.vm.spec, vm: answer.vm }));
+}

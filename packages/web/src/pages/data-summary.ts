@@ -1,0 +1,80 @@
+/** The storage and the backups of the cluster, for its first page. */
+import type { VmBrief } from '@n3x/core/api/brief';
+import type { HostView } from '@n3x/core/api/schemas';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { useRead } from '../live/reading.ts';
+import { age, badge, card, dim, fields, link, meter, type View } from '../parts/elements.ts';
+import { objectLink } from '../parts/objects.ts';
+import { table } from '../parts/table.ts';
+import { bytes, figure } from '../parts/words.ts';
+
+/** Most pools and most names of VMs that are shown. */
+const POOLS_SHOWN = 8;
+const NAMES_SHOWN = 5;
+/** A larger cluster is measured once, because each measurement asks all hosts. */
+const HOSTS_FOLLOWED = 20;
+
+/** The fullest pools. The hosts measure their disks, where snapshots and other files count too. */
+export function Storage({ hosts }: { hosts: readonly HostView[] }): View {
+  const { data } = useRead('getUsage', { query: { pools: true } }, hosts.length > HOSTS_FOLLOWED ? [] : ['clock']);
+  const pools = hosts.flatMap(({ name: host, pools }) =>
+    pools.map((pool) => {
+      const real = data?.hosts.find(({ name }) => name === host)?.pools?.find(({ name }) => name === pool.name);
+      return { ...pool, host, real, share: real ? 1 - real.freeBytes / Math.max(1, real.sizeBytes) : 0 };
+    }),
+  );
+  const isCut = pools.length > POOLS_SHOWN;
+  const urgency = ({ failure, share }: (typeof pools)[number]) => (failure ? 2 : share);
+  return card(
+    isCut ? `Storage: the fullest of ${figure(pools.length)} pools` : 'Storage',
+    link('/volumes', 'All volumes'),
+    table({
+      label: 'Pools',
+      rows: isCut ? pools.toSorted((a, b) => urgency(b) - urgency(a)).slice(0, POOLS_SHOWN) : pools,
+      id: ({ host, name }) => `${host} ${name}`,
+      empty: h('p', null, dim('No host has reported a pool.')),
+      columns: [
+        { head: 'Pool', cell: ({ host, name }) => [objectLink('host', host), ` ${name}`] },
+        {
+          head: 'Used',
+          cell: ({ failure, real }) =>
+            failure ? badge('bad', 'failed') : real && meter(real.sizeBytes - real.freeBytes, real.sizeBytes, bytes),
+        },
+        { head: 'Assigned', classes: 'number', cell: ({ usedMib }) => roughSizeMib(usedMib) },
+      ],
+    }),
+  );
+}
+
+function names(vms: readonly VmBrief[]): View {
+  const links = vms
+    .slice(0, NAMES_SHOWN)
+    .map(({ name }, at) => [at > 0 && ', ', link(`/vms/${name}?tab=backups`, name)]);
+  return vms.length > 0 && [links, vms.length > NAMES_SHOWN && ` and ${figure(vms.length - NAMES_SHOWN)} more`];
+}
+
+/** Which VMs have a backup, and how old those are. */
+export function backupSummary(all: readonly VmBrief[]): View {
+  const withData = all.filter(({ backup }) => backup);
+  const saved = withData
+    .flatMap(({ name, backup }) => (backup?.atMs ? { name, atMs: backup.atMs } : []))
+    .sort((a, b) => a.atMs - b.atMs);
+  const dated = (one?: (typeof saved)[number]) =>
+    one && [age(one.atMs, ' ago'), dim(' of '), objectLink('vm', one.name)];
+  const having = (problem: string) => names(withData.filter(({ backup }) => backup?.problem === problem));
+  return card(
+    'Backups',
+    link('/backups', 'All backups'),
+    withData.length === 0
+      ? h('p', null, dim('No VM has a disk to back up.'))
+      : fields({
+          'VMs with a backup': meter(saved.length, withData.length, figure, 'good'),
+          'Last one failed': having('failed'),
+          Overdue: having('late'),
+          'Never backed up': names(withData.filter(({ backup }) => backup?.atMs === null)),
+          'Newest backup': dated(saved.at(-1)),
+          'Longest without': saved.length > 1 && dated(saved[0]),
+        }),
+  );
+}

@@ -1,0 +1,282 @@
+/** The tab Hardware of a VM: each part with its present value, and the forms that change it. */
+import { cardAddresses, cardPlace, portText } from '@n3x/cli/sdk/texts/attachment-text';
+import { filesText } from '@n3x/cli/sdk/texts/guest-text';
+import { bootOrderText, FIRMWARE_NAMES } from '@n3x/cli/sdk/texts/machine-text';
+import { cpuText } from '@n3x/cli/sdk/texts/move-text';
+import type { VmView } from '@n3x/core/api/schemas';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import { hardwareOf } from '@n3x/core/model/hardware-revision';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import type { InlineSource } from '@n3x/core/model/vm';
+import { h } from 'preact';
+import { call, LOCAL } from '../../api/client.ts';
+import type { List, Part } from '../../forms/catalogue.ts';
+import { useRead } from '../../live/reading.ts';
+import { action } from '../../parts/action.ts';
+import { box, card, code, dim, link, notice, type View } from '../../parts/elements.ts';
+import { objectLink } from '../../parts/objects.ts';
+import { prose } from '../../parts/page.ts';
+import { actionColumn, table } from '../../parts/table.ts';
+import { count } from '../../parts/words.ts';
+import { formButton, type Opener } from '../form-button.ts';
+import { volumeSize } from '../volumes.ts';
+
+/** A part, its value, and its buttons. */
+type Row = readonly [name: string, value: View, buttons?: View];
+
+/** A button for `vm update`. For a VM of a set, it changes the set. */
+function updateButton({ name, memberOf }: VmView, label: string, about: string, form: Opener['form']): View {
+  const needs = memberOf ? 'vmset.update' : 'vm.update';
+  return formButton({ label, about, needs, target: { name: memberOf?.set ?? name }, form });
+}
+
+const removeButton = (vm: VmView, list: List, position: number, what: string): View =>
+  updateButton(vm, 'Remove', what, (forms) => forms.removeItem(vm, list, position, what));
+
+/** The parts of a value. Those after the first matter less. */
+function detailed(first: View, ...others: readonly View[]): View {
+  return box('details', h('span', null, first), ...others.filter(Boolean).map((one) => dim(one)));
+}
+
+function section(title: string, buttons: View, rows: readonly Row[], without = 'None.'): View {
+  return card(
+    title,
+    box('actions', buttons),
+    table({
+      label: title,
+      rows,
+      id: ([name]) => name,
+      empty: h('p', null, dim(without)),
+      columns: [
+        { head: 'Part', classes: 'part', cell: ([name]) => name },
+        { head: 'Value', classes: 'prose', cell: ([, value]) => value },
+        actionColumn<Row>(([, , buttons]) => buttons),
+      ],
+    }),
+  );
+}
+
+function systemRows(vm: VmView, source: InlineSource): Row[] {
+  const { boot, hypervisor, diskCache, diskMibPerSecond, diskIops } = source;
+  const row = (part: Part, first: View, ...others: View[]): Row => [
+    part,
+    detailed(first, ...others),
+    updateButton(vm, 'Edit', part, (forms) => forms.editPart(vm, part)),
+  ];
+  const isQemu = hypervisor === 'qemu';
+  const images = (boot?.cdroms ?? []).flatMap((image) => (image === null ? [] : [objectLink('image', image)]));
+  const rows: (Row | false | undefined)[] = [
+    row('Processors', count(vm.spec.vcpu, 'vCPU'), cpuText(vm)),
+    row('Memory', roughSizeMib(vm.spec.memoryMib)),
+    boot && row('Firmware', FIRMWARE_NAMES[boot.firmware], boot.tpm && 'TPM 2.0'),
+    boot && row('Boot order', bootOrderText(boot.order)),
+    boot && [
+      'CD-ROM',
+      images.length > 0 ? box('details', images) : 'Empty',
+      updateButton(vm, 'Edit', 'CD-ROM', (forms) => forms.changeCdroms(vm)),
+    ],
+    row(
+      'Machine',
+      boot ? (vm.identity?.machineType ?? boot.machine) : hypervisor,
+      boot && `for ${boot.os}`,
+      isQemu && `hardware revision ${hardwareOf(vm)}`,
+    ),
+    isQemu &&
+      row(
+        'Disk settings',
+        diskCache === 'writeback' ? 'Cache of the host' : 'No cache',
+        boot && `${boot.diskBus} bus`,
+        diskMibPerSecond && `at most ${diskMibPerSecond} MiB/s`,
+        diskIops && `at most ${diskIops} IOPS`,
+      ),
+    boot && row('Card model', boot.nic, boot.netQueues && count(boot.netQueues, 'queue')),
+  ];
+  return rows.filter((one) => one !== false && one !== undefined);
+}
+
+function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
+  const target = { project: vm.project };
+  const isOwn = vm.memberOf === undefined;
+  const rows = (vm.volumes ?? []).map((disk): Row => {
+    const { name, fsType, pool, place } = disk;
+    if (isMachineVolume(disk)) return [name, dim(name.endsWith('tpm') ? 'The state of its TPM' : 'Its UEFI variables')];
+    const { mountPoint, bus = boot?.diskBus, keep } = volumes.find((one) => one.name === name) ?? {};
+    const about = `disk ${name}`;
+    return [
+      name,
+      detailed(
+        volumeSize(disk),
+        mountPoint ? `${fsType} at ${mountPoint}` : !boot && 'not mounted',
+        bus,
+        `pool ${pool}${place ? ` on ${place.host}` : ''}`,
+        keep && 'outlives the VM',
+      ),
+      [
+        updateButton(vm, 'Edit', about, (forms) => forms.editDisk(vm, name)),
+        formButton({ label: 'Grow', about, needs: 'volume.grow', target, form: (forms) => forms.growVolume(disk) }),
+        isOwn &&
+          formButton({
+            label: 'Detach',
+            about,
+            needs: 'volume.detach',
+            target,
+            form: (forms) => forms.detachDisk(vm, disk),
+          }),
+      ],
+    ];
+  });
+  const add =
+    isOwn && formButton({ label: 'Add disk', needs: 'volume.create', target, form: (forms) => forms.addDisk(vm) });
+  return section('Disks', add, rows, `The guest ${filesText({ ...source, volumes, boot }, [], 'a disk at /')}.`);
+}
+
+/** The disks that the VM has had. They take space until somebody deletes them. */
+function Detached({ vm }: { vm: VmView }): View {
+  const { data } = useRead('listVolumes', { query: LOCAL }, ['volume']);
+  const target = { project: vm.project };
+  const rowOf = (disk: VolumeView): Row => [
+    `${disk.name} (${disk.uid})`,
+    detailed(
+      volumeSize(disk),
+      `pool ${disk.pool} on ${disk.host}`,
+      disk.replaced && `replaced by a ${disk.replaced.by}`,
+    ),
+    [
+      formButton({
+        label: 'Attach',
+        about: `disk ${disk.name}`,
+        needs: 'volume.attach',
+        target,
+        form: (forms) => forms.attachDisk(vm, disk),
+      }),
+      action({
+        label: 'Delete',
+        needs: 'volume.delete',
+        target,
+        names: [disk.uid],
+        confirm: {
+          verb: 'volume delete',
+          effect: `n3x deletes all data on the detached disk ${disk.name}, and frees its space. You cannot undo this.`,
+          danger: true,
+        },
+        run: (ref) => call('deleteVolume', { params: { ref } }),
+      }),
+    ],
+  ];
+  const own = data?.items.filter((one) => one.state === 'kept' && one.formerVm === vm.name && !one.standalone) ?? [];
+  return own.length > 0 && section('Detached disks', null, own.map(rowOf));
+}
+
+function cards(vm: VmView, { interfaces }: InlineSource): View {
+  const rows = interfaces.map((one, at): Row => {
+    const about = `card ${at + 1}`;
+    return [
+      `Card ${at + 1}`,
+      detailed(cardPlace(one), code(cardAddresses(vm, at).join(', ')), code(vm.allocation.macs[at])),
+      [updateButton(vm, 'Edit', about, (forms) => forms.editCard(vm, at)), removeButton(vm, 'net', at, about)],
+    ];
+  });
+  const add = updateButton(vm, 'Add network', '', (forms) => forms.editCard(vm));
+  return section('Networks', add, rows, 'The guest has no network card.');
+}
+
+function ports(vm: VmView, { forwards }: InlineSource): View {
+  const rows = vm.ports.map((one, at): Row => {
+    const { hostPort, clusterPort, guestPort, protocol } = one;
+    const about = `port ${portText(one)}`;
+    const outer = clusterPort ? `${clusterPort} of the virtual IP` : `${hostPort} of ${vm.hostName ?? 'its host'}`;
+    const isAutomatic = !clusterPort && forwards[at]?.hostPort === undefined;
+    return [
+      portText(one),
+      detailed(
+        `${protocol.toUpperCase()} port ${outer} leads to port ${guestPort} of the guest`,
+        isAutomatic && 'chosen by n3x',
+      ),
+      [updateButton(vm, 'Edit', about, (forms) => forms.editPort(vm, at)), removeButton(vm, 'forward', at, about)],
+    ];
+  });
+  return section(
+    'Forwarded ports',
+    updateButton(vm, 'Add port', '', (forms) => forms.editPort(vm)),
+    rows,
+  );
+}
+
+function devices(vm: VmView, { devices = [], shares = [] }: InlineSource): View {
+  const rows = [
+    ...devices.map((name, at): Row => [name, 'Passed through', removeButton(vm, 'device', at, `device ${name}`)]),
+    ...shares.map(({ name, mountPoint }, at): Row => {
+      const about = `folder ${name}`;
+      const edit = updateButton(vm, 'Edit', about, (forms) => forms.editShare(vm, at));
+      return [name, `A folder of the host, at ${mountPoint}`, [edit, removeButton(vm, 'share', at, about)]];
+    }),
+  ];
+  const buttons = [
+    updateButton(vm, 'Add device', '', (forms) => forms.passDevice(vm)),
+    updateButton(vm, 'Add folder', '', (forms) => forms.editShare(vm)),
+  ];
+  return section('Devices and shared folders', buttons, rows);
+}
+
+/** n3x knows only what the evaluation of the flake has told it. */
+function ofFlake(vm: VmView, { ref, attribute, networks = [] }: Exclude<VmView['spec']['source'], InlineSource>): View {
+  const { evaluated } = vm.status;
+  const { vcpu, memoryMib } = evaluated ?? vm.spec;
+  const remark = evaluated === undefined && 'reserved until its first build';
+  const reserved = networks.map(({ network }, at): Row => {
+    const addresses = cardAddresses(vm, at).join(', ');
+    return [`${at + 1}: ${network}`, code(addresses), removeButton(vm, 'network', at, `the address in ${network}`)];
+  });
+  return [
+    notice(
+      'quiet',
+      'Its flake decides about its hardware',
+      prose(
+        `Change processors, memory, disks and network cards in \`${ref}#${attribute}\`. Then build it again under Edit.`,
+      ),
+    ),
+    section('System', null, [
+      ['Processors', detailed(count(vcpu, 'vCPU'), remark)],
+      ['Memory', detailed(roughSizeMib(memoryMib), remark)],
+    ]),
+    section(
+      'Reserved addresses',
+      updateButton(vm, 'Reserve address', '', (forms) => forms.reserveAddress(vm)),
+      reserved,
+    ),
+  ];
+}
+
+/** The tab. */
+export function Hardware({ vm }: { vm: VmView }): View {
+  const { memberOf, collection, spec } = vm;
+  const { source } = spec;
+  return box(
+    'stack hardware',
+    vm.revision?.restores !== undefined &&
+      notice('quiet', 'Its last change was rolled back', link(`/vms/${vm.name}?tab=builds`, 'The tab Builds says why')),
+    memberOf &&
+      notice(
+        'quiet',
+        `${vm.name} belongs to the set ${memberOf.set}`,
+        'A change here changes all VMs of the set, except that Grow enlarges only this disk. A set cannot gain or lose disks.',
+      ),
+    collection &&
+      notice(
+        'quiet',
+        `The files of the collection ${collection.name} describe ${vm.name}`,
+        'Make each change there too, because their next apply restores what they say.',
+      ),
+    source.kind === 'flake'
+      ? ofFlake(vm, source)
+      : [
+          section('System', null, systemRows(vm, source)),
+          disks(vm, source),
+          h(Detached, { vm }),
+          cards(vm, source),
+          ports(vm, source),
+          source.hypervisor === 'qemu' && devices(vm, source),
+        ],
+  );
+}

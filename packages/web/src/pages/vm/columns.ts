@@ -1,0 +1,83 @@
+/** The columns of every table of VMs. */
+import { portText } from '@n3x/cli/sdk/texts/attachment-text';
+import type { VmBrief } from '@n3x/core/api/brief';
+import type { VmUsage } from '@n3x/core/api/usage-routes';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { useMemo } from 'preact/hooks';
+import { useRead } from '../../live/reading.ts';
+import { age, badge, dim, type View } from '../../parts/elements.ts';
+import { objectLink, vmBadge } from '../../parts/objects.ts';
+import type { Column } from '../../parts/table.ts';
+import { bytes, count } from '../../parts/words.ts';
+
+/** With more VMs, the table has only their sizes: the figures of all would be megabytes, every few seconds. */
+const MEASURED_MAX = 2000;
+
+const reachText = ({ addresses = [], ports = [] }: VmBrief) =>
+  [...addresses, ...ports.map((port) => portText(port).replaceAll(' ', ''))].join(', ');
+
+/** The labels as `KEY=VALUE`. */
+export const labelsText = ({ labels }: VmBrief): string =>
+  Object.entries(labels)
+    .map((pair) => pair.join('='))
+    .join(' ');
+
+function backupCell({ backup }: VmBrief): View {
+  if (backup?.problem) return badge('warn', backup.problem);
+  return backup && (backup.atMs === null ? dim('never') : age(backup.atMs, ' ago'));
+}
+
+function why({ movingTo, move, message }: VmBrief): string {
+  return movingTo ? `moves to ${movingTo}${move?.text ? `: ${move.text}` : ''}` : message;
+}
+
+/** The columns for these VMs, without those that would be empty. With `host`, all VMs are there. */
+export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmBrief>[] {
+  const { data, problem } = useRead('getUsage', all.length > MEASURED_MAX ? null : { query: { host } }, ['clock']);
+  const usage = useMemo(() => new Map(problem ? [] : data?.items.map((one) => [one.name, one])), [data, problem]);
+  const used = (vm: VmBrief): VmUsage | undefined => (vm.phase === 'stopped' ? undefined : usage.get(vm.name));
+  const busy = (vm: VmBrief) => used(vm)?.perSecond.cpuSeconds ?? undefined;
+  const cpu = (vm: VmBrief): View => {
+    const cores = busy(vm);
+    return cores === undefined
+      ? dim(count(vm.vcpu, 'vCPU'))
+      : [`${Math.round((100 * cores) / vm.vcpu)}%`, dim(` of ${vm.vcpu}`)];
+  };
+  const memory = (vm: VmBrief): View => {
+    const taken = used(vm)?.memoryBytes;
+    const size = roughSizeMib(vm.memoryMib);
+    if (taken === undefined) return dim(size);
+    return h('span', { title: 'What it takes on its host, with its hypervisor' }, bytes(taken), dim(` of ${size}`));
+  };
+  const has = useMemo(() => ({ reach: all.some(reachText), labels: all.some(labelsText) }), [all]);
+  const columns: (Column<VmBrief> | false)[] = [
+    { head: 'Name', cell: (vm) => objectLink('vm', vm.name), sort: (vm) => vm.name },
+    { head: 'State', classes: 'word', cell: vmBadge, sort: (vm) => vm.phase },
+    { head: 'Since', classes: 'number brief minor', cell: (vm) => age(vm.sinceMs), sort: (vm) => -vm.sinceMs },
+    host === undefined && {
+      head: 'Host',
+      classes: 'host',
+      cell: (vm) => objectLink('host', vm.hostName),
+      sort: (vm) => vm.hostName ?? '',
+    },
+    // A VM without figures comes after those with figures, by its size.
+    { head: 'CPU', classes: 'number share minor', cell: cpu, sort: (vm) => -(busy(vm) ?? -1 / vm.vcpu) },
+    {
+      head: 'Memory',
+      classes: 'number amount minor',
+      cell: memory,
+      sort: (vm) => -(used(vm)?.memoryBytes ?? -1 / vm.memoryMib),
+    },
+    has.reach && { head: 'Addresses, ports', classes: 'address lines minor', cell: reachText },
+    has.labels && { head: 'Labels', classes: 'lines minor', cell: labelsText },
+    {
+      head: 'Backup',
+      classes: 'backup minor',
+      cell: backupCell,
+      sort: (vm) => vm.backup?.atMs ?? (vm.backup ? 0 : Number.MAX_VALUE),
+    },
+    { head: 'Why', classes: 'prose below', cell: why },
+  ];
+  return columns.filter((one) => one !== false);
+}
