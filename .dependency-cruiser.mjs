@@ -74,6 +74,7 @@ export default {
     ),
     layer('api', ['base', 'model'], 'The API describes objects to clients.'),
     layer('access', ['api', 'base', 'model', 'machine'], 'access imports only api, base, model and machine'),
+    layer('history', ['api', 'base', 'model'], 'history turns samples into steps, and knows no state.'),
     layer('notes', ['base', 'model', 'machine', 'guest'], 'Notes describe a change, and decide nothing.'),
     layer(
       'collection',

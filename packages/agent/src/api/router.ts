@@ -56,6 +56,7 @@ import { SET_PLACEMENT_HANDLERS } from './handlers/set-placement.ts';
 import { SET_HANDLERS } from './handlers/sets.ts';
 import { SNAPSHOT_HANDLERS } from './handlers/snapshots.ts';
 import { USAGE_HANDLERS } from './handlers/usage.ts';
+import { USAGE_HISTORY_HANDLERS } from './handlers/usage-history.ts';
 import { USER_HANDLERS } from './handlers/users.ts';
 import { accessOfPut, putVm } from './handlers/vm-put.ts';
 import { getVmExport, VM_RESTORE_HANDLERS } from './handlers/vm-restores.ts';
@@ -125,6 +126,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...SET_HANDLERS,
   ...SNAPSHOT_HANDLERS,
   ...USAGE_HANDLERS,
+  ...USAGE_HISTORY_HANDLERS,
   ...USER_HANDLERS,
   ...KEY_HANDLERS,
   ...POLICY_HANDLERS,

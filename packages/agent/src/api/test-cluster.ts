@@ -8,6 +8,7 @@ import { type Duplex, duplexPair, PassThrough, Readable } from 'node:stream';
 import type { FoundVmView, OrphanView } from '@n3x/core/api/adoption-routes';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
+import { Archive } from '@n3x/core/history/archive';
 import { applyConfState, applyProposal } from '@n3x/core/machine/apply';
 import { BOOTSTRAP_POSITION, bootstrapRecords } from '@n3x/core/machine/bootstrap';
 import { COMMAND_FORMATS, type Command } from '@n3x/core/machine/command';
@@ -160,6 +161,7 @@ export class TestHost implements ApiBackend {
   askGuest: ApiBackend['askGuest'] = async () => null;
   poolUsage: ApiBackend['poolUsage'] = async () => [{ name: 'default', sizeBytes: 2 ** 30, freeBytes: 2 ** 29 }];
   usage: ApiBackend['usage'] = steadyMeter(() => this.cluster.state?.vmsOnHost(this.hostId) ?? []);
+  history: ApiBackend['history'] = { read: async () => ({ archive: new Archive(), problems: [] }) };
   #keyring: Keyring | undefined;
   /** Real keys, next to the socket. */
   keyring = async (): Promise<Keyring> => {

@@ -30,6 +30,8 @@ export interface MetricsConfig {
   readonly tokenFile: string | null;
   readonly textfile: string | null;
   readonly vmUsage: boolean;
+  /** Whether the host measures for its usage history. */
+  readonly history: boolean;
 }
 
 /** A further Unix socket of the API. Its callers act as `user`, a user of the cluster. */
@@ -274,6 +276,7 @@ function metricsOf(read: ConfigFile['metrics'], place: (path: string) => string)
     tokenFile: placed(read.token_file),
     textfile: placed(read.textfile),
     vmUsage: read.vm_usage,
+    history: read.history,
   };
 }
 

@@ -215,6 +215,7 @@ export const fileSchema = z.strictObject({
         .refine((text) => text.endsWith('.prom'), 'must end in .prom, because node_exporter reads no other files')
         .optional(),
       vm_usage: z.boolean().default(true),
+      history: z.boolean().default(true),
     })
     .prefault({}),
   capacity: z.strictObject({ vcpu: z.int().min(0).max(65_536).optional(), memory: size.optional() }).prefault({}),

@@ -244,6 +244,10 @@ export class DaemonBackend implements ApiBackend {
     return this.#daemon.driver.usage;
   }
 
+  get history(): ApiBackend['history'] {
+    return this.#daemon.requireMember().history;
+  }
+
   async vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }> {
     return this.#onHost(vm.name, this.#daemon.driver.openPort(vm, port));
   }

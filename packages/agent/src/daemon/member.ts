@@ -44,6 +44,7 @@ import { narHashOf } from '../nix/flake-lock.ts';
 import type { NixOptions } from '../nix/nix-calls.ts';
 import type { StorePeer } from '../nix/store-exchange.ts';
 import { LossRecorder } from '../observe/forecast/loss-recorder.ts';
+import { UsageHistory } from '../observe/history/usage-history.ts';
 import type { Tracing } from '../observe/traces/tracing.ts';
 import { MemberSecrets } from '../secrets/member-secrets.ts';
 import { FileReaders } from '../single-files/readers.ts';
@@ -55,7 +56,7 @@ import { clusterExits, storageFinder } from '../transport/host-links.ts';
 import { JoinServer } from '../transport/join-server.ts';
 import { LanDiscovery } from '../transport/lan-discovery.ts';
 import { Libp2pTransport } from '../transport/libp2p-transport.ts';
-import { MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL } from '../transport/member-streams.ts';
+import { HISTORY_PROTOCOL, MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL } from '../transport/member-streams.ts';
 import type { PeerNode } from '../transport/node.ts';
 import { Contacts } from './contacts.ts';
 import { followCommandFormat } from './data-format.ts';
@@ -71,7 +72,7 @@ export interface MemberComponents {
   readonly config: AgentConfig;
   readonly data: DataDirectory;
   readonly node: PeerNode;
-  readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers'>;
+  readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers' | 'processes'>;
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
@@ -110,6 +111,8 @@ export class Member {
   readonly #volumeServer: VolumeServer;
   readonly #volumeStreams: CopyStreams;
   readonly #storeStreams: MemberStreams;
+  readonly #historyStreams: MemberStreams;
+  readonly history: UsageHistory;
   readonly #joins: JoinServer;
   readonly #rekeying: Rekeying;
   readonly #losses: LossRecorder;
@@ -244,6 +247,22 @@ export class Member {
       onStream: (duplex) =>
         void driver.serveStore(duplex, (path, vm) => mayServe(this.shell.state, this.membership.hostId, path, vm)),
     });
+    this.#historyStreams = new MemberStreams({
+      protocol: HISTORY_PROTOCOL,
+      maxStreams: 2,
+      node,
+      transport,
+      log,
+      onStream: (duplex) => void this.history.handOvers.receive(duplex),
+    });
+    this.history = new UsageHistory({
+      config,
+      hostId: membership.hostId,
+      shell: this.shell,
+      journal,
+      processes: driver.processes,
+      open: (hostId) => this.#historyStreams.open(hostId),
+    });
     this.#joins = new JoinServer({
       node,
       log,
@@ -328,6 +347,7 @@ export class Member {
     await member.#tunnels.start();
     await member.#volumeStreams.start();
     await member.#storeStreams.start();
+    await member.#historyStreams.start();
     await member.#joins.start();
     member.tell(info);
     member.backups.start();
@@ -336,6 +356,7 @@ export class Member {
     member.shell.start();
     member.#volumeStreams.prepare();
     member.#rekeying.start();
+    member.history.start();
     return member;
   }
 
@@ -453,6 +474,7 @@ export class Member {
   /** Removes from this host what only members have. */
   async leave(): Promise<void> {
     this.shell.stop();
+    await this.history.leave();
     await this.secrets.leave();
     await this.networks.remove();
     await removeShaping();
@@ -463,6 +485,7 @@ export class Member {
     this.shell.stop();
     this.#losses.stop();
     this.#notify.close();
+    await this.history.stop();
     await this.netboot?.stop();
     await this.backups.stop();
     await this.files.stop();
@@ -475,6 +498,7 @@ export class Member {
     this.#volumeServer.close();
     await this.#volumeStreams.stop();
     await this.#storeStreams.stop();
+    await this.#historyStreams.stop();
     await this.#tunnels.stop();
     await this.#transport.stop();
   }

@@ -10,6 +10,7 @@
  * | `switch.json`   | the name of the membership's dead-man's switch, see `switch-name.ts`         |
  * | `kvm.json`      | whether KVM was seen to work since the machine's boot; may be deleted at any time |
  * | `audit/`        | the audit log, see `../audit/files.ts`                                        |
+ * | `usage/`        | the usage history, see `../observe/history/history-files.ts`; may be deleted at any time |
  * | `db/`           | the database, see `level-store.ts`; LevelDB's lock on it guards all the rest  |
  * | `db-<id>/`      | the same for a host that changed its cluster; `identity.json` says which one |
  * | `identity-<id>.json` | what `identity.json` was before such a change                              |

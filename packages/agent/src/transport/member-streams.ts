@@ -17,6 +17,8 @@ export const TUNNEL_PROTOCOL = '/n3x/api/1';
 export const VOLUME_PROTOCOL = '/n3x/volume/1';
 /** Protocol for reading the sources and builds of VMs. */
 export const STORE_PROTOCOL = '/n3x/store/1';
+/** Protocol for giving the usage history of a VM to its new host. */
+export const HISTORY_PROTOCOL = '/n3x/history/1';
 
 /** A stream between members, and the way that it takes. */
 export class MemberStream extends StreamDuplex {

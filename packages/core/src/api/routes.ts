@@ -37,6 +37,7 @@ import { SET_ROUTES } from './set-routes.ts';
 import { SNAPSHOT_ROUTES } from './snapshot-routes.ts';
 import { SUPPORT_ROUTES } from './support-routes.ts';
 import { TOKEN_ROUTES } from './token-routes.ts';
+import { USAGE_HISTORY_ROUTES } from './usage-history-routes.ts';
 import { USAGE_ROUTES } from './usage-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
 import { VM_BACKUP_ROUTES } from './vm-backup-routes.ts';
@@ -65,6 +66,7 @@ export const ROUTES = {
   ...PLACEMENT_ROUTES,
   ...MOVE_ROUTES,
   ...USAGE_ROUTES,
+  ...USAGE_HISTORY_ROUTES,
   ...GUEST_ROUTES,
   ...ADOPTION_ROUTES,
   ...REVISION_ROUTES,

@@ -33,6 +33,7 @@ import type { Compared, Comparison, SystemFacts } from '../../drivers/system/ins
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
 import type { BootServer } from '../../netboot/boot-server.ts';
 import type { SourceKeeper } from '../../nix/source-keeper.ts';
+import type { UsageHistory } from '../../observe/history/usage-history.ts';
 import type { HostMetrics } from '../../observe/metrics/scope.ts';
 import type { RequestSpans } from '../../observe/traces/request-spans.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
@@ -174,6 +175,7 @@ export interface ApiBackend extends AccessHost {
   readonly audit: AuditLog;
   readonly metrics: HostMetrics;
   readonly usage: HostMeter;
+  readonly history: Pick<UsageHistory, 'read'>;
   /** The real space in this host's pools. A pool that does not answer is left out. */
   poolUsage(): Promise<PoolUsage[]>;
   /** What the guest of a VM on this host says; null without a process. Never rejects. */

@@ -35,7 +35,7 @@ async function measure(call: AnyCall, host: Host, vms: readonly Vm[]): Promise<R
 }
 
 /** The answer of another host to the same request. The time limit includes the whole answer. */
-async function ask<T>(
+export async function ask<T>(
   call: AnyCall,
   { id, name }: Host,
   schema: z.ZodType<T>,
@@ -52,7 +52,7 @@ async function ask<T>(
     if (answer.success) return answer.data;
     throw failure('sent figures that are not valid');
   } catch (error) {
-    throw isUnknownRoute(error) ? failure('runs an older n3xd that measures no usage: upgrade it') : error;
+    throw isUnknownRoute(error) ? failure('runs an older n3xd that lacks these figures: upgrade it') : error;
   } finally {
     tunnel.destroy();
   }

@@ -96,8 +96,10 @@ export class MicrovmDriver implements DriverPort {
   readonly agents: GuestAgents;
   readonly transfers: Transfers;
   #found: readonly ObservedVm[] = [];
+  /** The processes of the managed VMs, as of the last check. */
+  readonly processes = () => this.#observer.processes;
   /** Measures the host, and the VMs that n3x manages on it. */
-  readonly usage = new UsageMeter(() => this.#observer.processes);
+  readonly usage = new UsageMeter(this.processes);
 
   private constructor(options: MicrovmDriverOptions, layout: Layout, choice: SupervisorChoice) {
     this.#options = options;

@@ -8,7 +8,7 @@ import { keepTextfile } from './textfile.ts';
 /** Time in ms for which the port repeats an answer. That limits the work that its readers can cause. */
 const FRESH_MS = 500;
 
-type Wanted = Omit<MetricsConfig, 'vmUsage'>;
+type Wanted = Omit<MetricsConfig, 'vmUsage' | 'history'>;
 
 /** The ways in which metrics leave a host, other than its API. */
 export class MetricsOutlets {

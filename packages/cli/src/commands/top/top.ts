@@ -1,4 +1,4 @@
-/** `top`: the usage of hosts and VMs, once or live. */
+/** `top`: the usage of hosts and VMs, once, live or in the past. */
 import type { Usage } from '@n3x/core/api/usage-routes';
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
@@ -7,6 +7,7 @@ import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseDuration } from '../../sdk/requests/duration.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
+import { showHistory } from './history.ts';
 import { showLive } from './live.ts';
 
 /** Flags of `top`. */
@@ -16,6 +17,8 @@ export interface TopOptions {
   readonly sort: UsageOrder;
   readonly interval: string;
   readonly once?: true;
+  readonly since?: string;
+  readonly pool?: string;
 }
 
 /** Whether a VM is one of `names`, or belongs to a set among them. Notes VMs that do not run, and rejects unknown names. */
@@ -31,6 +34,9 @@ async function filterOf(context: Context, names: readonly string[]): Promise<(vm
 
 /** `top [VM...]` */
 export async function top(context: Context, names: readonly string[], options: TopOptions): Promise<void> {
+  const { since, pool } = options;
+  if (since !== undefined) return await showHistory(context, names, { ...options, since });
+  if (pool !== undefined) throw new UsageError(`--pool needs --since, as in \`n3xctl top --pool ${pool} --since 24h\``);
   const intervalMs = parseDuration('--interval', options.interval);
   if (intervalMs < 1000 || intervalMs > 3_600_000) throw new UsageError('--interval: use 1s to 1h');
   const { timeoutMs, terminal } = context;

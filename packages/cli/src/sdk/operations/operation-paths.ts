@@ -115,6 +115,8 @@ export const OPERATIONS = {
   getUsage: { method: 'GET', path: '/v1/usage' },
   getHostUsage: { method: 'GET', path: '/v1/hosts/:name/usage' },
   getVmUsage: { method: 'GET', path: '/v1/vms/:name/usage' },
+  getHostUsageHistory: { method: 'GET', path: '/v1/hosts/:name/usage/history' },
+  getVmUsageHistory: { method: 'GET', path: '/v1/vms/:name/usage/history' },
   getVmGuest: { method: 'GET', path: '/v1/vms/:name/guest' },
   listFound: { method: 'GET', path: '/v1/hosts/:name/found' },
   listOrphans: { method: 'GET', path: '/v1/hosts/:name/orphans' },

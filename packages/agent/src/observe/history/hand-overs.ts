@@ -1,0 +1,167 @@
+/**
+ * Keeps each archive where it belongs. A host gives the archive of a VM to the VM's present host, and deletes those of
+ * deleted VMs and pools. It compares its files with the state, so it also catches up after it was away.
+ *
+ * A stream carries the file's name, padded with zeros, and then the archive. The receiver answers with one byte when its
+ * disk has the data. Only then does the sender delete its file.
+ */
+import type { Duplex } from 'node:stream';
+import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
+import { describeError } from '@n3x/core/base/errors';
+import { ARCHIVE_BYTES, Archive } from '@n3x/core/history/archive';
+import { keeperOf } from '@n3x/core/history/keeper';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { Vm } from '@n3x/core/model/vm';
+import { withDeadline } from '../../base/waiting.ts';
+import { Watcher } from '../../base/watcher.ts';
+import type { SecretsHost } from '../../secrets/secrets-host.ts';
+import { type HistoryFiles, HOST_FILE, poolFile, vmFile } from './history-files.ts';
+
+const NAME_BYTES = 256;
+const TAKEN = Uint8Array.of(1);
+/** Time limit in ms for one archive, and for the proof that the state is current. */
+const LIMIT_MS = 30_000;
+/** The last delay is also the time between two polls without a cause. */
+const RETRIES: BackoffLimits = [1000, 600_000];
+
+/** What hand-overs need. */
+export interface HandOverParts extends Pick<SecretsHost, 'hostId' | 'journal'> {
+  readonly shell: Pick<SecretsHost['shell'], 'state' | 'readBarrier' | 'subscribe'>;
+  readonly files: HistoryFiles;
+  readonly pools: readonly string[];
+  /** Opens a stream to the {@link HandOvers.receive} of another host. */
+  open(hostId: number): Promise<Duplex>;
+}
+
+/** The next `count` bytes of a stream. Rejects if it ends before. */
+async function take(stream: Duplex, count: number): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
+    chunks.push(chunk);
+    length += chunk.length;
+    if (length >= count) return Buffer.concat(chunks, count);
+  }
+  throw new Error('the other host has ended the stream');
+}
+
+/** The hand-overs of one host. */
+export class HandOvers {
+  readonly #parts: HandOverParts;
+  readonly #end = new AbortController();
+  readonly #watcher: Watcher<never>;
+  #failures = 0;
+  /** The archives at the last poll. */
+  #held = new Set<string>();
+
+  constructor(parts: HandOverParts) {
+    this.#parts = parts;
+    this.#watcher = new Watcher<never>({
+      inspect: async () => {
+        this.#failures += 1;
+        await this.#settle();
+        this.#failures = 0;
+        return undefined;
+      },
+      report: () => undefined,
+      onError: (error) => parts.journal.log('info', 'history.handOverWaits', { message: describeError(error) }),
+      pollMs: () => (this.#failures === 0 ? RETRIES[1] : backoffDelay(this.#failures, RETRIES)),
+    });
+  }
+
+  start(): void {
+    const unsubscribe = this.#parts.shell.subscribe({
+      changed: (changes) => changes.some((change) => this.#isCause(change)) && this.#pollSoon(),
+      reset: () => this.#pollSoon(),
+    });
+    this.#end.signal.addEventListener('abort', unsubscribe);
+    void this.#watcher.start();
+  }
+
+  /** Does not wait for a hand-over in progress, because the next start repeats it. */
+  stop(): void {
+    this.#end.abort();
+    void this.#watcher.stop();
+  }
+
+  /** Takes an archive from another host, if its VM belongs here. Never rejects: the sender reports a failure, and repeats. */
+  async receive(stream: Duplex): Promise<void> {
+    const work = async (): Promise<void> => {
+      const bytes = await take(stream, NAME_BYTES + ARCHIVE_BYTES);
+      const name = bytes.toString('latin1', 0, NAME_BYTES).replace(/\0+$/, '');
+      const vm = this.#vms().get(name);
+      if (vm === undefined || keeperOf(vm) !== this.#parts.hostId) throw new Error('its VM is not on this host');
+      await this.#parts.files.merge(name, new Archive(bytes.subarray(NAME_BYTES)));
+      stream.end(TAKEN);
+      // The sender closes the stream when it has the answer.
+      await stream.toArray().catch(() => undefined);
+    };
+    await withDeadline(work(), LIMIT_MS, 'taking an archive', () => undefined).catch((error: unknown) =>
+      this.#parts.journal.log('debug', 'history.notTaken', { message: describeError(error) }),
+    );
+    stream.destroy();
+  }
+
+  #pollSoon(): void {
+    this.#failures = 0;
+    void this.#watcher.observe();
+  }
+
+  /** Whether a VM with an archive here is gone or has another keeper, or a host that may wait for archives is back. */
+  #isCause({ object, before }: ObjectChange): boolean {
+    if (before?.kind === 'host') return this.#failures > 0 && !before.reachable;
+    if (before?.kind !== 'vm') return false;
+    const was = keeperOf(before);
+    if (object?.kind === 'vm' && keeperOf(object) === was) return false;
+    return was === this.#parts.hostId || this.#held.has(vmFile(before.uid));
+  }
+
+  /** All VMs, by the names of their files. */
+  #vms(): Map<string, Vm> {
+    return new Map([...this.#parts.shell.state.vms()].map((vm) => [vmFile(vm.uid), vm]));
+  }
+
+  /** The archives that do not belong here, each with its VM if that exists. */
+  #strays(names: readonly string[]): Map<string, Vm | undefined> {
+    const { hostId, pools } = this.#parts;
+    const own = [HOST_FILE, ...pools.map(poolFile)];
+    const others = names.filter((name) => /^(vm|pool)-/.test(name) && !own.includes(name));
+    const vms = others.length === 0 ? undefined : this.#vms();
+    const found = others.map((name) => [name, vms?.get(name)] as const);
+    return new Map(found.filter(([, vm]) => vm === undefined || (keeperOf(vm) ?? hostId) !== hostId));
+  }
+
+  async #settle(): Promise<void> {
+    const { files, shell } = this.#parts;
+    const { signal } = this.#end;
+    const names = await files.names();
+    this.#held = new Set(names);
+    if (this.#strays(names).size === 0) return;
+    // A state that is behind lacks the newest VMs.
+    await shell.readBarrier({ timeoutMs: LIMIT_MS, signal });
+    const failed = new Map<number, unknown>();
+    for (const [name, vm] of this.#strays(names)) {
+      if (signal.aborted) return;
+      const keeper = vm && keeperOf(vm);
+      if (keeper === undefined) await files.remove(name);
+      else if (!failed.has(keeper)) await this.#give(name, keeper).catch((error) => failed.set(keeper, error));
+    }
+    for (const error of failed.values()) throw error;
+  }
+
+  async #give(name: string, keeper: number): Promise<void> {
+    const { files, open } = this.#parts;
+    const { bytes } = await files.whole(name);
+    const head = Buffer.alloc(NAME_BYTES);
+    head.write(name, 'latin1');
+    const stream = await open(keeper);
+    try {
+      stream.write(Buffer.concat([head, bytes]));
+      await withDeadline(take(stream, TAKEN.length), LIMIT_MS, 'giving an archive away', () => undefined);
+    } finally {
+      stream.destroy();
+    }
+    // The VM may be back already.
+    if (this.#strays([name]).size > 0) await files.remove(name);
+  }
+}

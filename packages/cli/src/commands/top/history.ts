@@ -1,0 +1,115 @@
+/** `top --since`: what hosts, pools and VMs have used. */
+import type { HostUsageHistory, VmUsageHistory } from '@n3x/core/api/usage-history-routes';
+import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { firstFew } from '@n3x/core/base/first-few';
+import { HISTORY_DAYS } from '@n3x/core/model/usage-history';
+import type { Context } from '../../invocation/context.ts';
+import { historyTables, sortedHistories } from '../../output/usage-history-text.ts';
+import type { UsageOrder } from '../../output/usage-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseSince } from '../../sdk/requests/duration.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { findEither } from '../../verbs/vm-or-set.ts';
+
+/** Most hosts, and most VMs, of one run. Each takes a request. */
+const SUBJECTS_MAX = 200;
+const AT_A_TIME = 8;
+
+/** The flags of `top` that choose a history. */
+export interface HistoryOptions {
+  readonly since: string;
+  readonly host?: string;
+  readonly pool?: string;
+  readonly allProjects?: true;
+  readonly sort: UsageOrder;
+}
+
+function secondsOf(since: string): number {
+  const nowMs = Date.now();
+  const seconds = Math.ceil((nowMs - parseSince('--since', since, nowMs)) / 1000);
+  if (seconds >= 60 && seconds <= HISTORY_DAYS * 86_400) return seconds;
+  throw new UsageError(`--since: "${since}" is out of range: the history goes from 1m to ${HISTORY_DAYS}d back`);
+}
+
+/** The named VMs, with those of the named sets. Without names, the VMs of the project or of the host. */
+async function chooseVms(context: Context, names: readonly string[], options: HistoryOptions): Promise<string[]> {
+  const vms = new Set<string>();
+  const sets = new Set<string>();
+  for (const name of names)
+    ('set' in (await findEither(context, name, context.requestDeadline())) ? sets : vms).add(name);
+  if (names.length > 0 && sets.size === 0) return [...vms];
+  const project = options.allProjects === true || names.length > 0 ? undefined : context.chosenProject;
+  const { items } = await context.call('listVms', { query: { ...context.consistency, project } });
+  for (const { name, hostName, memberOf } of items) {
+    if (names.length > 0 ? sets.has(memberOf?.set ?? '') : hostName === (options.host ?? hostName)) vms.add(name);
+  }
+  return [...vms];
+}
+
+/** The named host, or else all that have the pool. A member of a project sees none, unless it asks for them. */
+async function chooseHosts(context: Context, { host, pool }: HistoryOptions): Promise<string[]> {
+  if (host !== undefined) return [host];
+  if (pool === undefined) {
+    const { hosts, unanswered } = await context.call('getUsage');
+    return hosts.length === 0 ? [] : [...hosts.map(({ name }) => name), ...unanswered.map((one) => one.host)].sort();
+  }
+  const { items } = await context.call('listHosts', { query: context.consistency });
+  const having = items.filter(({ pools }) => pools.some(({ name }) => name === pool));
+  // The pools of all hosts go into the error.
+  return (having.length > 0 ? having : items).map(({ name }) => name);
+}
+
+/** Reads each of `names`. Among several, one that has gone or does not answer becomes a problem. */
+async function readAll<T>(names: readonly string[], problems: string[], read: (name: string) => Promise<T>) {
+  const found: T[] = [];
+  const readOne = (name: string): Promise<T[]> =>
+    read(name).then(
+      (one) => [one],
+      (error: unknown) => {
+        if (isUnknownRoute(error))
+          throw new N3xError(ERROR_CODES.version, 'this n3xd has no history: upgrade it, or ask another host');
+        const mayPass = ['N3X_UNREACHABLE', 'N3X_TIMEOUT', 'N3X_NOT_FOUND'];
+        if (names.length === 1 || !(error instanceof N3xError) || !mayPass.includes(error.code)) throw error;
+        problems.push(`no history of ${name}: ${error.message}`);
+        return [];
+      },
+    );
+  for (let at = 0; at < names.length; at += AT_A_TIME)
+    found.push(...(await Promise.all(names.slice(at, at + AT_A_TIME).map(readOne))).flat());
+  return found;
+}
+
+/** `top [VM...] --since TIME` */
+export async function showHistory(context: Context, names: readonly string[], options: HistoryOptions): Promise<void> {
+  const { pool, host, sort } = options;
+  const query = { seconds: secondsOf(options.since) };
+  if (names.length > 0 && (pool ?? host) !== undefined)
+    throw new UsageError(`--since takes VMs or ${pool === undefined ? '--host' : '--pool'}, not both: leave one out`);
+  const hostNames = names.length > 0 ? [] : await chooseHosts(context, options);
+  const vmNames = pool === undefined ? await chooseVms(context, names, options) : [];
+  if (Math.max(hostNames.length, vmNames.length) > SUBJECTS_MAX)
+    throw new UsageError(`--since shows at most ${SUBJECTS_MAX} hosts and as many VMs: name VMs, or add --host`);
+  const problems: string[] = [];
+  const read: HostUsageHistory[] = await readAll(hostNames, problems, (name) =>
+    context.call('getHostUsageHistory', { params: { name }, query }),
+  );
+  const vms: VmUsageHistory[] = await readAll(vmNames, problems, (name) =>
+    context.call('getVmUsageHistory', { params: { name }, query }),
+  );
+  const allPools = read.flatMap(({ name, pools }) => pools.map((one) => ({ host: name, ...one })));
+  const pools = allPools.filter(({ name }) => name === (pool ?? name));
+  if (pool !== undefined && pools.length === 0 && problems.length === 0) {
+    const known = firstFew([...new Set(allPools.map(({ name }) => name))], 8);
+    const lack = host === undefined ? 'no host has a' : `host ${host} has no`;
+    throw new N3xError(ERROR_CODES.notFound, `${lack} pool ${pool}: choose from ${known}`);
+  }
+  const shown = {
+    hosts: pool === undefined ? read.map(({ pools: _, ...rest }) => rest) : [],
+    pools,
+    items: sortedHistories(vms, sort),
+    problems: [...new Set([...problems, ...[...read, ...vms].flatMap((one) => one.problems)])],
+  };
+  const text = () => historyTables(shown, context.options.output === 'wide', names.length > 0 ? undefined : sort);
+  await context.show(shown, { names: shown.items.map(({ name }) => name), text });
+  context.warn(shown.problems.map(printable));
+}

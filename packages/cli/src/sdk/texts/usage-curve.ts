@@ -1,0 +1,45 @@
+/** One metric of a usage history over time, with its summary and its gaps. n3xctl and the web UI show the same figures. */
+import type { Point, Series } from '@n3x/core/api/usage-history-routes';
+import type { Metric } from '@n3x/core/model/usage-history';
+
+/** One metric in each step. Its values are null in a gap. */
+export type Curve = readonly {
+  readonly atMs: number;
+  readonly samples: number;
+  readonly average: number | null;
+  readonly peak: number | null;
+}[];
+
+/** The curve of a metric, or of its share of the metric `per`. */
+export function curveOf(points: readonly Point[], metric: Metric, per?: Metric): Curve {
+  return points.map(({ atMs, samples, average, peak }) => {
+    const whole = per === undefined ? 1 : average[per];
+    const share = (value: number | undefined) => (value === undefined || !whole ? null : value / whole);
+    return { atMs, samples, average: share(average[metric]), peak: share(peak[metric]) };
+  });
+}
+
+/** The average of all samples, and the first step with the highest peak. Undefined if all of it is a gap. */
+export function summaryOf(curve: Curve): { average: number; peak: number; peakAtMs: number } | undefined {
+  let sum = 0;
+  let count = 0;
+  let highest = { peak: -1, peakAtMs: 0 };
+  for (const { atMs, samples, average, peak } of curve) {
+    if (average === null || peak === null) continue;
+    sum += average * samples;
+    count += samples;
+    if (peak > highest.peak) highest = { peak, peakAtMs: atMs };
+  }
+  return count === 0 ? undefined : { average: sum / count, ...highest };
+}
+
+/** The spans without samples. One without `toMs` lasts until now. The last step alone is none, because it has just begun. */
+export function gapsOf({ points }: Series): { fromMs: number; toMs?: number }[] {
+  const gaps: { fromMs: number; toMs?: number }[] = [];
+  let fromMs: number | undefined;
+  for (const { atMs, samples } of points) {
+    if (samples > 0 && fromMs !== undefined) gaps.push({ fromMs, toMs: atMs });
+    fromMs = samples > 0 ? undefined : (fromMs ?? atMs);
+  }
+  return fromMs === undefined || fromMs === points.at(-1)?.atMs ? gaps : [...gaps, { fromMs }];
+}

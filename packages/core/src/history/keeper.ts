@@ -1,0 +1,21 @@
+/** Which host keeps the history of a VM. */
+import type { Host } from '../model/host.ts';
+import { type Vm, vmVolumes } from '../model/vm.ts';
+
+/** The id of its host, or else of the host with its data. Without either, its history stays where it is. */
+export function keeperOf(vm: Vm): number | undefined {
+  return vm.assignment?.hostId ?? vmVolumes(vm).find(({ place }) => place !== undefined)?.place?.hostId;
+}
+
+/**
+ * Whether a lost host may have the beginning of a VM's history: it was lost after `fromMs` and after the VM's creation,
+ * and the known history begins only later, at `firstMs`.
+ */
+export function mayHoldOlder(
+  { reachable, reachableSinceMs }: Pick<Host, 'reachable' | 'reachableSinceMs'>,
+  { createdAtMs }: Pick<Vm, 'createdAtMs'>,
+  known: { readonly fromMs: number; readonly firstMs: number | undefined; readonly stepMs: number },
+): boolean {
+  const { fromMs, firstMs = Number.POSITIVE_INFINITY, stepMs } = known;
+  return !reachable && reachableSinceMs > Math.max(fromMs, createdAtMs) && firstMs + stepMs > reachableSinceMs;
+}

@@ -1,0 +1,37 @@
+/** Views of archives in the form for clients. */
+import type { Point, Series } from '../api/usage-history-routes.ts';
+import type { View } from './archive.ts';
+import { type Figure, GAP } from './steps.ts';
+
+/** An archive has about seven digits. */
+const rounded = (value: number): number => (value >= 1000 ? Math.round(value) : Math.round(value * 1000) / 1000);
+
+/** Names the figures of a view. `metrics` has the order of the archive. */
+export function seriesOf({ stepSeconds, steps }: View, metrics: readonly string[]): Series {
+  const points = steps.map(({ atMs, figures }): Point => {
+    const part = (name: keyof Figure) => {
+      const values: Record<string, number> = {};
+      metrics.forEach((metric, at) => {
+        const figure = figures[at] ?? GAP;
+        if (figure.samples > 0) values[metric] = rounded(figure[name]);
+      });
+      return values;
+    };
+    const samples = Math.max(0, ...figures.map((one) => one.samples));
+    return { atMs, samples, average: part('average'), peak: part('peak') };
+  });
+  return { stepSeconds, points };
+}
+
+/** The steps of `frame`, each with the fullest point that any of the series has for it. */
+export function joined(frame: Series, others: readonly Series[]): Series {
+  const best = new Map(frame.points.map((point) => [point.atMs, point]));
+  for (const { stepSeconds, points } of others) {
+    if (stepSeconds !== frame.stepSeconds) continue;
+    for (const point of points) {
+      const kept = best.get(point.atMs);
+      if (kept !== undefined && point.samples > kept.samples) best.set(point.atMs, point);
+    }
+  }
+  return { stepSeconds: frame.stepSeconds, points: [...best.values()] };
+}

@@ -1,0 +1,74 @@
+/** Steps of time with the average and the peak of each metric, and the two ways to make one step of two. */
+
+/** One metric during one step. */
+export interface Figure {
+  /** The number of measurements in it. 0 is a gap. */
+  readonly samples: number;
+  readonly average: number;
+  readonly peak: number;
+}
+
+/** All metrics during one step. A missing figure is a gap. */
+export interface Step {
+  /** Its start on the wall clock, in ms since 1970. */
+  readonly atMs: number;
+  readonly figures: readonly Figure[];
+}
+
+/** One measurement of each metric. Null where there is none. */
+export type Values = readonly (number | null)[];
+
+/** The shortest step, in ms. */
+export const MINUTE_MS = 60_000;
+/** Most samples that a minute counts. It has six, unless the clock goes back. */
+export const MINUTE_SAMPLES_MAX = 8;
+/** Most minutes that wait in memory for the disk. */
+export const UNSAVED_MAX = 60;
+/** The figure of a gap. */
+export const GAP: Figure = { samples: 0, average: 0, peak: 0 };
+
+/** The start of the step that contains a time. */
+export function startOf(wallMs: number, stepMs: number): number {
+  return Math.floor(wallMs / stepMs) * stepMs;
+}
+
+function pairwise(a: readonly Figure[], b: readonly Figure[], join: (a: Figure, b: Figure) => Figure): Figure[] {
+  return Array.from({ length: Math.max(a.length, b.length) }, (_, at) => join(a[at] ?? GAP, b[at] ?? GAP));
+}
+
+function pooled(a: Figure, b: Figure): Figure {
+  if (a.samples === 0 || b.samples === 0) return a.samples === 0 ? b : a;
+  const samples = a.samples + b.samples;
+  const peak = Math.max(a.peak, b.peak);
+  return { samples, average: Math.min(peak, (a.average * a.samples + b.average * b.samples) / samples), peak };
+}
+
+/** One step from the shorter steps in it. Each sample has the same weight, and gaps have none. */
+export function consolidated(atMs: number, parts: readonly Step[]): Step {
+  return { atMs, figures: parts.reduce<Figure[]>((sum, { figures }) => pairwise(sum, figures, pooled), []) };
+}
+
+/**
+ * One step from two records of it, which may contain the same samples. The average of the fuller one counts, and the
+ * higher peak. So a repeated merge changes nothing.
+ */
+export function merged(kept: Step, other: Step): Step {
+  const fuller = (a: Figure, b: Figure): Figure => ({
+    ...(b.samples > a.samples ? b : a),
+    peak: Math.max(a.peak, b.peak),
+  });
+  return { atMs: kept.atMs, figures: pairwise(kept.figures, other.figures, fuller) };
+}
+
+/** The minutes with one more sample. The minute of that sample is the last, and the first ones go if there are too many. */
+export function withSample(minutes: readonly Step[], wallMs: number, values: Values): Step[] {
+  const atMs = startOf(wallMs, MINUTE_MS);
+  const sample = values.map((value) =>
+    value !== null && value >= 0 && Number.isFinite(value) ? { samples: 1, average: value, peak: value } : GAP,
+  );
+  const before = minutes.find((one) => one.atMs === atMs);
+  const figures = pairwise(before?.figures ?? [], sample, pooled).map((figure) =>
+    figure.samples > MINUTE_SAMPLES_MAX ? { ...figure, samples: MINUTE_SAMPLES_MAX } : figure,
+  );
+  return [...minutes.filter((one) => one !== before), { atMs, figures }].slice(-UNSAVED_MAX);
+}

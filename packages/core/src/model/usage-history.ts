@@ -1,0 +1,21 @@
+/** What the usage history records. Each list has the order of the stored figures, so a new metric goes to its end. */
+
+/** The metrics of a VM. Directions are the guest's. */
+export const VM_METRICS = [
+  'busyCpus',
+  'memoryBytes',
+  'diskReadBytesPerSecond',
+  'diskWrittenBytesPerSecond',
+  'networkReceivedBytesPerSecond',
+  'networkSentBytesPerSecond',
+] as const;
+/** The metrics of a host. */
+export const HOST_METRICS = ['busyCpus', 'cpus', 'load', 'memoryBytes', 'memoryTotalBytes'] as const;
+/** The metrics of a pool. */
+export const POOL_METRICS = ['usedBytes', 'sizeBytes'] as const;
+
+/** The longest span of history, in days. */
+export const HISTORY_DAYS = 31;
+
+/** The name of any metric. */
+export type Metric = (typeof VM_METRICS | typeof HOST_METRICS | typeof POOL_METRICS)[number];
