@@ -1,4 +1,5 @@
-/** A small chart of recent measurements. This module brings uPlot, so load it on demand. */
+/** A chart of averages and peaks over time. This module brings uPlot, so load it on demand. */
+import type { Curve } from '@n3x/cli/sdk/texts/usage-curve';
 import { h } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plot from 'uplot';
@@ -6,46 +7,127 @@ import type { View } from './elements.ts';
 
 /** The shortest span of the time axis in ms. */
 const SPAN_MIN_MS = 30_000;
+const DAY_MS = 86_400_000;
+const FONT = '11px Inter, system-ui, sans-serif';
+/** The pale areas of the first and the second line. They suit both themes. */
+const PEAK_FILLS = ['#6b8fe838', '#e0a03c38'];
 
-/** A line. The value axis reaches from 0 to `full`, or further. `point` gets the position under the pointer. */
+/** One or two lines with the same times. The value axis reaches from 0 to `full`, or further. */
 export interface ChartProps {
-  readonly times: number[];
-  readonly values: (number | null)[];
+  readonly curves: readonly Curve[];
+  readonly gaps: readonly { readonly fromMs: number; readonly toMs?: number }[];
   readonly full: number;
-  point(position: number | undefined): void;
+  format(value: number): string;
+  /** Gets the time under the pointer. */
+  point(atMs: number | undefined): void;
 }
 
-/** Draws the line. The figures beside it say the same in words. */
-export function Chart({ times, values, full, point }: ChartProps): View {
+const clockText = (atMs: number, hasSeconds = false) => new Date(atMs).toTimeString().slice(0, hasSeconds ? 8 : 5);
+const dayText = (atMs: number) => new Date(atMs).toLocaleDateString('en', { month: 'short', day: 'numeric' });
+
+/** A time in the browser's zone, with its date unless that is today. */
+export function momentText(atMs: number, hasSeconds = false): string {
+  const day = dayText(atMs) === dayText(Date.now()) ? '' : `${dayText(atMs)}, `;
+  return day.replaceAll(' ', '\u00a0') + clockText(atMs, hasSeconds);
+}
+
+function tickText(atMs: number, tickMs: number): string {
+  const isDay = tickMs >= DAY_MS || (tickMs >= 60_000 && clockText(atMs) === '00:00');
+  return isDay ? dayText(atMs) : clockText(atMs, tickMs < 60_000);
+}
+
+/** The lowest of `full` times 1, 1.5, 2, 3, 4, 6 and so on that has room for `highest`. */
+function topOf(full: number, highest: number): number {
+  const power = 2 ** Math.max(0, Math.floor(Math.log2(highest / full)));
+  return full * power * ([1, 1.5].find((factor) => full * power * factor >= highest) ?? 2);
+}
+
+/** A value between two gaps has no line, so it gets a dot. */
+function lonely({ data }: Plot, series: number): number[] {
+  const has = (at: number) => typeof data[series]?.[at] === 'number';
+  return [...data[0]].flatMap((_, at) => (has(at) && !has(at - 1) && !has(at + 1) ? at : []));
+}
+
+function hatch(plot: Plot, gaps: ChartProps['gaps'], colour: string): void {
+  const { ctx, bbox } = plot;
+  const right = bbox.left + bbox.width;
+  ctx.save();
+  ctx.beginPath();
+  for (const { fromMs, toMs } of gaps) {
+    const left = plot.valToPos(fromMs, 'x', true);
+    ctx.rect(left, bbox.top, (toMs === undefined ? right : plot.valToPos(toMs, 'x', true)) - left, bbox.height);
+  }
+  ctx.clip();
+  ctx.beginPath();
+  for (let x = bbox.left - bbox.height; x < right; x += 7 * devicePixelRatio) {
+    ctx.moveTo(x, bbox.top + bbox.height);
+    ctx.lineTo(x + bbox.height, bbox.top);
+  }
+  ctx.strokeStyle = colour;
+  ctx.lineWidth = devicePixelRatio;
+  ctx.stroke();
+  ctx.restore();
+}
+
+function optionsOf(
+  frame: HTMLElement,
+  props: { readonly current: ChartProps },
+): Omit<Plot.Options, 'width' | 'height'> {
+  // A canvas cannot read the colours of the theme, so chart.css puts them into properties of the frame.
+  const colour = (name: 'color' | 'outlineColor' | 'caretColor' | 'borderTopColor' | 'borderLeftColor') => () =>
+    getComputedStyle(frame)[name];
+  const grid = { stroke: colour('borderTopColor'), width: 1 };
+  const axis = { font: FONT, stroke: colour('caretColor'), grid, ticks: { show: false }, gap: 4 };
+  const { curves } = props.current;
+  return {
+    ms: 1,
+    padding: [8, 14, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
+    axes: [
+      { ...axis, size: 20, space: 56, values: (_plot, all, _axis, _room, ms) => all.map((one) => tickText(one, ms)) },
+      {
+        ...axis,
+        size: 52,
+        splits: (_plot, _axis, _min, max) => [0, max / 2, max],
+        values: (_plot, all) => all.map(props.current.format),
+      },
+    ],
+    scales: {
+      x: {
+        range: ({ data: [x] }) => {
+          const firstMs = x[0] ?? Date.now();
+          return [firstMs, Math.max(x[x.length - 1] ?? 0, firstMs + SPAN_MIN_MS)];
+        },
+      },
+      y: { range: (_plot, _min, max) => [0, topOf(props.current.full, max || 0)] },
+    },
+    series: [
+      {},
+      ...curves.map((_, at) => ({ width: 0, fill: PEAK_FILLS[at] ?? '', points: { show: false } })),
+      ...curves.map((_, at) => {
+        const stroke = colour(at === 0 ? 'color' : 'outlineColor');
+        return { stroke, width: 1.5, points: { show: false, filter: lonely, size: 4, fill: stroke } };
+      }),
+    ],
+    hooks: {
+      drawAxes: [(plot) => hatch(plot, props.current.gaps, colour('borderLeftColor')())],
+      setCursor: [({ cursor, data }) => props.current.point(data[0][cursor.idx ?? -1])],
+    },
+  };
+}
+
+/** Draws the lines. The figures beside it say the same in words. */
+export function Chart(given: ChartProps): View {
   const ref = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>();
+  const props = useRef(given);
+  props.current = given;
   useLayoutEffect(() => {
     const frame = ref.current;
     if (frame === null) return undefined;
     const size = () => ({ width: frame.clientWidth, height: frame.clientHeight });
-    const made = new Plot(
-      {
-        ...size(),
-        padding: [3, 0, 2, 0],
-        legend: { show: false },
-        cursor: { y: false, drag: { x: false, y: false } },
-        axes: [{ show: false }, { show: false }],
-        scales: {
-          x: {
-            time: false,
-            range: ({ data: [x] }) => [x[0] ?? 0, Math.max(x[x.length - 1] ?? 0, (x[0] ?? 0) + SPAN_MIN_MS)],
-          },
-          y: { range: (_plot, _min, max) => [0, Math.max(full, max)] },
-        },
-        series: [
-          {},
-          { stroke: () => getComputedStyle(frame).color, fill: '#6b8fe826', width: 1.5, points: { show: false } },
-        ],
-        hooks: { setCursor: [({ cursor }) => point(cursor.idx ?? undefined)] },
-      },
-      [times, values],
-      frame,
-    );
+    const made = new Plot({ ...size(), ...optionsOf(frame, props) }, undefined, frame);
     plot.current = made;
     const sizes = new ResizeObserver(() => made.setSize(size()));
     sizes.observe(frame);
@@ -53,7 +135,17 @@ export function Chart({ times, values, full, point }: ChartProps): View {
       sizes.disconnect();
       made.destroy();
     };
-  }, [full]);
-  useLayoutEffect(() => plot.current?.setData([times, values]), [times.at(-1)]);
+  }, []);
+  const { curves, full } = given;
+  const [first = []] = curves;
+  useLayoutEffect(
+    () =>
+      plot.current?.setData([
+        first.map(({ atMs }) => atMs),
+        ...curves.map((curve) => curve.map(({ peak }) => peak)),
+        ...curves.map((curve) => curve.map(({ average }) => average)),
+      ]),
+    [JSON.stringify([curves, full, document.documentElement.dataset['theme']])],
+  );
   return h('div', { class: 'chart', ref, 'aria-hidden': true });
 }

@@ -50,7 +50,7 @@ const Hardware = onDemand<{ vm: VmView }>(null, async () => (await import('../la
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
 const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
-const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
+const usage = (vm: VmView) => h(Usage, { kind: 'vm', name: vm.name, isOff: !hasProcess(vm) });
 
 /** How far a live migration has copied the disks, or after them the memory. */
 function moveMeter({ moving }: VmView): View {

@@ -1,0 +1,164 @@
+/** The usage of a VM or a host: the present figures, and charts of the chosen span. */
+import { curveOf, gapsOf, summaryOf } from '@n3x/cli/sdk/texts/usage-curve';
+import type { Point, Series } from '@n3x/core/api/usage-history-routes';
+import { h } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { useParameter } from '../../live/address.ts';
+import { follow, type Reading } from '../../live/reading.ts';
+import { Chart, momentText } from '../../parts/chart.ts';
+import { box, choice, dim, type View } from '../../parts/elements.ts';
+import { type Resource, SUBJECTS, type Values } from './subjects.ts';
+
+const LIVE_MS = 2000;
+const LIVE_SPAN_MS = 300_000;
+/** A longer pause between two live samples is a gap, as when the tab was hidden. */
+const LIVE_GAP_MS = 15_000;
+const HISTORY_MS = 30_000;
+
+/** The spans: their name in the address, their button, and their seconds. The first needs no history. */
+const SPANS = [
+  ['live', 'Live', 0],
+  ['', 'Hour', 3600],
+  ['day', 'Day', 86_400],
+  ['week', 'Week', 7 * 86_400],
+  ['month', 'Month', 30 * 86_400],
+] as const;
+
+/** Whose usage to show. */
+export interface UsageProps {
+  readonly kind: keyof typeof SUBJECTS;
+  readonly name: string;
+  /** Set for a VM without a process, which has only a past. */
+  readonly isOff?: boolean;
+}
+
+/** Loads again and again while the page is visible. `load` gets its last result. A new `key` begins anew. */
+function usePolled<T>(
+  key: string,
+  load: ((signal: AbortSignal, last: T | undefined) => Promise<T>) | null,
+  intervalMs: number,
+): Reading<T> {
+  const [state, setState] = useState<{ key: string; reading: Reading<T> }>();
+  useEffect(() => {
+    if (load === null) return undefined;
+    let last: T | undefined;
+    const show = (reading: Reading<T>) => {
+      last = reading.data;
+      setState({ key, reading });
+    };
+    const { refresh, stop } = follow((signal) => load(signal, last), [], show);
+    const timer = setInterval(refresh, intervalMs);
+    return () => {
+      clearInterval(timer);
+      stop();
+    };
+  }, [key]);
+  return state?.key === key ? state.reading : {};
+}
+
+function withLiveSample(points: readonly Point[], values: Values): Point[] {
+  const atMs = Date.now();
+  const lastMs = points.at(-1)?.atMs ?? atMs;
+  const gap = atMs - lastMs > LIVE_GAP_MS ? [{ atMs: lastMs + LIVE_MS, samples: 0, average: {}, peak: {} }] : [];
+  const sample = { atMs, samples: Object.keys(values).length > 0 ? 1 : 0, average: values, peak: values };
+  return [...points.filter((one) => one.atMs < atMs && one.atMs > atMs - LIVE_SPAN_MS), ...gap, sample];
+}
+
+interface CardProps {
+  readonly resource: Resource;
+  readonly series: Series;
+  readonly present: Values;
+  readonly pointedMs: number | undefined;
+  point(atMs: number | undefined): void;
+}
+
+/** A chart. Its figures in words are those under the pointer, or else the present ones and those of the whole span. */
+function resourceCard({ resource, series, present, pointedMs, point }: CardProps): View {
+  const { title, lines, full, remark, format } = resource;
+  const pointed = series.points.find(({ atMs }) => atMs === pointedMs);
+  const curves = lines.map(([metric]) => curveOf(series.points, metric));
+  const figures = lines.map(([metric, name], at) => {
+    const value = (pointed?.average ?? present)[metric];
+    const peak = pointed?.peak[metric];
+    const summary = summaryOf(curves[at] ?? []);
+    const ofSpan =
+      summary &&
+      `average ${format(summary.average)}, peak ${format(summary.peak)}${summary.peak > 0 ? ` at ${momentText(summary.peakAtMs)}` : ''}`;
+    const ofStep = peak === undefined ? undefined : `peak ${format(peak)}`;
+    return box(
+      `line line-${at}`,
+      box(
+        '',
+        h('b', null, value === undefined ? 'n/a' : format(value)),
+        ' ',
+        name && h('i', null),
+        dim(name ?? remark),
+      ),
+      dim((pointed ? ofStep : ofSpan) ?? 'not measured'),
+    );
+  });
+  return h(
+    'div',
+    { class: 'card', key: title },
+    dim(title, pointed && ` at ${momentText(pointed.atMs, series.stepSeconds < 60)}`),
+    box('lines', figures),
+    h(Chart, { curves, gaps: gapsOf(series), full, format, point }),
+  );
+}
+
+function legend({ stepSeconds }: Series): string {
+  const step = stepSeconds < 3600 ? `${stepSeconds / 60} min` : `${stepSeconds / 3600} h`;
+  return stepSeconds < 60
+    ? 'Measured while this page is open.'
+    : `Lines are averages of ${step}, pale areas are peaks, and hatched times have no figures.`;
+}
+
+/** A chart for each resource, and a choice of the span. */
+export function UsagePanel({ kind, name, isOff = false }: UsageProps): View {
+  const subject = SUBJECTS[kind];
+  const [asked, choose] = useParameter('usage');
+  const [pointedMs, point] = useState<number | undefined>(undefined);
+  const spans = SPANS.filter(([, , seconds]) => seconds > 0 || !isOff);
+  const [span, label, seconds] = spans.find(([value]) => value === asked) ?? SPANS[1];
+  const live = usePolled<Point[]>(
+    `${kind}/${name}/${isOff}`,
+    isOff ? null : async (signal, last = []) => withLiveSample(last, await subject.measure(name, signal)),
+    LIVE_MS,
+  );
+  const past = usePolled(
+    `${kind}/${name}/${seconds}`,
+    seconds === 0 ? null : (signal) => subject.read(name, seconds, signal),
+    HISTORY_MS,
+  );
+  const series = seconds === 0 ? live.data && { stepSeconds: LIVE_MS / 1000, points: live.data } : past.data;
+  const present = (live.problem === undefined && live.data?.at(-1)?.average) || {};
+  const problems = [
+    live.problem && `The present usage is unknown: ${live.problem.message}`,
+    past.problem && `The history is unknown: ${past.problem.message}`,
+    ...(past.data?.problems ?? []).map((problem) => `The history is incomplete: ${problem}`),
+  ];
+  const isLoading = series === undefined && (seconds === 0 ? live : past).problem === undefined;
+  const isUnused = isOff && series?.points.every(({ samples }) => samples === 0);
+  const resources = [...subject.resources({ ...past.data?.sizes, ...present }), ...(past.data?.pools ?? [])];
+  const shared = { series: series ?? { stepSeconds: 60, points: [] }, present, pointedMs, point };
+  const cards = resources.map((resource) => resourceCard({ resource, ...shared, ...resource.own }));
+  return h(
+    'section',
+    { class: 'usage', 'aria-label': 'Usage', 'aria-busy': isLoading },
+    h(
+      'header',
+      null,
+      h('h2', null, 'Usage'),
+      series && dim(isUnused ? `No figures in the last ${label.toLowerCase()}.` : legend(series)),
+      choice(
+        'Span of the charts',
+        spans.map(([value, text]) => [value, text]),
+        span,
+        choose,
+      ),
+    ),
+    problems.map((problem) => problem && h('p', null, dim(problem))),
+    // Empty charts keep the room while another span loads.
+    (series ? !isUnused : !isOff) && box('figures', cards),
+  );
+}

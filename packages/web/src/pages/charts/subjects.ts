@@ -1,0 +1,132 @@
+/** The charts of a VM and of a host, and where their figures come from. */
+import type { Series } from '@n3x/core/api/usage-history-routes';
+import type { Metric } from '@n3x/core/model/usage-history';
+import { call } from '../../api/client.ts';
+import { bytes, count } from '../../parts/words.ts';
+
+/** Values by metric. One that is not measured is absent. */
+export type Values = Readonly<Record<string, number>>;
+
+/** One chart. */
+export interface Resource {
+  readonly title: string;
+  /** Its lines, each with a name if there are several. */
+  readonly lines: readonly (readonly [Metric, string?])[];
+  /** The value axis reaches at least this far. */
+  readonly full: number;
+  readonly remark?: string | undefined;
+  /** Set for the chart of a pool, whose figures are not among those of its host. */
+  readonly own?: { readonly series: Series; readonly present: Values };
+  format(value: number): string;
+}
+
+/** The past of a subject. `sizes` are the metrics that say how large it is. */
+export interface Past extends Series {
+  readonly sizes: Values;
+  readonly pools: readonly Resource[];
+  readonly problems: readonly string[];
+}
+
+interface Subject {
+  /** The present values. None while a VM has no process. */
+  measure(name: string, signal: AbortSignal): Promise<Values>;
+  read(name: string, seconds: number, signal: AbortSignal): Promise<Past>;
+  resources(sizes: Values): Resource[];
+}
+
+/** A smaller rate in bytes per second does not fill its chart. */
+const RATE_FULL = 65_536;
+/** A pool's figures of this many seconds ago count as present. */
+const RECENT_SECONDS = 180;
+const perSecond = (value: number): string => `${bytes(value)}/s`;
+
+/** The newest measured values of a series. */
+const latest = (series: Series | undefined): Values =>
+  series?.points.findLast(({ samples }) => samples > 0)?.average ?? {};
+
+function cpu(cpus: number | undefined, noun: string): Resource {
+  const full = cpus || 1;
+  const remark = cpus ? `of ${count(Math.round(cpus), noun)}` : undefined;
+  return { title: 'CPU', lines: [['busyCpus']], full, remark, format: (busy) => `${Math.round((100 * busy) / full)}%` };
+}
+
+function space(title: string, metric: Metric, size: number | undefined, note = ''): Resource {
+  return {
+    title,
+    lines: [[metric]],
+    full: size || 1,
+    remark: size ? `of ${bytes(size)}${note}` : undefined,
+    format: bytes,
+  };
+}
+
+const vm: Subject = {
+  async measure(name, signal) {
+    const { usage } = await call('getVmUsage', { params: { name } }, signal);
+    if (usage === null) return {};
+    const { perSecond: rates, memoryBytes, memoryMib, vcpu } = usage;
+    const all = {
+      vcpu,
+      memoryMib,
+      memoryBytes,
+      busyCpus: rates.cpuSeconds,
+      diskReadBytesPerSecond: rates.diskReadBytes,
+      diskWrittenBytesPerSecond: rates.diskWrittenBytes,
+      networkReceivedBytesPerSecond: rates.networkReceivedBytes,
+      networkSentBytesPerSecond: rates.networkSentBytes,
+    };
+    return Object.fromEntries(Object.entries(all).flatMap(([key, value]) => (value === null ? [] : [[key, value]])));
+  },
+  async read(name, seconds, signal) {
+    const past = await call('getVmUsageHistory', { params: { name }, query: { seconds } }, signal);
+    return { ...past, sizes: { vcpu: past.vcpu, memoryMib: past.memoryMib }, pools: [] };
+  },
+  resources: ({ vcpu, memoryMib = 0 }) => [
+    cpu(vcpu, 'vCPU'),
+    space('Memory', 'memoryBytes', memoryMib * 2 ** 20, ', with its hypervisor'),
+    {
+      title: 'Disk',
+      lines: [
+        ['diskReadBytesPerSecond', 'read'],
+        ['diskWrittenBytesPerSecond', 'written'],
+      ],
+      full: RATE_FULL,
+      format: perSecond,
+    },
+    {
+      title: 'Network',
+      lines: [
+        ['networkReceivedBytesPerSecond', 'in'],
+        ['networkSentBytesPerSecond', 'out'],
+      ],
+      full: RATE_FULL,
+      format: perSecond,
+    },
+  ],
+};
+
+const host: Subject = {
+  async measure(name, signal) {
+    const { name: _, pools: __, ...values } = (await call('getHostUsage', { params: { name } }, signal)).host;
+    return values;
+  },
+  async read(name, seconds, signal) {
+    const ask = (span: number) => call('getHostUsageHistory', { params: { name }, query: { seconds: span } }, signal);
+    // The average of a long step would hide that a pool has just filled up.
+    const [past, recent] = await Promise.all([ask(seconds), ask(RECENT_SECONDS)]);
+    const pools = past.pools.map((series) => {
+      const present = latest(recent.pools.find((one) => one.name === series.name));
+      const size = present['sizeBytes'] ?? latest(series)['sizeBytes'];
+      return { ...space(`Pool ${series.name}`, 'usedBytes', size), own: { series, present } };
+    });
+    return { ...past, sizes: latest(past), pools };
+  },
+  resources: ({ cpus, memoryTotalBytes }) => [
+    cpu(cpus, 'CPU'),
+    space('Memory', 'memoryBytes', memoryTotalBytes),
+    { title: 'Load', lines: [['load']], full: cpus || 1, remark: 'over one minute', format: (load) => load.toFixed(1) },
+  ],
+};
+
+/** The subjects by kind. */
+export const SUBJECTS = { vm, host };
