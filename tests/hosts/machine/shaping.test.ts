@@ -1,19 +1,11 @@
 /** Shaping with the real netem. The drivers run here, and their programs in a small machine that has only a shell. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { text } from 'node:stream/consumers';
-import type { Exec, RunResult } from '@n3x/agent/base/exec';
 import { shapeHost } from '@n3x/agent/drivers/network/host-shaping';
 import { parseLinks } from '@n3x/agent/drivers/network/links';
 import { keepShapes } from '@n3x/agent/drivers/network/shaping';
 import { builtInFigures, type LinkFigures, PROFILE_NUMBERS } from '@n3x/core/model/link-profile';
 import { type GuestLink, NO_NETWORKS } from '@n3x/core/ports/networks';
 import t from 'tap';
-import { must } from '../run-command.ts';
+import { SmallMachine } from './small-machine.ts';
 
 const timeout = 1_800_000;
 t.setTimeout(timeout);
@@ -26,50 +18,11 @@ const EDGE: LinkFigures = {
   ...builtInFigures('constrained'),
   latency: { minMs: 90, maxMs: 110, slowPermille: 0, slowMs: 110 },
 };
-/** Its clock counts instructions, so a busy computer does not use up a time limit there. */
-const MACHINE = `-accel tcg -icount shift=2 -cpu Nehalem -m 256M -nodefaults -no-reboot -display none -serial stdio
-  -kernel kernel -initrd initrd -append`;
-const LINE = 'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests norandmaps no_timer_check';
 
-const cwd = await mkdtemp(join(tmpdir(), 'n3x-shaping-'));
-await must(['sh', join(import.meta.dirname, 'shaping-initrd.sh'), cwd], { timeoutMs: timeout });
-const machine = spawn('qemu-system-x86_64', [...MACHINE.split(/\s+/), LINE], {
-  cwd,
-  stdio: ['pipe', 'pipe', 'inherit'],
-  timeout,
-});
-const ended = once(machine, 'exit');
-t.teardown(async () => {
-  machine.kill();
-  await ended;
-  await rm(cwd, { recursive: true });
-});
-const lines = createInterface({ input: machine.stdout })[Symbol.asyncIterator]();
-
-async function answer(): Promise<RunResult> {
-  for (let line = await lines.next(); !line.done; line = await lines.next()) {
-    const [, code, output = ''] = /answer (\d+) (\S*)/.exec(line.value) ?? [];
-    if (code !== undefined)
-      return { code: Number(code), stdout: atob(output), stderr: atob(output), signal: null, timedOut: false };
-    t.comment(line.value);
-  }
-  throw new Error('the machine has ended');
-}
-
-function inside(script: string): Promise<RunResult> {
-  // BusyBox would take its own ip and tc.
-  machine.stdin.write(`${btoa(`alias ip=/tools/ip tc=/tools/tc nft=/tools/nft\n${script}\n`)}\n`);
-  return answer();
-}
-
-async function sh(script: string): Promise<string> {
-  const { code, stdout } = await inside(script);
-  if (code !== 0) throw new Error(`${script}: ${stdout}`);
-  return stdout;
-}
-
-const exec: Exec = async (argv, { input }) =>
-  inside(`printf %s '${input ? await text(input) : ''}' | '/tools/${argv.join("' '")}'`);
+const machine = await SmallMachine.start(t, timeout);
+const inside = (script: string) => machine.run(script);
+const sh = (script: string) => machine.must(script);
+const exec = machine.exec();
 const begin = (index: number, links: LinkFigures, forMs = 86_400_000) =>
   shapeHost(exec, { type: 'begin', index, links, forMs, peers: [PEER, PEER6, BRIDGED] });
 const look = () => shapeHost(exec, { type: 'look' });
@@ -77,7 +30,6 @@ const reaches = async (address: string) => (await inside(`ping -c 1 -W 2 ${addre
 /** The shortest time in ms to an address and back. */
 const delay = async (to: string) => Number(/ = ([\d.]+)\//.exec(await sh(`ping -q -c 4 -i 0.3 ${to}`))?.[1]);
 
-await answer();
 await sh(`ip netns add far; ip link set lo up; ip link add br0 up type bridge
   for one in wan port tap; do ip link add $one up type veth peer name $one netns far; ip -n far link set $one up; done
   ip link set port master br0; ip address add 198.51.100.1/24 dev br0; ip -n far address add ${BRIDGED}/24 dev port

@@ -1,5 +1,7 @@
+import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import type { PlanView } from '@n3x/core/api/collection-routes';
+import { sampleFacts } from '@n3x/core/machine/sample';
 import { NOTE_LEVELS, type NoteCode, type WithNotes } from '@n3x/core/model/note';
 import t, { type Test } from 'tap';
 import { guarded, PLAIN } from '../access/test-access.ts';
@@ -134,6 +136,22 @@ t.test('the other kinds', async (t) => {
     must({ type: 'backupScheduleSet', name: 'nightly', changes: { [field]: value } });
     await agree(code, { ...declared, keep }, 'POST backup-schedules/nightly/settings', { [field]: null });
   }
+});
+
+t.test('VLANs on a bridge', async (t) => {
+  const { agree, must, state, vm } = await start(t);
+  const settings = state.host(1)?.settings;
+  assert(settings !== undefined);
+  must({ type: 'hostReport', hostId: 1, addresses: [], settings, facts: sampleFacts({ bridges: ['br0'] }) });
+  const network = (name: string, vlans: object) => ({ name, spec: { link: { bridge: 'br0', ...vlans } } });
+  for (const [code, one] of [
+    ['BehindRouter', network('iot', { vlan: 20 })],
+    ['TrunkUnfiltered', network('uplink', { trunk: [20, 30] })],
+  ] as const)
+    await agree(code, { kind: 'network', ...one }, 'POST networks', one);
+  vm('cam', { source: { kind: 'inline', interfaces: [{ type: 'tap', network: 'iot' }] } });
+  const changes = { vlan: 21 };
+  await agree('VlanChanged', { kind: 'network', ...network('iot', changes) }, 'POST networks/iot/settings', changes);
 });
 
 t.test('a stored VM keeps the user-data and the timeouts that a new one would not get', async (t) => {

@@ -1,6 +1,7 @@
 /** Hosts as text for people. */
 
 import type { HostView } from '@n3x/core/api/schemas';
+import { blockedText } from '@n3x/core/model/bridge-text';
 import { processorFields } from '@n3x/core/model/cpu-text';
 import { hardwareFields } from '@n3x/core/model/hardware-text';
 import { hostShapeText } from '@n3x/core/model/shaping-text';
@@ -146,6 +147,7 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
   const { facts, settings } = host;
   const whole = ({ vcpu, memoryMib }: HostView['free']) => `${vcpu} vcpu, ${formatMemory(memoryMib)}`;
   const { overcommit } = settings;
+  const blocked = facts?.blockedNetworks?.map(blockedText);
   return renderFields([
     ['Name', host.name],
     ['Id', String(host.id)],
@@ -172,6 +174,7 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ...hostDataFields(host, paint, nowMs),
     ['Others', othersText(host)],
     ['Bridges', printable(facts?.bridges?.join(', ') ?? '') || undefined],
+    ['VLANs', blocked && paint('bad', printable(blocked.join('; ')))],
     ['Firewall', facts?.firewall === undefined ? undefined : paint('bad', printable(facts.firewall))],
     ['Shape', host.shape && paint('bad', printable(hostShapeText(host.name, host.shape)))],
     ['  ordered', host.shape && `${formatAge(host.shape.sinceMs, nowMs)} ago`],

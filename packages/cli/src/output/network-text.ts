@@ -1,6 +1,7 @@
 /** Networks as text for people. */
 
 import type { NetworkDetail, NetworkView } from '@n3x/core/api/network-schemas';
+import { bridgeText } from '@n3x/core/model/bridge-text';
 import { FAMILIES, type Family } from '@n3x/core/model/ip';
 import { carrierOf, carrierText, enforcedRules, mtuOf, type NetworkSpec } from '@n3x/core/model/network';
 import { opensAll, ruleText } from '@n3x/core/model/network-rule';
@@ -29,8 +30,8 @@ function holdText({ spec }: NetworkView): string {
 }
 
 function linkText(network: NetworkView): string | undefined {
-  const bridge = network.spec.link?.bridge;
-  if (bridge !== undefined) return `bridge ${bridge}`;
+  const { link } = network.spec;
+  if (link?.bridge !== undefined) return bridgeText(link.bridge, link);
   const carrier = carrierOf(network);
   return carrier && carrierText(carrier);
 }
@@ -44,7 +45,9 @@ function columns(paint: Paint, nowMs: number): Column<NetworkView>[] {
     { head: 'NAME', cell: (network) => network.name },
     {
       head: 'SUBNET',
-      cell: (network) => each((family) => network.spec[family]?.subnet) || `DHCP on ${linkText(network)}`,
+      cell: (network) =>
+        each((family) => network.spec[family]?.subnet) ||
+        `${network.spec.link?.trunk ? '' : 'DHCP on '}${linkText(network)}`,
     },
     { head: 'USED', cell: (network) => String(network.uses) },
     { head: 'HELD', cell: (network) => String(network.held) },
@@ -86,6 +89,7 @@ function releasedColumns(nowMs: number): Column<Released>[] {
 
 /** What happens to connections between VMs. */
 export function defaultText(spec: NetworkSpec): string {
+  if (spec.link?.trunk !== undefined) return 'none: its VMs are routers, and may send anything on its VLANs';
   const rules = enforcedRules(spec);
   const wide = rules?.findIndex(opensAll) ?? -1;
   if (wide >= 0) return `open by rule ${wide + 1}: all VMs reach each other`;

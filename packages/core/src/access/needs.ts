@@ -36,7 +36,7 @@ import { actionName } from './actions.ts';
 import { type Reference, snapshotNeed, vmVolumeNeed, volumeNeed } from './data-needs.ts';
 import type { Need, Principal } from './decide.ts';
 import { whyPortPrivileged } from './page-address.ts';
-import { whyMacPrivileged, whyPrivileged } from './privileged.ts';
+import { whyMacPrivileged, whyPrivileged, whyTrunkPrivileged } from './privileged.ts';
 
 const STEP_ROUTES = {
   networkCreate: 'createNetwork',
@@ -118,6 +118,7 @@ export function routeReference(path: string, { params, query }: RouteInput): Ref
 export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
   const project = projectOf(name);
   const because =
+    whyTrunkPrivileged(state, spec) ??
     whyPrivileged(spec, project, state.table('project').get(project)?.approved) ??
     whyMacPrivileged(state, spec) ??
     whyPortPrivileged(state, spec);

@@ -3,6 +3,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { carrierOf } from '../model/network.ts';
 import type { Approved } from '../model/project.ts';
 import type { VmSpec } from '../model/vm.ts';
+import { wantedAddresses } from '../model/vm-address.ts';
 import { VM_FIELDS } from '../model/vm-fields/table.ts';
 
 const GUARDED_FIELDS = VM_FIELDS.filter(({ mayBePrivileged }) => mayBePrivileged);
@@ -19,6 +20,12 @@ export function whyMacPrivileged(state: ClusterState, { source }: VmSpec): strin
     return network === undefined || carrierOf(network)?.kind !== 'vxlan';
   });
   return mayPose ? 'Its MAC could be that of a machine outside the cluster: let n3x choose it' : undefined;
+}
+
+/** One sentence if the spec names a trunk. No approval counts here, because such a VM can pose as any machine on its VLANs. */
+export function whyTrunkPrivileged(state: ClusterState, spec: VmSpec): string | undefined {
+  const trunk = wantedAddresses(spec).find(({ network }) => state.table('network').get(network)?.spec.link?.trunk);
+  return trunk && `Its network ${trunk.network} is a trunk, which has no filters: use the network of each VLAN instead`;
 }
 
 /** One sentence that says why the spec needs `vm.privileged`; undefined when it does not. */

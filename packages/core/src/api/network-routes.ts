@@ -40,6 +40,7 @@ export const NETWORK_ROUTES = routeTable('networks', {
     summary: 'Create a network that VMs get addresses from',
     description: 'Networks must not overlap. Repeating a request with the same name and spec changes nothing.',
     access: { action: 'govern', resource: 'network', verb: 'create' },
+    dryRun: true,
     body: networkCreateRequestSchema,
     answer: { type: 'json', schema: networkChangeResponseSchema, created: true },
     errors: CHANGE,

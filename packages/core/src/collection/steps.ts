@@ -13,7 +13,14 @@ import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { isFirstKind } from '../model/collection.ts';
 import { shownSource } from '../model/image.ts';
 import { FAMILIES } from '../model/ip.ts';
-import { completed, mtuOf, type NetworkChanges, type NetworkSpec, vxlanOf } from '../model/network.ts';
+import {
+  completed,
+  mtuOf,
+  type NetworkChanges,
+  type NetworkLink,
+  type NetworkSpec,
+  vxlanOf,
+} from '../model/network.ts';
 import { VXLAN_MAX } from '../model/network-limits.ts';
 import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
 import { hasOwnDisks, mayLoseData, type VmSpec } from '../model/vm.ts';
@@ -35,6 +42,7 @@ function withVxlan(state: ClusterState, spec: NetworkSpec): NetworkSpec {
 /** The parts of a network that never change. */
 function fixedParts(spec: NetworkSpec, auto: number | undefined): unknown {
   const { ipv4, ipv6, link } = spec;
+  if (link?.bridge !== undefined) return [link.bridge, link.trunk === undefined];
   return [
     ipv4?.subnet,
     ipv6?.subnet,
@@ -43,8 +51,12 @@ function fixedParts(spec: NetworkSpec, auto: number | undefined): unknown {
 }
 
 /** The other parts. An empty list of addresses is the same as none, but an empty list of rules is not. */
-function changeableParts({ ipv4, ipv6, dns = [], link: _link, ...rest }: NetworkSpec): unknown {
-  return [rest, dns, [ipv4, ipv6].map((subnet) => ({ exclude: [], ...subnet }))];
+function changeableParts({ ipv4, ipv6, dns = [], link, ...rest }: NetworkSpec): unknown {
+  return [rest, dns, link?.bridge && link, [ipv4, ipv6].map((subnet) => ({ exclude: [], ...subnet }))];
+}
+
+function vlanChanges({ vlan, trunk, untagged }: NetworkLink): NetworkChanges {
+  return { vlan: vlan ?? null, ...(trunk && { trunk, untagged: untagged === true }) };
 }
 
 function networkSteps(state: ClusterState, { name, spec: given }: Declared<'network'>): Step[] | string {
@@ -53,7 +65,7 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
   const spec = completed(given);
   const auto = vxlanOf(network);
   if (!same(fixedParts(network.spec, auto), fixedParts(spec, auto))) {
-    return 'the subnets and the link of a network cannot change: declare a network with another name';
+    return 'the subnets and the link of a network cannot change: declare a network with another name, and put its VMs on that one, which keeps their disks';
   }
   if (same(changeableParts(network.spec), changeableParts(spec))) return [];
   const changes: NetworkChanges = {
@@ -63,6 +75,7 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
     holdSeconds: spec.holdSeconds,
     rules: spec.rules ?? null,
     shape: spec.shape ?? null,
+    ...(spec.link?.bridge === undefined || same(spec.link, network.spec.link) ? {} : vlanChanges(spec.link)),
     // The VMs of a rule may come later in the plan.
     force: true,
     ...(spec.open === true ? { default: 'open' } : {}),

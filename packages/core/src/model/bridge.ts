@@ -1,5 +1,6 @@
 /** Bridges that a host has without n3x, such as the one to a home network. */
 import { z } from 'zod';
+import { nameSchema } from './names.ts';
 import type { LinkProblem } from './trunk.ts';
 
 /** Most bridges that a host reports. */
@@ -17,3 +18,30 @@ export function bridgeProblem(bridges: readonly string[] | undefined, bridge: st
   if (bridges.length >= BRIDGES_MAX || bridge.startsWith('n3-')) return undefined;
   return { why: `it has no bridge ${bridge}`, wayOut: `make the bridge ${bridge}` };
 }
+
+/** The part of a bridge that the guests of a network are on. Without any field, that is its untagged network. */
+export interface BridgeVlans {
+  /** The VLAN of the frames that guests send and receive without a tag. */
+  readonly vlan?: number | undefined;
+  /** The VLANs that they send and receive with tags. */
+  readonly trunk?: readonly number[] | undefined;
+  /** With `trunk`: their other frames belong to the untagged network. */
+  readonly untagged?: true | undefined;
+}
+
+/** All VLANs that have tags on the bridge. */
+export function vlansOf({ vlan, trunk = [] }: BridgeVlans): number[] {
+  return vlan === undefined ? [...trunk] : [vlan, ...trunk];
+}
+
+/** Most networks that a host reports as blocked. */
+export const BLOCKED_NETWORKS_MAX = 64;
+
+/** A network whose VLANs do not pass through a host's bridge. */
+export const blockedNetworkSchema = z.strictObject({
+  network: nameSchema,
+  why: z.string().max(256),
+  wayOut: z.string().max(256),
+});
+/** A network whose VLANs do not pass through a host's bridge. */
+export type BlockedNetwork = z.infer<typeof blockedNetworkSchema>;

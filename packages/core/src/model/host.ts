@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { hostNetbootSchema } from './boot-image.ts';
-import { BRIDGES_MAX } from './bridge.ts';
+import { BLOCKED_NETWORKS_MAX, BRIDGES_MAX, blockedNetworkSchema } from './bridge.ts';
 import { divergenceSchema } from './divergence.ts';
 import { drainSchema } from './drain.ts';
 import { endpointSchema } from './endpoint.ts';
@@ -69,6 +69,8 @@ export const hostFactsSchema = z.strictObject({
   trunk: since(3, 'omit', trunkSchema.optional()),
   /** Its bridges that n3x has not made. Absent if it cannot list them, and from older builds. */
   bridges: since(6, 'omit', z.array(z.string().max(15)).max(BRIDGES_MAX).optional()),
+  /** The networks whose VLANs its bridges do not carry. Absent if there are none. */
+  blockedNetworks: since(7, 'omit', z.array(blockedNetworkSchema).max(BLOCKED_NETWORKS_MAX).optional()),
   /** As of the start of its n3xd. Absent from older builds. */
   hardware: since(6, 'omit', hostHardwareSchema.optional()),
   /** Its remote API. Absent if it does not listen. */

@@ -14,7 +14,15 @@ import { contains, FAMILIES, type Family, formatAddress, only, parseAddress, par
 import { addressSchema, rangeSchema, subnetSchema } from './ip-schema.ts';
 import { SHAPES } from './link-profile.ts';
 import { annotationsSchema, nameSchema } from './names.ts';
-import { DEFAULT_MTU, DEFAULT_VLAN_MTU, MTU_RANGE, VLAN_MAX, VXLAN_MAX } from './network-limits.ts';
+import {
+  DEFAULT_MTU,
+  DEFAULT_VLAN_MTU,
+  MTU_RANGE,
+  TAGGED_VLANS_MAX,
+  UNTAGGED_VLAN,
+  VLAN_MAX,
+  VXLAN_MAX,
+} from './network-limits.ts';
 import { type NetworkRule, networkRuleSchema, networkRulesSchema } from './network-rule.ts';
 import { since } from './since.ts';
 import { vmNameSchema } from './vm-name.ts';
@@ -75,32 +83,55 @@ function checkSubnet(family: Family, spec: NetworkSubnet, context: z.RefinementC
   }
 }
 
+const vlanSchema = z.int().min(1).max(VLAN_MAX);
+const taggedSchema = z.array(vlanSchema).min(1).max(TAGGED_VLANS_MAX);
+
+function hasBridge(link: unknown): boolean {
+  return typeof link === 'object' && link !== null && 'bridge' in link && link.bridge !== undefined;
+}
+
 /** How hosts connect the guests of a network to each other. */
 export const networkLinkSchema = z
   .strictObject({
     /** Number of the VXLAN between the hosts. `auto`: a number that no other network of the cluster has. */
     vxlan: z.union([z.literal('auto'), z.int().min(1).max(VXLAN_MAX)]).optional(),
-    /** Number of the VLAN on the hosts' trunks, in place of a VXLAN. */
-    vlan: z.int().min(1).max(VLAN_MAX).optional(),
-    /** A bridge that the hosts already have, in place of both. n3x only adds the taps of guests to it. */
+    /** Number of the VLAN, in place of a VXLAN: on `bridge`, or else on the hosts' trunks. Guests see no tags. */
+    vlan: since(7, 'refuse', vlanSchema.optional(), (_, link) => hasBridge(link)),
+    /** A bridge that the hosts already have. n3x only adds its own ports to it. */
     bridge: since(6, 'refuse', bridgeNameSchema.optional()),
     /** With `bridge`, and its default: a DHCP server behind the bridge gives the guests their addresses. */
     dhcp: since(6, 'refuse', z.literal('external').optional()),
+    /** With `bridge`: the VLANs that guests send and receive with tags. Such guests may be routers, so n3x does not filter them. */
+    trunk: since(7, 'refuse', taggedSchema.optional()),
+    /** With `trunk`, in place of `vlan`: guests are also on the untagged network of the bridge. */
+    untagged: since(7, 'refuse', z.literal(true).optional()),
     /** `external`: a router on the VLAN has the gateway's address. Absent: every host is the gateway of its guests. */
     gateway: z.literal('external').optional(),
     /** Largest packet of the guests, in bytes. */
     mtu: z.int().min(MTU_RANGE[0]).max(MTU_RANGE[1]).optional(),
   })
   .refine(
-    ({ vxlan, vlan, bridge }) => [vxlan, vlan, bridge].filter((one) => one !== undefined).length === 1,
+    ({ vxlan, vlan, bridge }) => (vxlan === undefined) !== ((vlan ?? bridge) === undefined),
     'give either a VXLAN, a VLAN or a bridge',
   )
   .refine(({ bridge, dhcp }) => dhcp === undefined || bridge !== undefined, 'only a bridge can have external DHCP')
   .refine(({ bridge, mtu }) => bridge === undefined || mtu === undefined, 'a bridge has its own MTU')
   .refine(
-    ({ vlan, gateway }) => gateway === undefined || vlan !== undefined,
-    'only a VLAN can have an external gateway',
-  );
+    ({ vlan, bridge, gateway }) => gateway === undefined || (vlan !== undefined && bridge === undefined),
+    'only a VLAN without a bridge can have an external gateway',
+  )
+  .superRefine(({ bridge, vlan, trunk, untagged }, context) => {
+    const fail = (field: string, message: string) => context.addIssue({ code: 'custom', path: [field], message });
+    const isUntagged = `VLAN ${UNTAGGED_VLAN} stands for the untagged network of the bridge`;
+    if (bridge !== undefined && vlan === UNTAGGED_VLAN) fail('vlan', `${isUntagged}: leave the VLAN out`);
+    if (trunk === undefined) {
+      if (untagged) fail('untagged', 'only a trunk needs this: leave it out');
+    } else if (bridge === undefined) fail('trunk', 'only a network on a bridge can be a trunk');
+    else if (trunk.includes(UNTAGGED_VLAN)) fail('trunk', `${isUntagged}: say untagged instead`);
+    else if (new Set(trunk).size < trunk.length) fail('trunk', 'a VLAN is named twice');
+    else if (vlan !== undefined && trunk.includes(vlan)) fail('trunk', `VLAN ${vlan} cannot be tagged and untagged`);
+    else if (vlan !== undefined && untagged) fail('trunk', `untagged frames belong to VLAN ${vlan}: leave one out`);
+  });
 /** How hosts connect the guests of a network to each other. */
 export type NetworkLink = z.infer<typeof networkLinkSchema>;
 
@@ -143,6 +174,10 @@ export const networkSpecSchema = z
       const message = `only a network with --vxlan, --vlan or --bridge can ${field === 'shape' ? 'be shaped' : 'have rules'}`;
       context.addIssue({ code: 'custom', path: [field], message });
     }
+    if (spec.link?.trunk !== undefined && spec.rules !== undefined) {
+      const message = 'a trunk has no rules, because its VMs are routers: put them on the networks of its VLANs';
+      context.addIssue({ code: 'custom', path: ['rules'], message });
+    }
     for (const family of FAMILIES) {
       const subnet = spec[family];
       if (subnet !== undefined) checkSubnet(family, subnet, context);
@@ -169,6 +204,11 @@ export const networkChangesSchema = z
     removeRule: since(3, 'refuse', networkRuleSchema.optional()),
     /** What happens to connections that no rule allows. */
     default: since(3, 'refuse', z.enum(['open', 'closed']).optional()),
+    /** Only on a bridge. Null: its untagged network, or on a trunk no VLAN without tags. */
+    vlan: since(7, 'refuse', vlanSchema.nullable().optional()),
+    /** Only for a trunk: its tagged VLANs, and whether it also has the untagged network. */
+    trunk: since(7, 'refuse', taggedSchema.optional()),
+    untagged: since(7, 'refuse', z.boolean().optional()),
     /** Null ends the shaping. */
     shape: since(3, 'refuse', shapeNameSchema.nullable().optional()),
   })
@@ -243,8 +283,9 @@ export interface Carrier {
   readonly id: number;
 }
 
-/** The network's VXLAN or VLAN; undefined when it has neither. */
+/** The network's VXLAN or VLAN; undefined when it has neither, or is on a bridge. */
 export function carrierOf(network: Pick<Network, 'spec' | 'createdIndex'>): Carrier | undefined {
+  if (network.spec.link?.bridge !== undefined) return undefined;
   const vlan = network.spec.link?.vlan;
   if (vlan !== undefined) return { kind: 'vlan', id: vlan };
   const vxlan = vxlanOf(network);
@@ -270,10 +311,15 @@ export function isExcluded(spec: NetworkSpec, text: string): boolean {
   return ranges.some((range) => contains(range, address));
 }
 
-/** Largest packet, in bytes, of guests on a network; undefined without a VXLAN or VLAN. */
+/** Largest packet, in bytes, of guests on a network; undefined without a link, and on a bridge. */
 export function mtuOf({ link }: NetworkSpec): number | undefined {
   if (link === undefined || link.bridge !== undefined) return undefined;
   return link.mtu ?? (link.vlan === undefined ? DEFAULT_MTU : DEFAULT_VLAN_MTU);
+}
+
+/** The way to another subnet or link, which keeps the VMs and their disks. */
+export function otherNetworkAdvice(name: string): string {
+  return `make another with \`n3xctl network create NEW ...\`, move each VM with \`n3xctl vm update VM --net NEW\`, which keeps its disks, and then run \`n3xctl network delete ${name}\``;
 }
 
 /** How many released addresses of a network are held back. No VM gets one of them. */
@@ -284,7 +330,10 @@ export function heldCount({ released, freed }: Network): number {
 /** The spec of a new network. Hosts that connect guests are also their gateway, so without a choice it is the first address. */
 export function completed(spec: NetworkSpec): NetworkSpec {
   if (spec.link === undefined) return spec;
-  if (spec.link.bridge !== undefined) return { ...spec, link: { ...spec.link, dhcp: 'external' } };
+  if (spec.link.bridge !== undefined) {
+    const trunk = spec.link.trunk?.toSorted((a, b) => a - b);
+    return { ...spec, link: { ...spec.link, dhcp: 'external', ...(trunk && { trunk }) } };
+  }
   const next = { ...spec };
   for (const family of FAMILIES) {
     const subnet = parseSubnet(spec[family]?.subnet ?? '');

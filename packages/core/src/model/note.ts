@@ -79,6 +79,9 @@ export const NOTE_LEVELS = {
   AfterStoppedVm: 'hint',
 
   AddressesStay: 'hint',
+  VlanChanged: 'warning',
+  BehindRouter: 'hint',
+  TrunkUnfiltered: 'hint',
   OutsideLimited: 'hint',
   RuleUnmatched: 'hint',
   SourceGivesRoot: 'warning',

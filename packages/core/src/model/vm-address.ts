@@ -32,7 +32,7 @@ export const allocatedAddressSchema = z.strictObject({
   dns: z.array(addressSchema).optional(),
   /** Largest packet in bytes. Only on a VXLAN or VLAN. */
   mtu: z.int().optional(),
-  /** The network's VLAN, if it has one. Only hosts with a trunk can run the VM. */
+  /** The network's VLAN, unless it is on a bridge. Only hosts with a trunk can run the VM. */
   vlan: z.int().optional(),
   /** The network's bridge, if it has one. Only hosts with it can run the VM, and n3x gives out no address. */
   bridge: z.string().optional(),

@@ -16,6 +16,7 @@ export const WARNING_CODES = {
   FenceFailing: 'warning',
   ProbeFailing: 'warning',
   FirewallBlocks: 'warning',
+  VlanBlocked: 'warning',
   HostShaped: 'warning',
   ShapingFailed: 'warning',
   PoolFailed: 'error',

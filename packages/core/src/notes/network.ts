@@ -10,9 +10,29 @@ function givenToGuests({ spec }: Network): unknown {
   return [spec.dns ?? [], spec.ipv4?.gateway, spec.ipv6?.gateway];
 }
 
+/** For a network on a bridge with VLANs. */
+function vlanNotes(state: ClusterState, before: Network | undefined, { name, spec }: Network): Note[] {
+  const { bridge, vlan, trunk, untagged } = spec.link ?? {};
+  if (bridge === undefined) return [];
+  if (before !== undefined) {
+    const old = before.spec.link;
+    if ((old?.vlan === vlan && old?.untagged === untagged) || state.indexes.networkUses(name) === 0) return [];
+    const message =
+      'running VMs change their VLAN now, and still have their old addresses: run `n3xctl vm restart VM` for each';
+    return [{ code: 'VlanChanged', message }];
+  }
+  if (trunk !== undefined) {
+    const message = 'its VMs may use any MAC and serve DHCP, so they need the permission vm.privileged';
+    return [{ code: 'TrunkUnfiltered', message }];
+  }
+  if (vlan === undefined) return [];
+  const message = `n3x gives the hosts no address on VLAN ${vlan}: vm ssh, probes and published ports need your router to let them in`;
+  return [{ code: 'BehindRouter', message }];
+}
+
 /** For a new or changed network. */
 export function networkNotes(state: ClusterState, before: Network | undefined, after: Network): Note[] {
-  const notes: Note[] = [];
+  const notes = vlanNotes(state, before, after);
   if (before !== undefined && !same(givenToGuests(before), givenToGuests(after)))
     notes.push({
       code: 'AddressesStay',

@@ -2,6 +2,7 @@
  * The networks that n3x connects between hosts, as one host has them. The port keeps the host as it was told last, also
  * when somebody removes a link, and while the cluster has no quorum.
  */
+import type { BridgeVlans } from '../model/bridge.ts';
 import type { HostFacts } from '../model/host.ts';
 import type { OwnProfile, Shape } from '../model/link-profile.ts';
 import type { Carrier } from '../model/network.ts';
@@ -66,8 +67,10 @@ export interface HostNetwork {
   readonly external?: ExternalGateway;
 }
 
-/** A network on a bridge that the host has without n3x. The port only adds taps to it. */
-export interface HostLan extends Pick<HostNetwork, 'name' | 'createdIndex' | 'guests' | 'allowed' | 'shape'> {
+/** A network on a bridge that the host has without n3x. The port only adds its own ports to it. */
+export interface HostLan
+  extends BridgeVlans,
+    Pick<HostNetwork, 'name' | 'createdIndex' | 'guests' | 'allowed' | 'shape'> {
   readonly bridge: string;
   /** The addresses of all hosts and of the cluster. No guest may use them. */
   readonly hosts: readonly string[];
@@ -166,7 +169,7 @@ export interface Neighbours {
 }
 
 /** What a host finds out about itself while it keeps its networks. */
-export type NetworkFacts = Pick<HostFacts, 'firewall' | 'shaping' | 'trunk' | 'bridges'>;
+export type NetworkFacts = Pick<HostFacts, 'firewall' | 'shaping' | 'trunk' | 'bridges' | 'blockedNetworks'>;
 
 /** What the host must implement to connect guests. */
 export interface NetworkPort {

@@ -6,6 +6,7 @@ export { addDevice } from './devices.ts';
 export { openForm } from './dialog.ts';
 export { drain, startRollout } from './hosts.ts';
 export { addImage } from './images.ts';
+export { createNetwork } from './networks.ts';
 export { acceptMachine } from './new-machine.ts';
 export { changeRole, createUser } from './users.ts';
 export { cloneVm, renameVm } from './vm/clone.ts';

@@ -11,10 +11,17 @@ import { objectLink } from '../parts/objects.ts';
 import { empty, loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
 import { figure } from '../parts/words.ts';
+import { formButton } from './form-button.ts';
 
 function free({ free: { ipv4 = Number.POSITIVE_INFINITY, ipv6 = ipv4 } }: NetworkView): View {
   const least = Math.min(ipv4, ipv6);
   return least === 0 ? badge('bad', 'full') : least > 1e9 ? 'many' : figure(least);
+}
+
+function linkText({ spec: { link } }: NetworkView): View {
+  if (link === undefined) return undefined;
+  const trunk = link.trunk && `trunk ${link.untagged ? 'untagged,' : ''}${link.trunk.join()}`;
+  return [link.bridge, link.vlan && `VLAN ${link.vlan}`, trunk].filter(Boolean).join(', ') || 'VXLAN';
 }
 
 function Addresses({ name }: { name: string }): View {
@@ -56,10 +63,16 @@ function Addresses({ name }: { name: string }): View {
 export function NetworksPage(): View {
   const reading = useRead('listNetworks', { query: LOCAL }, ['network', 'vm']);
   const name = useParameter('name')[0] || reading.data?.items[0]?.name;
+  const actions = formButton({
+    label: 'Create network',
+    needs: 'network.create',
+    primary: true,
+    form: (forms) => forms.createNetwork(),
+  });
   const both = ({ spec }: NetworkView, key: 'subnet' | 'gateway') =>
     [spec.ipv4?.[key], spec.ipv6?.[key]].filter(Boolean).join(', ');
   return page(
-    { title: 'Networks', command: ctl('network list') },
+    { title: 'Networks', command: ctl('network list'), actions },
     useListing(reading, {
       label: 'Networks',
       id: (one) => one.name,
@@ -75,8 +88,7 @@ export function NetworksPage(): View {
         { head: 'Gateway', cell: (one) => code(both(one, 'gateway')) },
         {
           head: 'Link',
-          cell: ({ spec: { link } }) =>
-            link && (link.bridge ?? (link.vlan === undefined ? 'VXLAN' : `VLAN ${link.vlan}`)),
+          cell: linkText,
         },
         { head: 'Used', classes: 'number', cell: (one) => one.uses },
         { head: 'Held', classes: 'number', cell: (one) => one.held },

@@ -27,6 +27,7 @@ t.test('a dry run changes nothing, and ends as the request does', async (t) => {
     [dev, 'vms', { name: 'blog.own', spec: { source: { kind: 'flake', ref: 'path:/vms', attribute: 'a' } } }, 403],
     [lab.root, 'vms/shop.web/migrate', {}, 200],
     [lab.root, 'hosts/n1/drain', {}, 200],
+    [lab.root, 'networks', { name: 'lan', spec: { ipv4: { subnet: '10.7.0.0/24' } } }, 200],
   ] as const) {
     const index = state.index;
     const hash = state.hash();

@@ -78,11 +78,13 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
     const lan = lans?.find((one) => one.name === wanted);
     if (lan === undefined)
       return { ...nothing, notes: [`it has no bridge ${bridge}, so it runs no VMs of this network`] };
-    const notes = lan.guests
+    const { vlan, trunk } = lan;
+    const way = vlan === undefined ? `${bridge} leads` : `your switch carries VLAN ${vlan} with tags from ${bridge}`;
+    // A router gives itself its addresses.
+    const notes = (trunk === undefined ? lan.guests : [])
       .filter(({ vm, addresses }) => addresses.length === 0 && state.vm(vm)?.status.pid !== undefined)
       .map(
-        ({ mac }) =>
-          `no DHCP server has answered the guest ${mac}: check that it asks, and that ${bridge} leads to your router`,
+        ({ mac }) => `no DHCP server has answered the guest ${mac}: check that it asks, and that ${way} to your router`,
       );
     return { ...nothing, notes, problems: [call.backend.networks.problemOf(wanted)].filter(Boolean) };
   }

@@ -11,12 +11,12 @@ import {
   type Link,
   linksSchema,
   type Maker,
+  PORT_MAC,
   WITHOUT_ADDRESS,
 } from './links.ts';
 import { batch, call } from './programs.ts';
+import { isOfSwitch, masterOf, vlanCommands } from './vlan-switch.ts';
 
-/** A bridge without a fixed MAC takes the lowest of its ports, and the host would lose its lease. This is the highest. */
-const PORT_MAC = 'fe:ff:ff:ff:ff:ff';
 /** The names of the short-lived ports that announce a guest begin like this. */
 export const HERALD = `${LINK_PREFIX}say`;
 /** The dummy address of RFC 7600, which no machine has. */
@@ -40,9 +40,11 @@ export function bridgeOf(found: FoundLinks, { bridge }: HostLan): Link | string 
   return isUp(link) ? link : `its bridge ${bridge} is down: bring it up`;
 }
 
-/** Adds the addresses that this host has on the bridge. The cluster may know it by others. */
+/** Adds the addresses that this host has on the bridge and its VLANs. The cluster may know it by others. */
 export function withOwnAddresses(found: FoundLinks, lan: HostLan): HostLan {
-  const own = found.links.get(lan.bridge)?.addr_info?.flatMap(({ local }) => local ?? []) ?? [];
+  const own = [...found.links.values()]
+    .filter(({ ifname, link, linkinfo }) => (linkinfo?.info_kind === 'vlan' ? link : ifname) === lan.bridge)
+    .flatMap(({ addr_info = [] }) => addr_info.flatMap(({ local }) => local ?? []));
   return { ...lan, hosts: [...new Set([...lan.hosts, ...own])] };
 }
 
@@ -68,17 +70,30 @@ export function leftoverCommands(found: FoundLinks, { lans = [] }: HostNetworks,
   return [...found.links].flatMap(([name, link]) => {
     if (name.startsWith(HERALD)) return `link delete dev ${name}`;
     const { master = LINK_PREFIX, ifalias } = link;
-    if (!isTap(link, maker) || ifalias !== maker.mark || master.startsWith(LINK_PREFIX)) return [];
-    const isWanted = lans.some(({ bridge, guests }) => bridge === master && guests.some(({ tap }) => tap === name));
+    if (!isTap(link, maker) || ifalias !== maker.mark || isOfSwitch(name)) return [];
+    if (master.startsWith(LINK_PREFIX) && !isOfSwitch(master)) return [];
+    const isWanted = lans.some((lan) => masterOf(lan) === master && lan.guests.some(({ tap }) => tap === name));
     return isWanted ? [] : `link set dev ${name} nomaster`;
   });
+}
+
+/** The MAC of a guest, and the bridge with its tap. `vlan` is set if that bridge is a switch. */
+export interface Announcement {
+  readonly bridge: Link;
+  readonly mac: string;
+  readonly vlan?: number;
 }
 
 /**
  * Sends a broadcast with the MAC of a guest, so that switches learn its new port even if the guest is silent. It comes from
  * a separate port, so the host's bridge forgets the old way too. `slot` tells calls at the same time apart.
  */
-export async function announce(exec: Exec, bridge: Link, mac: string, slot: number, maker: Maker): Promise<void> {
+export async function announce(
+  exec: Exec,
+  { bridge, mac, vlan }: Announcement,
+  slot: number,
+  maker: Maker,
+): Promise<void> {
   const port = `${HERALD}${slot}`;
   const sender = `${LINK_PREFIX}as${slot}`;
   try {
@@ -93,6 +108,7 @@ export async function announce(exec: Exec, bridge: Link, mac: string, slot: numb
         `link set dev ${sender} up`,
       ],
     );
+    await batch(exec, ['bridge'], vlanCommands(port, [], { untagged: vlan, tagged: [] }));
     // The bridge may take a second to see the carrier of a new port.
     await arping(exec, ['-D', '-c', '2', '-I', sender, NOBODY]);
   } finally {

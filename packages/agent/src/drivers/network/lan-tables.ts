@@ -16,6 +16,12 @@ const CLIENT = '@th,288,48';
 /** A second server's offer may come after the lease. The type of a message is usually its first option (RFC 2132, 9.6). */
 const NO_OFFER = '@th,1984,24 != 0x350102';
 
+/** Spanning tree and other messages to switches. */
+const TO_SWITCHES = 'ether daddr & ff:ff:ff:ff:ff:f0 == 01:80:c2:00:00:00 drop';
+/** The sender's address in ARP (RFC 826), and the message of ICMPv6 that answers in neighbour discovery (RFC 4861). */
+const ARP_SENDER = '@nh,112,32';
+const NEIGHBOUR_ADVERT = 'meta l4proto 58 @th,0,8 136';
+
 /** One line for each IP version in which hosts have addresses. */
 function fromHosts({ hosts }: HostLan, verdict: string): string[] {
   return FAMILIES.flatMap((family) => anyOf(`${HEADER[family]} saddr`, ofFamily(hosts, family), verdict));
@@ -27,8 +33,7 @@ function fromGuests(lan: HostLan): string[] {
     'iifname . ether saddr != @macs drop',
     'ether type { 8021q, 8021ad } drop',
     'ether type arp iifname . arp saddr ether != @macs drop',
-    // Spanning tree and other messages to switches.
-    'ether daddr & ff:ff:ff:ff:ff:f0 == 01:80:c2:00:00:00 drop',
+    TO_SWITCHES,
     'icmpv6 type { nd-router-advert, nd-redirect } drop',
     'udp sport { 67, 547 } drop',
     ...fromHosts(lan, 'drop'),
@@ -39,6 +44,19 @@ function fromGuests(lan: HostLan): string[] {
       ({ tap }) =>
         `iifname "${tap}" arp saddr ip != 0.0.0.0 limit rate 30/minute update @${CLAIMS} { iifname . arp saddr ip }`,
     ),
+  ];
+}
+
+/** A router serves DHCP, and forwards packets with any address. It still cannot take the address of a host. */
+function fromRouters({ hosts }: HostLan): string[] {
+  return [
+    // The switch checks only the outer tag, and may remove it.
+    'vlan type { 8021q, 8021ad } drop',
+    'ether type 8021ad drop',
+    TO_SWITCHES,
+    // nft's own words for these fields do not match behind a tag.
+    ...anyOf(`meta protocol arp ${ARP_SENDER}`, ofFamily(hosts, 'ipv4').map(asNumber), 'drop'),
+    ...ofFamily(hosts, 'ipv6').map((one) => `${NEIGHBOUR_ADVERT} ${TARGET} ${asNumber(one)} drop`),
   ];
 }
 
@@ -81,7 +99,7 @@ export function lanRules(lans: readonly HostLan[]): string[] {
   return [
     `  set ${LEASES} { typeof oifname . ${OFFERED}; flags dynamic, timeout; timeout 1h; size 65536; }`,
     `  set ${CLAIMS} { type ifname . ipv4_addr; flags dynamic, timeout; timeout 2m; size 65536; }`,
-    ...lans.flatMap((lan) => chain(`from_lan${lans.indexOf(lan)}`, fromGuests(lan))),
+    ...lans.flatMap((lan) => chain(`from_lan${lans.indexOf(lan)}`, lan.trunk ? fromRouters(lan) : fromGuests(lan))),
     ...closed.flatMap((lan) => chain(`to_lan${lans.indexOf(lan)}`, toGuests(lan))),
     ...chain('leased', leases),
     ...chain(
@@ -99,7 +117,7 @@ export function lanRules(lans: readonly HostLan[]): string[] {
         // The host would answer there, with the MAC of a guest.
         `oifname "${HERALD}*" drop`,
         // The bridge also floods the other VLANs of its uplink, and some guests ignore tags. Id 0 only gives a priority.
-        ...lans.flatMap((lan) => atTaps('oifname', lan, 'vlan id != 0 drop')),
+        ...lans.flatMap((lan) => (lan.trunk ? [] : atTaps('oifname', lan, 'vlan id != 0 drop'))),
         `ether type ip udp sport 67 udp dport 68 ${OFFERED} != 0 ${NO_OFFER} goto leased`,
       ],
       'filter hook postrouting priority 0',

@@ -16,6 +16,8 @@ export const VXLAN_PORT = 7421;
 export const LINK_PREFIX = 'n3-';
 /** The setting for a link that needs no IPv6 address. A kernel without IPv6 would refuse it. */
 export const WITHOUT_ADDRESS = existsSync('/proc/sys/net/ipv6') ? ' addrgenmode none' : '';
+/** A bridge without a fixed MAC takes the lowest of its ports, and the host would lose its lease. This is the highest. */
+export const PORT_MAC = 'fe:ff:ff:ff:ff:ff';
 const EVERYONE = '00:00:00:00:00:00';
 
 /** The parts of `ip -json -details address show` that matter. */
@@ -42,6 +44,9 @@ export const linksSchema = z.array(
             local6: z.string().optional(),
             port: z.unknown().optional(),
             protocol: z.unknown().optional(),
+            vlan_filtering: z.number().optional(),
+            vlan_protocol: z.string().optional(),
+            vlan_default_pvid: z.number().optional(),
           })
           .optional(),
       })
@@ -246,6 +251,7 @@ export function strayCommands(found: FoundLinks, { networks }: HostNetworks, mak
       ([name, link]) =>
         isTap(link, maker) && !taps.has(name) && found.links.get(link.master ?? '')?.ifalias === maker.mark,
     )
+    .filter(([, { master }]) => master?.startsWith(`${LINK_PREFIX}br`))
     .map(([name]) => `link set dev ${name} nomaster`);
 }
 

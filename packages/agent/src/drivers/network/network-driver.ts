@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { describeError } from '@n3x/core/base/errors';
+import { BLOCKED_NETWORKS_MAX } from '@n3x/core/model/bridge';
 import { type Trunk, trunkProblem } from '@n3x/core/model/trunk';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import {
@@ -31,15 +32,8 @@ import { ofFamily } from './addresses.ts';
 import { greetArrivals } from './arrivals.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';
-import {
-  announce,
-  bridgeOf,
-  leftoverCommands,
-  listBridges,
-  looseGuests,
-  portCommands,
-  withOwnAddresses,
-} from './lan-links.ts';
+import { LanConnector } from './lan-connector.ts';
+import { leftoverCommands, listBridges, withOwnAddresses } from './lan-links.ts';
 import {
   type FoundLinks,
   foreignLink,
@@ -62,6 +56,7 @@ import { tellResolved } from './resolved.ts';
 import { keepRoutes } from './routes.ts';
 import { keepShapes } from './shaping.ts';
 import { readSightings } from './sightings.ts';
+import { switchRemovals } from './vlan-switch.ts';
 
 /** Time in ms between two checks of the names of all links, and between two full syncs. */
 const CHECK_MS = 1_000;
@@ -94,6 +89,7 @@ export class NetworkDriver implements NetworkPort {
   readonly #exec: Exec;
   readonly #maker: Maker;
   readonly #firewall: Firewall;
+  readonly #lans: LanConnector;
   readonly #names: NameServer;
   readonly #address: ClusterAddress;
   #wanted: HostNetworks | undefined;
@@ -125,6 +121,12 @@ export class NetworkDriver implements NetworkPort {
     const mac = ['02', '6e', '33', digest.slice(0, 2), digest.slice(2, 4), digest.slice(4, 6)].join(':');
     const { guestKinds } = options;
     this.#maker = { mark: `n3x:${options.peerId}`, mac, ...(guestKinds === undefined ? {} : { guestKinds }) };
+    this.#lans = new LanConnector({
+      exec: this.#exec,
+      maker: this.#maker,
+      journal: options.journal,
+      changeTaps: (commands, program) => this.#changeTaps(commands, program),
+    });
   }
 
   keep(networks: HostNetworks): void {
@@ -287,8 +289,12 @@ export class NetworkDriver implements NetworkPort {
       ...strayCommands(before, wanted, this.#maker),
       ...leftoverCommands(before, wanted, this.#maker),
     ]);
-    await batch(this.#exec, ['ip'], removalCommands(before, wanted, this.#maker));
     const lans = wanted.lans?.map((lan) => withOwnAddresses(before, lan)) ?? [];
+    await batch(
+      this.#exec,
+      ['ip'],
+      [...removalCommands(before, wanted, this.#maker), ...switchRemovals(before, lans, this.#maker)],
+    );
     const firewall = await this.#firewall.keep({ ...wanted, lans });
     if (firewall !== undefined) facts.firewall = firewall.slice(0, 256);
     if (needsNothing(wanted)) await rm(note, { force: true });
@@ -300,7 +306,10 @@ export class NetworkDriver implements NetworkPort {
     await forward(wanted);
     if (wanted.networks.length === 0) await this.#names.stop();
     else await this.#connectAll(before, wanted, trunk, problems);
-    await this.#connectLans(before, wanted, problems);
+    const blocked = await this.#lans.connect(before, lans, problems);
+    if (blocked.length > 0) facts.blockedNetworks = blocked.slice(0, BLOCKED_NETWORKS_MAX);
+    const taps = lans.flatMap(({ guests }) => guests.map(({ tap }) => tap)).filter((tap) => before.links.has(tap));
+    this.#sightings = await readSightings(this.#exec, taps);
     const shaping = await keepShapes(this.#exec, before, wanted, this.#maker);
     if (shaping !== undefined) facts.shaping = shaping.slice(0, 256);
     return facts;
@@ -341,32 +350,6 @@ export class NetworkDriver implements NetworkPort {
     await tellResolved(this.#exec, wanted, after);
   }
 
-  async #connectLans(found: FoundLinks, { lans = [] }: HostNetworks, problems: Map<string, string>): Promise<void> {
-    for (const lan of lans) {
-      const bridge = bridgeOf(found, lan);
-      if (typeof bridge === 'string') {
-        problems.set(lan.name, bridge);
-        continue;
-      }
-      const loose = looseGuests(found, lan, bridge, this.#maker);
-      await this.#changeTaps(loose.flatMap(({ tap }) => portCommands(tap, bridge, this.#maker)));
-      await Promise.all(
-        loose
-          .filter(({ isIncoming }) => !isIncoming)
-          .map(({ mac }, slot) =>
-            announce(this.#exec, bridge, mac, slot, this.#maker).catch((error) =>
-              this.#options.journal.log('warn', 'network.notAnnounced', {
-                address: mac,
-                message: describeError(error),
-              }),
-            ),
-          ),
-      );
-    }
-    const taps = lans.flatMap(({ guests }) => guests.map(({ tap }) => tap)).filter((tap) => found.links.has(tap));
-    this.#sightings = await readSightings(this.#exec, taps);
-  }
-
   /** Gives the host one network. Returns whether its own links have changed. */
   async #connect(found: FoundLinks, network: HostNetwork, over: string | undefined): Promise<boolean> {
     const foreign = foreignLink(found, network, this.#maker);
@@ -379,8 +362,8 @@ export class NetworkDriver implements NetworkPort {
   }
 
   /** A tap may be gone by now. The next sync repeats what fails. */
-  async #changeTaps(commands: readonly string[]): Promise<void> {
-    await batch(this.#exec, ['ip', '-force'], commands).catch((error) =>
+  async #changeTaps(commands: readonly string[], program = 'ip'): Promise<void> {
+    await batch(this.#exec, [program, '-force'], commands).catch((error) =>
       this.#options.journal.log('debug', 'network.tapUnchanged', { message: describeError(error) }),
     );
   }

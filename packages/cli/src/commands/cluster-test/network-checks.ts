@@ -2,6 +2,7 @@
 import type { HostView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { bridgeProblem } from '@n3x/core/model/bridge';
+import { bridgeText } from '@n3x/core/model/bridge-text';
 import type { Network } from '@n3x/core/model/network';
 import { DEFAULT_VLAN_MTU } from '@n3x/core/model/network-limits';
 import { opensAll } from '@n3x/core/model/network-rule';
@@ -35,9 +36,10 @@ async function checkLink(
 ): Promise<Outcome> {
   const { bridge, vlan, mtu = DEFAULT_VLAN_MTU } = spec.link ?? {};
   const lack =
-    (bridge === undefined ? undefined : bridgeProblem(host.facts?.bridges, bridge)) ??
-    (vlan === undefined ? undefined : trunkProblem(host.facts?.trunk, vlan, mtu));
-  if (lack !== undefined) return failed(`${lack.why}: ${lack.wayOut}`);
+    bridge === undefined
+      ? vlan && trunkProblem(host.facts?.trunk, vlan, mtu)
+      : bridgeProblem(host.facts?.bridges, bridge);
+  if (lack) return failed(`${lack.why}: ${lack.wayOut}`);
   const found = await context.call('checkNetwork', { params: { name: host.name, network }, pinned: true });
   const ways = found.items.filter(({ to }) => scope.hosts.some((one) => one.name === to && !hostObstacle(one)));
   const broken = Map.groupBy(ways, ({ problem }) => problem);
@@ -47,7 +49,7 @@ async function checkLink(
     ...[...broken].map(([problem, all]) => `to ${all.map(({ to }) => to).join(', ')}: ${problem}`),
   ];
   if (problems.length > 0) return failed(problems.join('; '));
-  if (bridge !== undefined) return ok(`has the bridge ${bridge}`);
+  if (bridge !== undefined) return ok(`has the ${bridgeText(bridge, spec.link ?? {})}`);
   return ok(ways.length === 0 ? 'is set up' : `reaches the other hosts with packets of ${ways[0]?.bytes} bytes`);
 }
 
@@ -62,7 +64,9 @@ async function join({ guests, scope }: Trial, network: Network, host: HostView):
     const settings = fixed === undefined ? '' : ` ${fixed.address}/${fixed.prefix} ${given?.mtu}`;
     const [address = 'none', mtu] = await guest.ask(`address${settings}`);
     if (address !== 'none') return { guest, host, pool, address, mtu: Number(mtu) };
-    const wayOut = `check that ${network.spec.link?.bridge} leads to your router`;
+    const { bridge, vlan } = network.spec.link ?? {};
+    const way = vlan === undefined ? `${bridge} leads` : `your switch carries VLAN ${vlan} with tags from ${bridge}`;
+    const wayOut = `check that ${way} to your router`;
     throw new N3xError(ERROR_CODES.unreachable, `no DHCP server has answered the guest: ${wayOut}`);
   } catch (error) {
     await guest.discard();
@@ -119,8 +123,11 @@ function routeOf(scope: Scope, moved: Member, server: Member, others: readonly H
   return takes(server.host) ? [server.host.name, moved.host.name] : [];
 }
 
-function isClosed({ spec: { rules, open } }: Network): boolean {
-  return rules !== undefined && open !== true && !rules.some(opensAll);
+/** Why the guests of the test cannot use a network. */
+function whyWithoutGuests({ spec: { rules, open, link } }: Network): string | undefined {
+  if (link?.trunk !== undefined) return 'it is a trunk for routers: the networks of its VLANs get the guests';
+  const isClosed = rules !== undefined && open !== true && !rules.some(opensAll);
+  return isClosed ? 'its firewall rules keep the guests of the test apart' : undefined;
 }
 
 /** Undefined if the host gives it no address. */
@@ -164,8 +171,8 @@ export async function checkNetwork(trial: Trial, network: Network): Promise<void
     const isSound = await checks.run({ ...subject(host), check: 'link' }, () => checkLink(trial, network, host));
     if (isSound && guestHosts(scope).includes(host)) linked.push(host);
   }
-  if (isClosed(network)) {
-    const reason = 'its firewall rules keep the guests of the test apart';
+  const reason = whyWithoutGuests(network);
+  if (reason !== undefined) {
     for (const host of linked) checks.add({ ...subject(host), check: 'network' }, skipped(reason));
     return;
   }

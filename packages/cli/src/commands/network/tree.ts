@@ -32,6 +32,8 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     examples: [
       'n3xctl network create backend --ipv4 10.7.0.0/24 --vxlan auto',
       'n3xctl network create home --bridge br0 --dhcp external',
+      'n3xctl network create iot --bridge br0 --vlan 20 --dhcp external',
+      'n3xctl network create uplink --bridge br0 --trunk untagged,20,30',
       'n3xctl network create office --ipv4 172.20.0.0/16 --vlan 20 --gateway external --exclude 172.20.0.0/17',
       'n3xctl network create static --ipv4 10.0.0.0/24 --gateway 10.0.0.1 --dns 10.0.0.1',
       'n3xctl network create static --ipv4 10.0.0.0/24 --exclude 10.0.0.2-10.0.0.99',
@@ -42,8 +44,12 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     .option('--ipv4 <subnet>', 'IPv4 subnet, for example 10.0.0.0/24')
     .option('--ipv6 <subnet>', 'IPv6 subnet, for example fd00:1::/64')
     .option('--vxlan <number>', 'connect the VMs of all hosts through a VXLAN: auto, or a number of your own')
-    .option('--vlan <number>', 'connect the VMs through this VLAN, on the trunk of each host')
+    .option('--vlan <number>', 'connect the VMs through this VLAN: on --bridge, or else on the trunk of each host')
     .option('--bridge <bridge>', 'connect the VMs to this bridge, which the hosts already have')
+    .option(
+      '--trunk <vlans>',
+      'with --bridge, for routers: the VLANs that VMs get with tags, such as untagged,20,30-32',
+    )
     .addOption(
       new Option('--dhcp <server>', 'with --bridge, and its default: your router gives out the addresses').choices([
         'external',
@@ -76,6 +82,8 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     .addOption(repeated('--dns <address>', 'new name servers, or none'))
     .addOption(repeated('--exclude <range>', 'new excluded addresses, or none'))
     .addOption(repeated('--allow <rule>', `replace ${ALLOW}`))
+    .option('--vlan <number>', 'on a bridge: new VLAN, or none')
+    .option('--trunk <vlans>', 'for a trunk: all its new VLANs, such as untagged,20,30-32')
     .option('--force', 'with --allow: take rules that match no VM yet')
     .option(
       '--hold <duration>',

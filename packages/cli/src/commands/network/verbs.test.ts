@@ -54,6 +54,17 @@ t.test('a network is made, changed and deleted', async (t) => {
   });
   t.equal((await run('set lan --hold 0 --dns none --gateway none --exclude 10.0.0.9')).stdout, 'network lan: set\n');
   t.same(api.seen('setNetwork')[0]?.body, { holdSeconds: 0, dns: [], gateways: null, exclude: ['10.0.0.9'] });
+  await run('create iot --bridge br0 --vlan 20 --dhcp external');
+  await run('create up --bridge br0 --trunk untagged,20,30-31');
+  t.has(
+    api
+      .seen('createNetwork')
+      .slice(1)
+      .map(({ body }) => body),
+    [{ spec: { link: { bridge: 'br0', vlan: 20 } } }, { spec: { link: { trunk: [20, 30, 31], untagged: true } } }],
+  );
+  await run('set up --vlan none --trunk 40');
+  t.same(api.seen('setNetwork')[1]?.body, { vlan: null, trunk: [40], untagged: false });
   t.equal((await run('delete lan')).stdout, 'network lan: deleted\n');
   api.on('deleteNetwork', () => {
     throw apiError(ERROR_CODES.refused, 'network lan is in use by 1 interface of VMs: delete those first');
@@ -77,7 +88,17 @@ t.test('a network is made, changed and deleted', async (t) => {
     ['create lan --ipv4 10.0.0.0/24 --dns x', /--dns: not an IP address/],
     ['create lan --ipv4 10.0.0.0/24 --hold soon', /--hold: "soon" is not a duration/],
     ['create lan --ipv4 10.0.0.0/24 --hold 31d', /--hold: /],
-    ['set lan', /nothing to set: give --gateway, --dns, --exclude, --allow or --hold/],
+    ['set lan', /nothing to set: give --gateway, --dns, --exclude, --allow, --hold, --vlan or --trunk/],
+    ['create iot --bridge br0 --vlan 1', /--vlan: VLAN 1 stands for the untagged network of the bridge: leave/],
+    ['create iot --bridge br0 --vlan 4095', /--vlan: /],
+    ['create up --trunk 20', /--trunk needs --bridge/],
+    ['create up --bridge br0 --trunk 20,x', /--trunk: "x" is not a VLAN, FIRST-LAST or untagged/],
+    ['create up --bridge br0 --trunk 30-20', /--trunk: /],
+    ['create up --bridge br0 --trunk 2-4094', /--trunk: name 1 to 64 tagged VLANs, not 4093/],
+    ['create up --bridge br0 --trunk 1,20', /--trunk: VLAN 1 stands for .*: say untagged instead/],
+    ['create up --bridge br0 --vlan 20 --trunk 20', /--trunk: VLAN 20 cannot be tagged and untagged/],
+    ['create up --bridge br0 --vlan 10 --trunk untagged,20', /--trunk: untagged frames belong to VLAN 10/],
+    ['create up --bridge br0 --trunk 20 --allow to=outside:any', /--allow: a trunk has no rules/],
     ['set lan --dns none --dns 9.9.9.9', /--dns: /],
     ['set lan --gateway x', /--gateway: not an IP address/],
   ] as const) {

@@ -3,7 +3,7 @@ import type { RouteBody } from '@n3x/core/api/routes';
 import { FAMILIES, type Family, parseRange } from '@n3x/core/model/ip';
 import { describeIssues } from '@n3x/core/model/issues';
 import type { NetworkChanges, NetworkLink } from '@n3x/core/model/network';
-import { MTU_RANGE, VLAN_MAX, VXLAN_MAX } from '@n3x/core/model/network-limits';
+import { MTU_RANGE, TAGGED_VLANS_MAX, VLAN_MAX, VXLAN_MAX } from '@n3x/core/model/network-limits';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseSeconds } from './duration.ts';
 import { parseRules } from './network-rules.ts';
@@ -22,6 +22,7 @@ export interface NetworkFlags {
   readonly vxlan?: string;
   readonly vlan?: string;
   readonly bridge?: string;
+  readonly trunk?: string;
   readonly dhcp?: string;
   readonly mtu?: string;
 }
@@ -43,17 +44,47 @@ function ofFamily(flag: string, texts: readonly string[] | undefined, family: Fa
   });
 }
 
+/** The VLANs in a list like `untagged,20,30-32`. Throws `UsageError`. */
+function parseTrunk(text: string): { trunk: number[]; untagged: boolean } {
+  const parts = text.split(',').map((part) => part.trim());
+  const trunk = new Set<number>();
+  for (const part of parts.filter((one) => one !== 'untagged')) {
+    const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(part) ?? [];
+    if (from === undefined || to === undefined)
+      throw new UsageError(`--trunk: "${part}" is not a VLAN, FIRST-LAST or untagged`);
+    const first = parseWholeNumber('--trunk', from, 1, VLAN_MAX);
+    const last = parseWholeNumber('--trunk', to, first, VLAN_MAX);
+    for (let vlan = first; vlan <= last; vlan++) trunk.add(vlan);
+  }
+  if (trunk.size === 0 || trunk.size > TAGGED_VLANS_MAX)
+    throw new UsageError(`--trunk: name 1 to ${TAGGED_VLANS_MAX} tagged VLANs, not ${trunk.size}`);
+  return { trunk: [...trunk], untagged: parts.includes('untagged') };
+}
+
+function parseVlan(text: string): number {
+  return parseWholeNumber('--vlan', text, 1, VLAN_MAX);
+}
+
 /** The link of a network on a bridge; undefined for other networks. */
 function bridgeOf(flags: NetworkFlags): NetworkLink | undefined {
-  const { bridge, dhcp } = flags;
+  const { bridge, dhcp, vlan } = flags;
   if (bridge === undefined) {
-    if (dhcp === undefined) return undefined;
-    throw new UsageError('--dhcp external needs --bridge: name the bridge of the hosts that leads to your router');
+    if ((dhcp ?? flags.trunk) === undefined) return undefined;
+    const flag = dhcp === undefined ? '--trunk' : '--dhcp external';
+    throw new UsageError(`${flag} needs --bridge: name the bridge of the hosts that leads to your router`);
   }
-  const others = ['ipv4', 'ipv6', 'gateway', 'dns', 'exclude', 'hold', 'mtu', 'vlan', 'vxlan'] as const;
+  const others = ['ipv4', 'ipv6', 'gateway', 'dns', 'exclude', 'hold', 'mtu', 'vxlan'] as const;
   const stray = others.find((flag) => flags[flag] !== undefined);
-  if (stray === undefined) return { bridge, dhcp: EXTERNAL };
-  throw new UsageError(`--${stray} cannot go with --bridge, where your router and the bridge decide: leave one out`);
+  if (stray !== undefined)
+    throw new UsageError(`--${stray} cannot go with --bridge, where your router and the bridge decide: leave one out`);
+  const { trunk, untagged } = flags.trunk === undefined ? {} : parseTrunk(flags.trunk);
+  return {
+    bridge,
+    dhcp: EXTERNAL,
+    ...(vlan === undefined ? {} : { vlan: parseVlan(vlan) }),
+    ...(trunk && { trunk }),
+    ...(untagged && { untagged }),
+  };
 }
 
 /** How hosts connect the guests; undefined when they do not. */
@@ -63,7 +94,7 @@ function linkOf({ vxlan, vlan, mtu, gateway }: NetworkFlags): NetworkLink | unde
     if (vxlan !== undefined) throw new UsageError('a network has either --vlan or --vxlan: leave one out');
     // Whoever names a gateway on a VLAN means a router that is there.
     return {
-      vlan: parseWholeNumber('--vlan', vlan, 1, VLAN_MAX),
+      vlan: parseVlan(vlan),
       ...size,
       ...(gateway === undefined ? {} : { gateway: EXTERNAL }),
     };
@@ -86,6 +117,8 @@ function flagOf(path: readonly PropertyKey[]): string {
     holdSeconds: '--hold',
     dns: '--dns',
     bridge: '--bridge',
+    vlan: '--vlan',
+    trunk: '--trunk',
     exclude: '--exclude',
     rules: '--allow',
     addRule: 'rule',
@@ -168,9 +201,11 @@ export async function networkChanges(flags: NetworkFlags): Promise<NetworkChange
     ...(dns === undefined ? {} : { dns }),
     ...(exclude === undefined ? {} : { exclude }),
     ...(flags.hold === undefined ? {} : { holdSeconds: holdSeconds(flags.hold) }),
+    ...(flags.vlan === undefined ? {} : { vlan: flags.vlan === 'none' ? null : parseVlan(flags.vlan) }),
+    ...(flags.trunk === undefined ? {} : parseTrunk(flags.trunk)),
   };
   if (Object.keys(changes).length === 0) {
-    throw new UsageError('nothing to set: give --gateway, --dns, --exclude, --allow or --hold');
+    throw new UsageError('nothing to set: give --gateway, --dns, --exclude, --allow, --hold, --vlan or --trunk');
   }
   return await checkedChanges(changes);
 }

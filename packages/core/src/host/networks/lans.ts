@@ -31,7 +31,7 @@ export function lansOf(
 ): HostLan[] {
   return [...state.table('network').all()].flatMap((network) => {
     const { name, createdIndex, spec } = network;
-    const bridge = spec.link?.bridge;
+    const { bridge, vlan, trunk, untagged } = spec.link ?? {};
     const guests = byNetwork.get(name) ?? [];
     if (bridge === undefined || (guests.length === 0 && bridgeProblem(self.facts?.bridges ?? [], bridge))) return [];
     const hosts = [...state.hosts()].flatMap((host) => FAMILIES.flatMap((family) => addressOf(host, family) ?? []));
@@ -40,6 +40,9 @@ export function lansOf(
       name,
       createdIndex,
       bridge,
+      ...(vlan && { vlan }),
+      ...(trunk && { trunk }),
+      ...(untagged && { untagged }),
       guests,
       hosts: shared ? [...hosts, shared] : hosts,
       ...rulesOf(state, network),

@@ -266,7 +266,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, found];
     if (from.every((part, at) => part === this.#agreed[at])) return;
     // A restart of n3xd must not make the host lose its trunk, its bridges or its dead-man's switch for a moment.
-    const { trunk, bridges } = host.facts ?? {};
+    const { trunk, bridges, blockedNetworks } = host.facts ?? {};
     const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
     const facts = {
       ...this.#info.facts,
@@ -274,7 +274,11 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       ...(fence === undefined ? {} : { fence }),
       ...(others === undefined || others === 'none' ? {} : { others }),
       ...(unrecorded && { unrecorded }),
-      ...(this.#networks.facts ?? { ...(trunk && { trunk }), ...(bridges && { bridges }) }),
+      ...(this.#networks.facts ?? {
+        ...(trunk && { trunk }),
+        ...(bridges && { bridges }),
+        ...(blockedNetworks && { blockedNetworks }),
+      }),
     };
     const info = { ...this.#info, facts };
     const report = selfReport(host, info, commandFormat);

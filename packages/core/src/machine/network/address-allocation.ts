@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { allocatedTexts, ownedAddresses } from '../../model/allocated-texts.ts';
+import { vlansOf } from '../../model/bridge.ts';
 import type { InterfacePairs } from '../../model/interface-pairs.ts';
 import { contains, FAMILIES, type Family, formatAddress, only, parseAddress } from '../../model/ip.ts';
 import { type HostAddress, heldCount, mtuOf, type Network, type ReleasedAddress } from '../../model/network.ts';
@@ -182,8 +183,9 @@ function full(network: Network, family: Family, vm: string): Verdict {
 /** The way out if a network does not exist. Users of other tools give the name of a bridge. */
 export function unknownNetworkHint(state: ClusterState, name: string): string {
   const bridged = [...state.table('network').all()].filter(({ spec }) => spec.link?.bridge === name);
-  const [meant] = bridged.map((network) => network.name).sort();
+  const meant = bridged.find(({ spec }) => vlansOf(spec.link ?? {}).length === 0)?.name;
   if (meant !== undefined) return `network ${meant} has that bridge, so use --net ${meant}`;
+  if (bridged.length > 0) return '`n3xctl network list` shows the networks on that bridge';
   return '`n3xctl network list` shows those that do';
 }
 
@@ -233,7 +235,7 @@ function addressFor(
     ...ips,
     ...(dns.length === 0 ? {} : { dns }),
     ...(mtu === undefined ? {} : { mtu }),
-    ...(vlan === undefined ? {} : { vlan }),
+    ...(vlan === undefined || bridge !== undefined ? {} : { vlan }),
     ...(bridge === undefined ? {} : { bridge }),
   };
 }

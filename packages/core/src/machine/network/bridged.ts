@@ -1,8 +1,8 @@
 /** Networks on a bridge of the hosts. A router gives out their addresses, and hosts report what they see of that. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { bridgeProblem } from '../../model/bridge.ts';
+import { bridgeProblem, vlansOf } from '../../model/bridge.ts';
 import { contains, parseRange } from '../../model/ip.ts';
-import type { NetworkSpec } from '../../model/network.ts';
+import type { NetworkChanges, NetworkLink, NetworkSpec } from '../../model/network.ts';
 import type { Vm, VmSpec } from '../../model/vm.ts';
 import { type SeenAddress, type WantedAddress, wantedAddresses } from '../../model/vm-address.ts';
 import { same } from '../state/difference.ts';
@@ -19,15 +19,54 @@ function bridgeOf(state: ClusterState, network = ''): string | undefined {
   return state.table('network').get(network)?.spec.link?.bridge;
 }
 
+/** Linux gives the frames of a VLAN to the link that n3x makes for it on a trunk, and not to the bridge above that trunk. */
+function takesVlan(state: ClusterState, { vlan = 0, bridge }: NetworkLink, bridged: NetworkLink): boolean {
+  if (bridge !== undefined || bridged.bridge === undefined || !vlansOf(bridged).includes(vlan)) return false;
+  return [...state.hosts()].some(({ facts }) => facts?.trunk !== undefined && facts.trunk.name !== bridged.bridge);
+}
+
+/** Why a network cannot have this link beside another network with that one. Trunks may share their VLANs. */
+function clashOf(state: ClusterState, link: NetworkLink, other: NetworkLink): string | undefined {
+  const { bridge, vlan, trunk } = link;
+  if (takesVlan(state, other, link)) return `has VLAN ${other.vlan} on the hosts' trunks. Use another VLAN`;
+  if (takesVlan(state, link, other)) return `has VLAN ${vlan} on the bridge ${other.bridge}. Use another VLAN`;
+  if (bridge === undefined || bridge !== other.bridge || vlan !== other.vlan) return undefined;
+  if ((trunk ?? other.trunk) !== undefined) return undefined;
+  return `has ${vlan === undefined ? '' : `VLAN ${vlan} on `}the bridge ${bridge}. Use that network`;
+}
+
+/** Refuses a link that would share a bridge or one of its VLANs with another network. */
+export function twinRefusal(
+  state: ClusterState,
+  name: string,
+  { link }: NetworkSpec,
+  deed: 'created' | 'changed',
+): Verdict | undefined {
+  for (const { name: other, spec } of state.table('network').all()) {
+    const clash = other !== name && link && spec.link && clashOf(state, link, spec.link);
+    if (!clash) continue;
+    const message = `network ${name} cannot be ${deed}: network ${other} ${clash}`;
+    return no(ERROR_CODES.conflict, message, { kind: 'network', name, other });
+  }
+  return undefined;
+}
+
+/** The link of a network on a bridge after a change of its VLANs. */
+export function changedVlans({ vlan, trunk, untagged, ...rest }: NetworkLink, changes: NetworkChanges): NetworkLink {
+  const nextVlan = changes.vlan === undefined ? vlan : changes.vlan;
+  const nextTrunk = changes.trunk?.toSorted((a, b) => a - b) ?? trunk;
+  return {
+    ...rest,
+    ...(nextVlan && { vlan: nextVlan }),
+    ...(nextTrunk && { trunk: nextTrunk }),
+    ...((changes.untagged ?? untagged) && { untagged: true }),
+  };
+}
+
 /** Why a new network cannot use its bridge. One host with it is enough. */
 export function bridgeRefusal(state: ClusterState, name: string, { link }: NetworkSpec): Verdict | undefined {
   const bridge = link?.bridge;
   if (bridge === undefined) return undefined;
-  const twin = [...state.table('network').all()].find(({ spec }) => spec.link?.bridge === bridge);
-  if (twin !== undefined) {
-    const message = `network ${name} cannot be created: network ${twin.name} has the bridge ${bridge}. Use that network`;
-    return no(ERROR_CODES.conflict, message, { kind: 'network', name, other: twin.name });
-  }
   const reported = [...state.hosts()].map(({ facts }) => facts?.bridges ?? []);
   if (reported.some((bridges) => bridgeProblem(bridges, bridge) === undefined)) return undefined;
   const others = [...new Set(reported.flat())].sort().slice(0, 4);

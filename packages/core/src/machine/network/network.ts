@@ -1,6 +1,7 @@
 /** Networks: create, change and delete them, and end the hold of released addresses. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { bridgeText } from '../../model/bridge-text.ts';
 import {
   contains,
   FAMILIES,
@@ -24,6 +25,7 @@ import {
   type NetworkChanges,
   type NetworkSpec,
   networkSpecSchema,
+  otherNetworkAdvice,
 } from '../../model/network.ts';
 import { trunkProblem } from '../../model/trunk.ts';
 import { rangeAt, subnetPlan } from '../state/address-book.ts';
@@ -31,7 +33,7 @@ import { differences, same, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
-import { bridgeRefusal } from './bridged.ts';
+import { bridgeRefusal, changedVlans, twinRefusal } from './bridged.ts';
 import type { NetworkCommand } from './commands.ts';
 import { profileRefusal } from './profiles.ts';
 import { changedRules, ruleRefusal } from './rules.ts';
@@ -49,7 +51,7 @@ function unknownNetwork(name: string): Verdict {
 
 /** The subnets or the bridge of a network, as text. */
 function specText(spec: NetworkSpec): string {
-  if (spec.link?.bridge !== undefined) return `the bridge ${spec.link.bridge}`;
+  if (spec.link?.bridge !== undefined) return `the ${bridgeText(spec.link.bridge, spec.link)}`;
   return FAMILIES.flatMap((family) => spec[family]?.subnet ?? []).join(' and ');
 }
 
@@ -157,7 +159,10 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     const message = `network ${name} cannot be created: ${danger}. Choose an unused private subnet`;
     return no(ERROR_CODES.refused, message, { kind: 'network', name });
   }
-  const refusal = carrierRefusal(tx, name, spec) ?? bridgeRefusal(tx.state, name, spec);
+  const refusal =
+    carrierRefusal(tx, name, spec) ??
+    twinRefusal(tx.state, name, spec, 'created') ??
+    bridgeRefusal(tx.state, name, spec);
   if (refusal !== undefined) return refusal;
   tx.put({
     kind: 'network',
@@ -218,6 +223,7 @@ function changedSpec(spec: NetworkSpec, changes: NetworkChanges, known: readonly
     ...changedRules(spec, changes),
     holdSeconds: changes.holdSeconds ?? spec.holdSeconds,
   };
+  if (spec.link?.bridge !== undefined) next.link = changedVlans(spec.link, changes);
   if (nextDns !== undefined && nextDns.length > 0) next.dns = nextDns;
   if (nextShape !== undefined && nextShape !== null) next.shape = nextShape;
   for (const family of FAMILIES) {
@@ -262,12 +268,25 @@ function changeRefusal(
   return undefined;
 }
 
+/** Only networks on a bridge change their VLANs. None becomes a trunk, since its VMs would lose their filters. */
+function vlanRefusal(
+  { name, spec: { link } }: Network,
+  { vlan, trunk, untagged }: NetworkChanges,
+): Verdict | undefined {
+  const refuse = (why: string) =>
+    no(ERROR_CODES.refused, `network ${name} ${why}: ${otherNetworkAdvice(name)}`, { kind: 'network', name });
+  if ((trunk !== undefined || untagged) && link?.trunk === undefined) return refuse('cannot become a trunk');
+  if (vlan === undefined || link?.bridge !== undefined || (vlan ?? undefined) === link?.vlan) return undefined;
+  return refuse('is not on a bridge, so its VLAN cannot change');
+}
+
 /** `networkSet`. */
 export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkCommand<'networkSet'>): Verdict {
   const network = tx.state.table('network').get(name);
   if (network === undefined) return unknownNetwork(name);
   const refusal =
     changeRefusal(tx.state, network, changes) ??
+    vlanRefusal(network, changes) ??
     ruleRefusal(tx.state, network, changes) ??
     profileRefusal(tx.state, changes.shape);
   if (refusal !== undefined) return refusal;
@@ -279,6 +298,8 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
     const why = checked.error.issues[0]?.message ?? 'it would not be right';
     return no(ERROR_CODES.invalid, `network ${name}: ${why}`, { kind: 'network', name });
   }
+  const twin = same(network.spec.link, spec.link) ? undefined : twinRefusal(tx.state, name, spec, 'changed');
+  if (twin !== undefined) return twin;
   const addressesMoved = !same({ ...network.spec, holdSeconds: 0 }, { ...spec, holdSeconds: 0 });
   tx.put({
     ...network,

@@ -156,7 +156,7 @@ const NO_PROGRAMS: LinkProblem = {
 
 /** The first network of the VM that a host cannot connect it to. */
 function networkMisfit({ spec: { source }, allocation: { addresses } }: Vm, facts: HostFacts): Misfit | undefined {
-  const { features, trunk, bridges } = facts;
+  const { features, trunk, bridges, blockedNetworks } = facts;
   if (source.kind === 'inline') {
     for (const one of source.interfaces) {
       const problem = one.type === 'bridge' ? bridgeProblem(bridges, one.bridge) : undefined;
@@ -169,7 +169,8 @@ function networkMisfit({ spec: { source }, allocation: { addresses } }: Vm, fact
     const { network, mtu = 0, vlan, bridge } = given;
     if (!features.includes(NETWORKS)) return { rule: 'network', network, ...NO_PROGRAMS };
     const lacks = bridge === undefined ? undefined : bridgeProblem(bridges ?? [], bridge);
-    const problem = vlan === undefined ? lacks : trunkProblem(trunk, vlan, mtu);
+    const blocked = blockedNetworks?.find((one) => one.network === network);
+    const problem = vlan === undefined ? (lacks ?? blocked) : trunkProblem(trunk, vlan, mtu);
     if (problem !== undefined) return { rule: 'network', network, ...problem };
   }
   return undefined;

@@ -3,6 +3,7 @@
 import { firstFew } from '../../base/first-few.ts';
 import type { BackupSchedule } from '../../model/backup-schedule.ts';
 import type { BackupTarget } from '../../model/backup-target.ts';
+import { blockedText } from '../../model/bridge-text.ts';
 import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import { DEVICE_MISSING } from '../../model/device-uses.ts';
@@ -111,6 +112,8 @@ function* hostWarnings(host: Host): Generator<Warning> {
   if (inMemory !== undefined) yield warning(host, 'memory', 'DataInMemory', inMemory);
   if (facts?.doubt !== undefined) yield warning(host, 'probe', 'ProbeFailing', facts.doubt.message);
   if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
+  for (const blocked of facts?.blockedNetworks ?? [])
+    yield warning(host, `network/${blocked.network}`, 'VlanBlocked', blockedText(blocked));
   if (shape !== undefined) {
     // A separate topic, so that a channel also tells of a failure that comes later.
     const [topic, code] =

@@ -10,6 +10,7 @@ import { ownAddresses, type Peer } from '../survey/peers.ts';
 import { marksOf } from '../survey/subject.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 import { firewall } from './firewall.ts';
+import { vlans } from './vlans.ts';
 
 /** Differences between clocks in ms. Leases do not depend on them, but the expiry of tokens and keys does. */
 const CLOCK_WARN_MS = 2_000;
@@ -207,4 +208,14 @@ const join: Check = async (survey) => {
 };
 
 /** The checks by id. */
-export const LINK_CHECKS = { firewall, 'peer-port': peerPort, mtu, address, 'host-name': hostName, clone, clock, join };
+export const LINK_CHECKS = {
+  firewall,
+  vlans,
+  'peer-port': peerPort,
+  mtu,
+  address,
+  'host-name': hostName,
+  clone,
+  clock,
+  join,
+};

@@ -1,18 +1,18 @@
 #!/bin/sh
-# Writes Debian's kernel for virtual machines, and an initrd with ip, tc and nft: `shaping-initrd.sh DIRECTORY`.
+# Writes Debian's kernel for virtual machines, and an initrd with the programs for networks: `small-initrd.sh DIRECTORY`.
 # The machine runs each line of its console as a script in base64, and answers with the exit code and the output.
 set -eu
 kernel=$(find /boot -name 'vmlinuz-*cloud*' | sort -V | tail -n 1)
 cp "$kernel" "$1/kernel"
 mkdir "$1/root"
 cd "$1/root"
-mkdir -p bin tools dev proc sys modules var/run run
+mkdir -p bin tools etc dev proc sys modules var/run run
 cp "$(command -v busybox)" bin/busybox
-cp "$(command -v ip)" "$(command -v tc)" "$(command -v nft)" tools
+for program in ip bridge tc nft arping dnsmasq; do cp "$(command -v $program)" tools; done
 ldd tools/* | grep -o '[[:space:]]/[^ ]*' | tr -d ' \t' | sort -u | xargs cp -L --parents -t .
 number=10
 for module in $(modprobe -S "${kernel#/boot/vmlinuz-}" --show-depends -a crc32c_generic veth bridge ifb sch_netem sch_tbf \
-  sch_ingress cls_u32 act_mirred nft_fwd_netdev | awk '$1 == "insmod" && !seen[$2]++ { print $2 }'); do
+  sch_ingress cls_u32 act_mirred nft_fwd_netdev 8021q bonding nft_chain_nat nft_masq nft_ct nft_limit nft_fib_inet nft_meta_bridge | awk '$1 == "insmod" && !seen[$2]++ { print $2 }'); do
   cp "$module" "modules/$number"
   number=$((number + 1))
 done
@@ -24,7 +24,8 @@ mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev
 for module in /modules/*; do insmod "$module"; done
-stty -echo
+# A line of a terminal would end after 4096 characters.
+stty -echo -icanon
 echo "answer 0 "
 while read -r line; do
   echo "$line" | base64 -d >/script

@@ -1,0 +1,84 @@
+/** A small machine with Debian's kernel and only a shell. Drivers run here, and their programs run there. */
+import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import type { Exec, RunResult } from '@n3x/agent/base/exec';
+import type { Test } from 'tap';
+import { must } from '../run-command.ts';
+
+/** Its clock counts instructions, so a busy computer does not use up a time limit there. */
+const MACHINE = `-accel tcg -icount shift=2 -cpu Nehalem -m 256M -nodefaults -no-reboot -display none -serial stdio
+  -kernel kernel -initrd initrd -append`;
+const LINE = 'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests norandmaps no_timer_check';
+/** BusyBox would take its own programs of these names. */
+const ALIASES = 'alias ip=/tools/ip bridge=/tools/bridge tc=/tools/tc nft=/tools/nft';
+
+/** It runs one script at a time. */
+export class SmallMachine {
+  readonly #t: Test;
+  readonly #input: Writable;
+  readonly #lines: AsyncIterator<string>;
+  #last: Promise<RunResult>;
+
+  private constructor(t: Test, { stdin, stdout }: ChildProcessByStdio<Writable, Readable, null>) {
+    this.#t = t;
+    this.#input = stdin;
+    this.#lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
+    this.#last = this.#answer();
+  }
+
+  /** Boots it. It ends with the test, or after `timeout` ms. */
+  static async start(t: Test, timeout: number): Promise<SmallMachine> {
+    const cwd = await mkdtemp(join(tmpdir(), 'n3x-small-'));
+    await must(['sh', join(import.meta.dirname, 'small-initrd.sh'), cwd], { timeoutMs: timeout });
+    const args = [...MACHINE.split(/\s+/), LINE];
+    const qemu = spawn('qemu-system-x86_64', args, { cwd, stdio: ['pipe', 'pipe', 'inherit'], timeout });
+    const ended = once(qemu, 'exit');
+    t.teardown(async () => {
+      qemu.kill();
+      await ended;
+      await rm(cwd, { recursive: true });
+    });
+    const machine = new SmallMachine(t, qemu);
+    await machine.#last;
+    return machine;
+  }
+
+  /** Runs a script until its first error. Both outputs of the result have all that it printed. */
+  run(script: string): Promise<RunResult> {
+    this.#last = this.#last.then(() => {
+      this.#input.write(`${btoa(`${ALIASES}\n${script}\n`)}\n`);
+      return this.#answer();
+    });
+    return this.#last;
+  }
+
+  /** The output of a script that must succeed. */
+  async must(script: string): Promise<string> {
+    const { code, stdout } = await this.run(script);
+    if (code !== 0) throw new Error(`${script}: ${stdout}`);
+    return stdout;
+  }
+
+  /** Runs the programs of a driver, if need be in a network namespace. */
+  exec(namespace?: string): Exec {
+    const enter = namespace === undefined ? '' : `ip netns exec ${namespace} `;
+    return async (argv, { input }) =>
+      this.run(`printf %s '${input ? await text(input) : ''}' | ${enter}'/tools/${argv.join("' '")}'`);
+  }
+
+  async #answer(): Promise<RunResult> {
+    for (let line = await this.#lines.next(); !line.done; line = await this.#lines.next()) {
+      const [, code, output = ''] = /answer (\d+) (\S*)/.exec(line.value) ?? [];
+      if (code !== undefined)
+        return { code: Number(code), stdout: atob(output), stderr: atob(output), signal: null, timedOut: false };
+      this.#t.comment(line.value);
+    }
+    throw new Error('the machine has ended');
+  }
+}
