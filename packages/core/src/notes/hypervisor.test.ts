@@ -27,7 +27,9 @@ t.test('what one should know', async (t) => {
   t.match(notes('firecracker', [arm]), [/shut down: each stop/]);
   t.same(messages(spec({ hypervisor: 'firecracker' }, { placement: { host: 'n1' } }), [x86, arm]), []);
   const bridged = spec({ interfaces: [{ type: 'bridge', bridge: 'br0' }] });
-  t.match(messages(bridged, [x86, arm]), [/bridge need a setuid qemu-bridge-helper, which is missing on n1, n2$/]);
+  t.match(messages(bridged, [x86, arm]), [
+    /bridge need a setuid qemu-bridge-helper, which is missing on n1, n2: a network from/,
+  ]);
   const helped = { name: 'n3', facts: sampleFacts({ features: ['bridge-helper'] }) };
   t.same(messages(bridged, [helped]), []);
   const notified = spec({ hypervisor: 'cloud-hypervisor' }, { readiness: { type: 'notify' } });

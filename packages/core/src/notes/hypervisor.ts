@@ -49,7 +49,7 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
   if (interfaces.some(({ type }) => type === 'bridge') && bridgeless.length > 0) {
     notes.push({
       code: 'HostFeatureMissing',
-      message: `interfaces of type bridge need a setuid qemu-bridge-helper, which is missing on ${named(bridgeless)}`,
+      message: `interfaces of type bridge need a setuid qemu-bridge-helper, which is missing on ${named(bridgeless)}: a network from \`n3xctl network create NAME --bridge BRIDGE\` needs none`,
     });
   }
   const slow = boot === undefined ? [] : without('kvm');
