@@ -50,8 +50,8 @@ t.test('unknown words are answered with the near miss', async (t) => {
       "n3xctl: required option '--token <n>' not specified\nhint: usage: n3xctl lock release [options] <lock>\n",
     ],
     [
-      'network set lan --vxlan auto',
-      "n3xctl: unknown option '--vxlan'\nhint: --vxlan is an option of n3xctl network create\n",
+      'network set lan --dhcp external',
+      "n3xctl: unknown option '--dhcp'\nhint: --dhcp is an option of n3xctl network create\n",
     ],
     ['vm list --timeout', "n3xctl: option '--timeout <duration>' argument missing\n"],
   ];

@@ -95,7 +95,8 @@ t.test('a host says which others it reaches over a network', async (t) => {
       {
         to: 'n3',
         bytes: 1300,
-        problem: /^only packets of up to 1300 bytes arrive, and VMs send up to 1430: .* --mtu 1300$/,
+        problem:
+          /^only packets of up to 1300 bytes arrive, and VMs send up to 1430: .*`n3xctl network create far \.\.\. --mtu 1300`/,
       },
     ],
   });

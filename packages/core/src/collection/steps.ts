@@ -162,11 +162,13 @@ function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => s
 function scheduleSteps(state: ClusterState, { kind, name, ...settings }: Declared<'backupschedule'>): Step[] {
   const before = state.table(kind).get(name)?.settings;
   const { target, quiesce = false, ...rest } = settings;
-  // The state machine explains why the target cannot change.
-  if (before?.target !== target) return [{ type: 'backupScheduleAdd', name, settings }];
+  // Before format 7, the state machine explains why the target cannot change.
+  if (before === undefined || (before.target !== target && !inForce(state, 7)))
+    return [{ type: 'backupScheduleAdd', name, settings }];
   const changes = {
     ...rest,
     quiesce,
+    ...(before.target !== target && { target }),
     ...(before.copyTo !== undefined && { copyTo: settings.copyTo ?? null }),
     ...(before.verifyDays !== undefined && { verifyDays: settings.verifyDays ?? null }),
     ...(before.testDays !== undefined && { testDays: settings.testDays ?? null }),

@@ -3,6 +3,7 @@ import type { Boot } from './boot.ts';
 import { DISK_PORTS, EFI_VOLUME, isMachineVolume, machineVolumes, TPM_VOLUME } from './boot-limits.ts';
 import { chipsetOf } from './qemu.ts';
 import { type InlineSource, VOLUMES_MAX, type Volume } from './vm-source.ts';
+import { commandsText, otherKindText } from './ways-around.ts';
 
 /** A POSIX shell opens only the descriptors 3 to 9. */
 const MACVTAPS_MAX = 7;
@@ -83,10 +84,14 @@ export function bootProblem(source: InlineSource): string | undefined {
 /** Why an existing VM cannot get another machine. */
 export function bootChangeProblem(name: string, before: InlineSource, after: InlineSource): string | undefined {
   if ((before.boot === undefined) !== (after.boot === undefined))
-    return `${name} cannot change between a VM that Nix builds and an image-based VM: create another VM`;
+    return otherKindText(
+      name,
+      before.volumes.filter((one) => !isMachineVolume(one)),
+    );
   for (const { name: own, sizeMib } of after.boot === undefined ? [] : machineVolumes(after.boot)) {
     if (before.volumes.some((one) => one.name === own)) continue;
-    return `that machine needs one more volume: stop ${name}, run \`n3xctl volume create ${name} name=${own},size=${sizeMib}M,fs=none\`, and repeat this`;
+    const lines = commandsText(`vm stop ${name} --wait`, `volume create ${name} name=${own},size=${sizeMib}M,fs=none`);
+    return `that machine needs one more volume: run ${lines}, and repeat this`;
   }
   return undefined;
 }

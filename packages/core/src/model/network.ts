@@ -317,11 +317,6 @@ export function mtuOf({ link }: NetworkSpec): number | undefined {
   return link.mtu ?? (link.vlan === undefined ? DEFAULT_MTU : DEFAULT_VLAN_MTU);
 }
 
-/** The way to another subnet or link, which keeps the VMs and their disks. */
-export function otherNetworkAdvice(name: string): string {
-  return `make another with \`n3xctl network create NEW ...\`, move each VM with \`n3xctl vm update VM --net NEW\`, which keeps its disks, and then run \`n3xctl network delete ${name}\``;
-}
-
 /** How many released addresses of a network are held back. No VM gets one of them. */
 export function heldCount({ released, freed }: Network): number {
   return released - freed;

@@ -17,7 +17,6 @@ import { isFirstKind } from '@n3x/core/model/collection';
 import type { Note } from '@n3x/core/model/note';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
 import { USER_NETWORKING } from '@n3x/core/model/role';
-import { specOf } from '@n3x/core/notes/vm-change';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 import type { Call } from '../calls/call.ts';
 import { checkCatalogue } from '../calls/catalogue.ts';
@@ -26,7 +25,7 @@ import { withRepository } from './backup-lookup.ts';
 import { checkZone, recipientOf } from './backup-settings.ts';
 import { DeviceCheck } from './device-check.ts';
 import { refuseLargePackets } from './networks.ts';
-import { checkSetDisks, checkVmRequest } from './vm-request.ts';
+import { checkVmRequest } from './vm-request.ts';
 import { replicaNotes } from './volumes.ts';
 
 type PlanCall = Call<'planCollection'> | Call<'applyCollection'>;
@@ -47,12 +46,8 @@ async function checkEarly(
   devices: DeviceCheck,
 ): Promise<Note[]> {
   if (declared.kind === 'vm') return await checkVmRequest(call, declared, devices);
+  if (declared.kind === 'vmset') return await checkVmRequest(call, { ...declared, spec: declared.template }, devices);
   const before = findDeclarable(state, declared);
-  if (declared.kind === 'vmset') {
-    const doubts = await checkVmRequest(call, { ...declared, spec: declared.template }, devices);
-    if (before?.kind === 'vmset') checkSetDisks(declared.name, specOf(before), declared.template);
-    return doubts;
-  }
   if (declared.kind === 'backupschedule') checkZone(declared.timeZone);
   if (before !== undefined) return [];
   if (declared.kind === 'image' && declared.source.type === 'catalogue') checkCatalogue(declared.source.entry);

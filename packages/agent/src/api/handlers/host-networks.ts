@@ -6,19 +6,20 @@ import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { contains, FAMILIES, parseRange } from '@n3x/core/model/ip';
 import { isExcluded, type Network } from '@n3x/core/model/network';
 import { MTU_RANGE } from '@n3x/core/model/network-limits';
+import { sameNetworkAdvice } from '@n3x/core/model/ways-around';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { elsewhere, pass } from './on-host.ts';
 
 /** What is wrong with a way on which packets of `bytes` arrive. */
-function problemOf(bytes: number, { mtu, carrier }: HostNetwork): string {
+function problemOf(bytes: number, { name, mtu, carrier }: HostNetwork): string {
   if (bytes === mtu) return '';
   if (bytes === 0 && carrier.kind === 'vlan') {
     return `no packet arrives: let the switch carry VLAN ${carrier.id} with tags to the trunks of both hosts`;
   }
   if (bytes === 0) return 'no packet arrives: allow UDP port 7421 on both hosts, and see the log of n3xd there';
-  const smaller = bytes < MTU_RANGE[0] ? '' : `, or create the network with --mtu ${bytes}`;
+  const smaller = bytes < MTU_RANGE[0] ? '' : `, or ${sameNetworkAdvice(name, `--mtu ${bytes}`)}`;
   return `only packets of up to ${bytes} bytes arrive, and VMs send up to ${mtu}: allow larger ones between these hosts${smaller}`;
 }
 
@@ -34,11 +35,11 @@ function judged(
   const problems = duplicates.map(({ address, mac, vm }) => {
     const has = `machine ${mac} also has the address ${address}`;
     if (vm !== undefined)
-      return `${has} of VM ${vm}: change that machine, or run ${exclude(address)} and create the VM again`;
+      return `${has} of VM ${vm}: change that machine, or give the VM a free address with \`n3xctl vm update ${vm} --net ${name},address=ADDRESS\`, and run ${exclude(address)}`;
     if (address === nameServer?.ipv4)
-      return `${has} of the name server, so VMs do not reach that machine: create the network again, and exclude it`;
+      return `${has} of the name server, so VMs do not reach that machine: ${sameNetworkAdvice(name, `--exclude ${address}`)}`;
     if (address === spec.ipv4?.gateway)
-      return `${has} of the gateway: if that is your router, create the network again with --gateway ${address}`;
+      return `${has} of the gateway: if that is your router, ${sameNetworkAdvice(name, `--gateway ${address}`)}`;
     return `${has} of this host: run ${exclude(address)}, and the host takes another`;
   });
   if (silentRouter !== undefined) {

@@ -12,7 +12,7 @@ import { setView } from '../../views/set-view.ts';
 import type { Call } from '../calls/call.ts';
 import { stateBefore, updateReport } from '../calls/change.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { checkSetDisks, checkVmRequest } from './vm-request.ts';
+import { checkVmRequest } from './vm-request.ts';
 
 type RunCall = Call<'startSet'> | Call<'stopSet'> | Call<'restartSet'>;
 type ChangeCall = RunCall | Call<'scaleSet'> | Call<'updateSet'> | Call<'rollbackSet'>;
@@ -106,7 +106,6 @@ async function updateSet(call: Call<'updateSet'>): Promise<RouteResult<'updateSe
   const { template, rebuild, maxUnavailable, onFailure } = call.body;
   const before = (await stateBefore(call)).table('vmset').get(name);
   const doubts = await checkVmRequest(call, { kind: 'vmset', name, spec: template });
-  if (before !== undefined) checkSetDisks(name, specOf(before), template);
   const answer = await change(call, name, {
     type: 'vmSetUpdate',
     name,

@@ -9,7 +9,6 @@ import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { findImpossible } from '@n3x/core/guest/hypervisor-limits';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { flakeRefs } from '@n3x/core/model/flake-refs';
 import { newUses, specImages } from '@n3x/core/model/image-uses';
 import type { Issue } from '@n3x/core/model/issues';
@@ -80,19 +79,6 @@ function checkMaxLoss(state: ClusterState, name: string, spec: VmSpec): void {
   if (obstacle?.everywhere !== true) return;
   const wayOut = 'use a pool on XFS, btrfs, ZFS or LVM thin, or leave out --max-loss';
   throw new N3xError('N3X_REFUSED', `--max-loss of VM ${name} needs replicas, but ${obstacle.text}: ${wayOut}`);
-}
-
-/** Throws `N3X_REFUSED` if an update changes the disks of a set. The state machine would, with advice for a single VM. */
-export function checkSetDisks(name: string, before: VmSpec, after: VmSpec): void {
-  if (bootOf(before.source) === undefined || bootOf(after.source) === undefined) return;
-  const old = volumeSpecs(before).filter((one) => !isMachineVolume(one));
-  const next = volumeSpecs(after).filter((one) => !isMachineVolume(one));
-  const areSame = next.every(
-    ({ sizeMib, image }, at) => sizeMib === old[at]?.sizeMib && (!image || image === old[at].image),
-  );
-  if (areSame && old.length === next.length) return;
-  const wayOut = 'create another set, or enlarge the disk of each VM with `n3xctl volume grow`';
-  throw new N3xError('N3X_REFUSED', `the disks of the set ${name} cannot change: ${wayOut}`, { details: { name } });
 }
 
 /** Inline modules with a key for this API. Only texts with a valid checksum count. */

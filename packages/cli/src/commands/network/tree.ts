@@ -66,7 +66,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     .addOption(repeated('--dns <address>', 'name server of the guests'))
     .addOption(repeated('--exclude <range>', 'addresses that no VM gets: FIRST-LAST, a subnet or one address'))
     .option('--hold <duration>', 'how long to reserve an address after its VM is gone (default: 10m)');
-  add({
+  const set = add({
     name: 'set',
     description: 'change a network; VMs keep their addresses',
     work: APPLIED,
@@ -89,6 +89,9 @@ export function addNetworks(program: Command, terminal: Terminal): void {
       '--hold <duration>',
       'how long to reserve a released address; 0 reserves none, and frees all reserved ones',
     );
+  // These cannot change. The verb takes them to name the way around.
+  for (const flag of ['mtu', 'ipv4', 'ipv6', 'vxlan', 'bridge'])
+    set.addOption(new Option(`--${flag} <value>`).hideHelp());
   addRules(verbsOf(noun.command('acl').description('say which VMs of a network may connect to each other'), terminal));
   add({
     name: 'shape',

@@ -32,7 +32,7 @@ export async function create(context: Context, [name = '']: readonly string[], f
 /** `network set NAME [--gateway IP] [--dns IP] [--exclude RANGE] [--hold DURATION]`. */
 export async function set(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
-  const answer = await setNetwork(context, name, await networkChanges(flags), flags);
+  const answer = await setNetwork(context, name, await networkChanges(name, flags), flags);
   const acl = flags.allow === undefined ? '' : `; it is ${defaultText(answer.network.spec)}`;
   const text = () => `network ${name}: ${answer.changed ? 'set' : 'unchanged'}${acl}\n`;
   await context.show(answer, { names: [name], text });

@@ -46,6 +46,7 @@ function withOwnDisks(spec: Spec, flags: VmCreateFlags): [Spec, VmCreateFlags] {
   if (source.kind !== 'inline') return [spec, flags];
   const having = (volumes: typeof source.volumes): Spec => ({ ...spec, source: { ...source, volumes } });
   const { disk, ...others } = flags;
+  if (flags.volume?.join() === 'none') return [having([]), others];
   const volumes = source.volumes.filter((one) => !source.boot || !isMachineVolume(one));
   const root = source.boot ? volumes[0] : volumes.find(({ mountPoint }) => mountPoint === DISK_MOUNT);
   if (disk === 'none' && !source.boot) return [having(volumes.filter((one) => one !== root)), others];
@@ -72,6 +73,8 @@ export async function requestLike(
     throw new N3xError(error.code, `--like: there is no VM or set ${other}: ${wayOut}`);
   });
   const { spec, leftOut } = sharedPart('vm' in found ? found.vm.spec : found.set.template);
+  if (flags.image !== undefined && (spec.source.kind === 'flake' || spec.source.boot === undefined))
+    throw new UsageError(`--like: Nix builds the guest of ${other}, so a copy has no --image: leave one of them out`);
   const [copy, changes] = withOwnDisks(withOwnRules(spec, 'vm' in found ? found.vm.memberOf?.set : other, name), flags);
   const changed = await checkedSpec(changedSpec(copy, other, changes, context.pathBase));
   if (leftOut.length > 0 && !context.quiet) context.note(`note: not copied from ${other}: ${leftOut.join(', ')}`);

@@ -56,9 +56,11 @@ t.test('ssh waits for a guest that started two minutes ago', async (t) => {
   t.equal(attempts, 2);
 });
 
-t.test('another image needs another set', async (t) => {
+t.test('n3xd judges another image for a set, since it knows the way around', async (t) => {
   const { api, ctl } = await setUp(t);
   api.on('getVm', refuse('notFound'));
   api.on('getSet', () => ({ ...makeSet(), template: vm.spec }));
-  t.match((await ctl('vm update web --image v')).stderr, /another set/);
+  api.on('updateSet', refuse('refused'));
+  t.equal((await ctl('vm update web --image v')).code, 7);
+  t.has(api.seen('updateSet')[0]?.body, { template: { source: { volumes: [{ image: 'v' }] } } });
 });

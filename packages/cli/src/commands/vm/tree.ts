@@ -63,9 +63,7 @@ A path given as a flake must exist at the same place on the host that builds the
     }).argument('<name>', 'name of the new VM or set'),
     'create',
   )
-    .addOption(
-      new Option('--like <vm>', 'copy the settings of this VM or set, but not its data').conflicts(['image', 'flake']),
-    )
+    .addOption(new Option('--like <vm>', 'copy the settings of this VM or set, but not its data').conflicts('flake'))
     .option('--no-start', 'create the VM, but do not start it')
     .addOption(new Option('--dry-run', 'show the host that the VM would get, and change nothing').conflicts('wait'))
     .addOption(

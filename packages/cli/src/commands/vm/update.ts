@@ -103,12 +103,16 @@ export async function update(context: Context, args: readonly string[], options:
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
     const found = await findEither(context, name, context.requestDeadline());
-    await images?.uploadFiles(
-      context,
-      name,
-      await checkedSpec(make('vm' in found ? found.vm.spec : found.set.template)),
-      files,
-    );
+    const present = 'vm' in found ? found.vm.spec : found.set.template;
+    const { image = '' } = flags;
+    const has = present.source.kind === 'inline' && present.source.volumes.some((one) => one.image === image);
+    const spec = await checkedSpec(make(present));
+    // The update would be refused after the upload.
+    if (files.has(image) && !has)
+      throw new UsageError(
+        '--image: an update sends no new disk: run `n3xctl image create NAME FILE`, and give that name',
+      );
+    await images?.uploadFiles(context, name, spec, files);
   }
   const { rebuild, wait } = options;
   await change(context, { name, rebuild: rebuild === true, waits: wait === true, flags: options, make }, ATTEMPTS);

@@ -30,8 +30,9 @@ t.test('an update changes only what it names', async (t) => {
   const spec = await specOf({ ...flags, iso: ['a', 'b'] });
   const changed = (given: object) => checkedSpec(changedSpec(spec, 'a', given, BASE));
   t.same(await changed(flags), spec);
+  t.same(await changed({ volume: ['none'] }), await specOf({ image: 'own', iso: ['a', 'b'] }));
   t.same(await changed({ iso: ['none'], disk: '20G' }), await specOf({ ...flags, disk: '20G' }));
-  t.throws(() => changed({ image: 'other' }), /create another VM/);
+  t.same(await changed({ image: 'other' }), await specOf({ ...flags, image: 'other', iso: ['a', 'b'] }));
 });
 
 t.test('a whole system has minutes to boot and to shut down, and an existing one keeps its timeouts', async (t) => {

@@ -85,14 +85,16 @@ export function changedDisks(
   given: readonly VolumeInput[] | undefined,
 ): VolumeInput[] {
   const first = before.find((one) => !isMachineVolume(one));
-  if (image !== undefined && image !== first?.image)
-    throw new UsageError(`--image: ${name} cannot change its image: create another VM, or another set`);
-  if (disk !== undefined && first === undefined)
-    throw new UsageError(`--disk: an update adds no volume: stop ${name}, and use \`n3xctl volume create\``);
+  if ((disk ?? image) !== undefined && first === undefined) {
+    const flag = disk === undefined ? '--image' : '--disk';
+    throw new UsageError(`${flag}: an update adds no volume: stop ${name}, and use \`n3xctl volume create\``);
+  }
   const kept = before.flatMap((one) => {
     const asked = given?.find((other) => other.name === one.name);
-    if (asked !== undefined) return { ...one, ...asked };
-    if (one === first) return disk === undefined ? one : { ...one, sizeMib: parseDisk(disk).sizeMib };
+    // Only a copy from `--like` gets another image. For an update, n3xd names the way to a new disk.
+    const base = one === first && image !== undefined ? { ...one, image } : one;
+    if (asked !== undefined) return { ...base, ...asked };
+    if (one === first) return disk === undefined ? base : { ...base, sizeMib: parseDisk(disk).sizeMib };
     return given === undefined || isMachineVolume(one) ? one : [];
   });
   return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name)).map(asDisk)];

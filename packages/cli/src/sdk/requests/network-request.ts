@@ -4,6 +4,7 @@ import { FAMILIES, type Family, parseRange } from '@n3x/core/model/ip';
 import { describeIssues } from '@n3x/core/model/issues';
 import type { NetworkChanges, NetworkLink } from '@n3x/core/model/network';
 import { MTU_RANGE, TAGGED_VLANS_MAX, VLAN_MAX, VXLAN_MAX } from '@n3x/core/model/network-limits';
+import { otherNetworkAdvice, sameNetworkAdvice } from '@n3x/core/model/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseSeconds } from './duration.ts';
 import { parseRules } from './network-rules.ts';
@@ -185,12 +186,21 @@ function replacement(flag: string, texts: readonly string[] | undefined): string
 }
 
 /** The request to change a network. Throws `UsageError` that names the flag. */
-export async function networkChanges(flags: NetworkFlags): Promise<NetworkChanges> {
+export async function networkChanges(name: string, flags: NetworkFlags): Promise<NetworkChanges> {
   if (flags.gateway?.includes(EXTERNAL)) {
     throw new UsageError(
-      '--gateway: only a new network can choose external; give an address, or create the network again',
+      `--gateway: only a new network can choose external; give an address, or ${sameNetworkAdvice(name, '--gateway external')}`,
     );
   }
+  if (flags.mtu !== undefined) {
+    const mtu = parseWholeNumber('--mtu', flags.mtu, ...MTU_RANGE);
+    throw new UsageError(
+      `--mtu: guests learn it when they join a network, so ${sameNetworkAdvice(name, `--mtu ${mtu}`)}`,
+    );
+  }
+  const lasting = (['ipv4', 'ipv6', 'vxlan', 'bridge'] as const).find((flag) => flags[flag] !== undefined);
+  if (lasting !== undefined)
+    throw new UsageError(`--${lasting}: that of ${name} cannot change: ${otherNetworkAdvice()}`);
   const gateways = replacement('--gateway', flags.gateway);
   const dns = replacement('--dns', flags.dns);
   const exclude = replacement('--exclude', flags.exclude);

@@ -1,6 +1,7 @@
 /** The flags of `vm update`, applied to an existing spec. */
 
 import { formatSizeMib } from '@n3x/core/model/quantity';
+import { otherKindText } from '@n3x/core/model/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseAnnotations } from './annotations.ts';
 import { changedDisks } from './boot.ts';
@@ -28,8 +29,12 @@ function splitRemovals(given: VmFlags): { flags: VmFlags; paths: (readonly strin
     const word = removes.find((one) => texts.includes(one));
     if (word === undefined) continue;
     if (texts.length > 1) throw new UsageError(`${long}: "${word}" cannot go with other values`);
-    Reflect.deleteProperty(flags, name);
-    paths.push(path);
+    // It names only the further disks, so the disk of `--disk` or `--image` stays.
+    if (name === 'volume') flags.volume = [];
+    else {
+      Reflect.deleteProperty(flags, name);
+      paths.push(path);
+    }
   }
   return { flags, paths };
 }
@@ -78,7 +83,7 @@ function changedSource(
     if (source.kind === 'flake') return { ...source, networks: flags.network.map(parseNetworkChoice) };
     throw new UsageError(`--network is for a VM with a flake; for ${name} use --net network=NAME`);
   }
-  if (source.kind === 'flake' || describesGuest(flags).length === 0) return source;
+  if (source.kind === 'flake' || (describesGuest(flags).length === 0 && flags.volume === undefined)) return source;
   const { interfaces, volumes, ...named } = set;
   // Ports need an interface for them, and the VM may have one already.
   const has = source.interfaces.some((one) => one.type === 'user' || (one.type === 'tap' && one.network !== undefined));
@@ -92,8 +97,7 @@ function changedSource(
       boot: { ...source.boot, ...boot },
       volumes: changedDisks(name, source.volumes, flags, volumes),
     };
-  if (isSet(boot) || flags.image !== undefined)
-    throw new UsageError(`Nix builds the guest of ${name}: it cannot become an image-based VM, so create another VM`);
+  if (isSet(boot) || flags.image !== undefined) throw new UsageError(otherKindText(name, source.volumes));
   return { ...changed, volumes: changedVolumes(name, source.volumes, flags.disk, volumes) };
 }
 

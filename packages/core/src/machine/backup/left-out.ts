@@ -5,7 +5,7 @@ import { DEFAULT_READINESS } from '../../model/health.ts';
 import type { Host } from '../../model/host.ts';
 import { imageNameFor } from '../../model/image.ts';
 import { labelPairs, type Placement } from '../../model/placement.ts';
-import { type VmSpec, vmFailover, vmSpecSchema } from '../../model/vm.ts';
+import { type Interface, type VmSpec, vmFailover, vmSpecSchema } from '../../model/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm-name.ts';
 import { claimText, type PortClaim } from '../network/cluster-ports.ts';
 import type { Misfit } from '../placement/fit.ts';
@@ -73,7 +73,7 @@ export function dropPool(volume: string, from: string, pool: string, why: string
     const volumes = spec.source.volumes.map((one) => (one.name === volume ? { ...one, pool } : one));
     return { ...spec, source: { ...spec.source, volumes } };
   };
-  const wayBack = 'For another pool, delete the VM and restore it with --pool';
+  const wayBack = 'For a copy in another pool, restore it again with --as and --pool';
   return { rule: 'pool', what: `pool ${from} for ${volume} (now in ${pool})`, why, apply, wayBack };
 }
 
@@ -129,8 +129,7 @@ export function dropAddress({ source: { kind } }: VmSpec, address: string, why: 
         ? { ...source, interfaces: source.interfaces.map(free) }
         : { ...source, networks: source.networks?.map(free) ?? [] },
   });
-  const wayBack = 'For that address, delete the VM and restore it again when it can have it';
-  return { rule: 'address', what: `address ${address}`, why, apply, wayBack, ...(kind === 'flake' && { stops: true }) };
+  return { rule: 'address', what: `address ${address}`, why, apply, ...(kind === 'flake' && { stops: true }) };
 }
 
 /** Leaves a forward only its port on the host. */
@@ -154,16 +153,14 @@ function withoutNetwork({ source, ...rest }: VmSpec, network: string): VmSpec {
 
 /**
  * Takes a VM off a network, with the ports and probes that need it. It gets no other interface, which might need other
- * rights. It does not start, so it has no new data when a second restore brings the network back.
+ * rights. It does not start, because its guest may depend on that network.
  */
 export function dropNetwork(spec: VmSpec, network: string, why: string): Drop[] {
-  const wayBack = 'To put it back, provide the network, delete the VM and restore it again';
   const drop = (what: string, apply: Drop['apply']): Drop => ({
     rule: 'network',
     what,
     why,
     apply,
-    wayBack,
     stops: true,
   });
   const drops = [drop(`network ${network}`, (now) => withoutNetwork(now, network))];
@@ -282,10 +279,38 @@ const VALUES: { readonly [R in Rule]?: (spec: VmSpec) => readonly (string | numb
     ),
 };
 
+/** The value of `--net` for an interface, or of `--network` for a network of a flake. */
+function linkText(
+  first: string | undefined,
+  { ipv4, ipv6, mac }: Partial<Record<'ipv4' | 'ipv6' | 'mac', string | undefined>>,
+): string {
+  return [first, ipv4 && `address=${ipv4}`, ipv6 && `address=${ipv6}`, mac && `mac=${mac}`].filter(Boolean).join();
+}
+
+function interfaceText(one: Interface): string {
+  if (one.type === 'user') return linkText('user', one);
+  const network = one.network === undefined ? '' : `,network=${one.network}`;
+  if (one.type === 'bridge') return linkText(`bridge:${one.bridge}${network}`, one);
+  if (one.type === 'macvtap') return linkText(`macvtap:${one.link}:${one.mode}${network}`, one);
+  return linkText(`tap${network}${one.routed ? ',routed' : ''}`, one);
+}
+
+/** The flags of `vm update` that put back what a rule has left out. */
+function flagsOf(rule: Rule, spec: VmSpec): string[] {
+  if (rule !== 'network' && rule !== 'address') return VALUES[rule]?.(spec)?.map((value) => `--${rule} ${value}`) ?? [];
+  const { source } = spec;
+  if (source.kind === 'flake') return (source.networks ?? []).map((one) => `--network ${linkText(one.network, one)}`);
+  const ports = rule === 'network' ? flagsOf('forward', spec) : [];
+  return [...source.interfaces.map((one) => `--net ${interfaceText(one)}`), ...ports];
+}
+
 /** What a user should know beside the way back. */
 const EFFECTS: { readonly [R in Rule]?: string } = {
   label: 'Schedules and network rules with that label do not select it',
   failover: 'It must be stopped for that change',
+  network:
+    'The network must work first. The interface gets a new MAC unless it names one, and probes need their flags again',
+  address: 'It must be free first, and a MAC changes only while the VM is stopped',
 };
 
 /** The settings and their reasons, as one text. */
@@ -297,7 +322,7 @@ export function dropsText(drops: readonly Drop[]): string {
 /** One report for each rule. `wanted` is the spec before the changes. */
 export function reportsOf(name: string, wanted: VmSpec, drops: readonly Drop[]): LeftOut[] {
   return [...Map.groupBy(drops, ({ rule }) => rule)].map(([rule, some]) => {
-    const flags = VALUES[rule]?.(wanted)?.map((value) => `--${rule} ${value}`) ?? [];
+    const flags = flagsOf(rule, wanted);
     const wayBack = some[0]?.wayBack ?? `To put it back: \`n3xctl vm update ${name} ${flags.join(' ')}\``;
     const stays = some.some(({ stops }) => stops) ? ' stays stopped, and' : '';
     const sentences = [`the VM${stays} comes back without ${clip(dropsText(some), 512)}`, wayBack, EFFECTS[rule]];

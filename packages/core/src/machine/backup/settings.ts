@@ -6,10 +6,12 @@ import { changedSettings, type ScheduleSettings, targetsOf } from '../../model/b
 import { withFiles } from '../../model/backup-target.ts';
 import { SCHEDULES_MAX, TARGETS_MAX } from '../../model/vm-backups.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { commandsText } from '../../model/ways-around.ts';
 import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { differences } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { needlessSnapshots } from './bases.ts';
@@ -22,11 +24,21 @@ import { backupsOf, failuresOf, putBackups, putScheduled, scheduledOf, withFailu
 import { unknown, unknownTarget } from './unknown.ts';
 
 /** The answer when a target or schedule of this name exists. */
-function again(what: 'target' | 'schedule', name: string, before: unknown, asked: unknown): Verdict {
+function again(
+  state: ClusterState,
+  what: 'target' | 'schedule',
+  name: string,
+  before: unknown,
+  asked: unknown,
+): Verdict {
   const paths = differences(before, asked).map(({ path }) => path);
   if (paths.length === 0) return unchanged();
-  const mayChange = what === 'schedule' && !paths.includes('target');
-  const how = mayChange ? 'change it with `n3xctl backup schedule set`' : 'remove it first, which keeps its backups';
+  let how = `change it with \`n3xctl backup ${what} set\``;
+  if (paths.includes('target') && !inForce(state, 7)) how = 'remove it first, which keeps its backups';
+  if (paths.includes('repository')) {
+    const lines = commandsText('backup target create NEW ...', 'backup schedule set SCHEDULE --target NEW');
+    how = `for another repository, run ${lines}. The old backups stay in ${name}`;
+  }
   const message = `backup ${what} ${name} exists with other settings (${paths.slice(0, 6).join(', ')}): ${how}`;
   return no(ERROR_CODES.conflict, message, { name });
 }
@@ -35,7 +47,7 @@ function again(what: 'target' | 'schedule', name: string, before: unknown, asked
 export function applyTargetAdd(tx: Transaction, { name, settings, draft }: BackupCommand<'backupTargetAdd'>): Verdict {
   const targets = tx.state.table('backuptarget');
   const known = targets.get(name);
-  if (known !== undefined) return again('target', name, known.settings, settings);
+  if (known !== undefined) return again(tx.state, 'target', name, known.settings, settings);
   if (targets.size >= TARGETS_MAX) {
     return no(ERROR_CODES.refused, `a cluster has at most ${TARGETS_MAX} backup targets: remove one first`);
   }
@@ -129,7 +141,7 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
   const schedules = tx.state.table('backupschedule');
   const known = schedules.get(name);
-  if (known !== undefined) return again('schedule', name, known.settings, settings);
+  if (known !== undefined) return again(tx.state, 'schedule', name, known.settings, settings);
   if ([...schedules.all()].filter((one) => projectOf(one.name) === project).length >= SCHEDULES_MAX) {
     return no(ERROR_CODES.refused, `a project has at most ${SCHEDULES_MAX} backup schedules: remove one first`);
   }

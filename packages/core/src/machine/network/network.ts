@@ -25,9 +25,9 @@ import {
   type NetworkChanges,
   type NetworkSpec,
   networkSpecSchema,
-  otherNetworkAdvice,
 } from '../../model/network.ts';
 import { trunkProblem } from '../../model/trunk.ts';
+import { otherNetworkAdvice } from '../../model/ways-around.ts';
 import { rangeAt, subnetPlan } from '../state/address-book.ts';
 import { differences, same, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -122,6 +122,13 @@ function nameServerOf(spec: NetworkSpec): Pick<Network, 'nameServer'> {
   return { nameServer };
 }
 
+/** Whether `networkSet` cannot change this part of a spec. */
+function isLasting({ link }: NetworkSpec, path: string): boolean {
+  if (link?.bridge !== undefined && path === 'link.vlan') return false;
+  if (link?.trunk !== undefined && /^link\.(?:trunk|untagged)/.test(path)) return false;
+  return /^(?:link\b|ipv[46](?:\.subnet)?$)/.test(path);
+}
+
 /** `networkCreate`. */
 export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'networkCreate'>): Verdict {
   const { name } = command;
@@ -133,11 +140,13 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     const named = found
       .slice(0, 4)
       .map(({ path, old, new: next }) => `${path} is ${shown(old)}, asked for ${shown(next)}`);
-    return no(
-      ERROR_CODES.conflict,
-      `network ${name} exists with another spec: ${named.join('; ')}. Change it with \`n3xctl network set\`, or choose another name`,
-      { kind: 'network', name },
-    );
+    const wayOut = found.some(({ path }) => isLasting(existing.spec, path))
+      ? `That cannot change: ${otherNetworkAdvice()}`
+      : 'Change it with `n3xctl network set`, or choose another name';
+    return no(ERROR_CODES.conflict, `network ${name} exists with another spec: ${named.join('; ')}. ${wayOut}`, {
+      kind: 'network',
+      name,
+    });
   }
   if (tx.state.table('network').size >= NETWORK_LIMIT) {
     const message = `network ${name} cannot be created: there are ${NETWORK_LIMIT}, the most there may be`;
@@ -274,7 +283,7 @@ function vlanRefusal(
   { vlan, trunk, untagged }: NetworkChanges,
 ): Verdict | undefined {
   const refuse = (why: string) =>
-    no(ERROR_CODES.refused, `network ${name} ${why}: ${otherNetworkAdvice(name)}`, { kind: 'network', name });
+    no(ERROR_CODES.refused, `network ${name} ${why}: ${otherNetworkAdvice()}`, { kind: 'network', name });
   if ((trunk !== undefined || untagged) && link?.trunk === undefined) return refuse('cannot become a trunk');
   if (vlan === undefined || link?.bridge !== undefined || (vlan ?? undefined) === link?.vlan) return undefined;
   return refuse('is not on a bridge, so its VLAN cannot change');

@@ -3,6 +3,8 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { isFenced, type Vm, type VmSpec, type Volume, vmFailover } from '../../model/vm.ts';
+import { DEFAULT_POOL } from '../../model/volume.ts';
+import { commandsText, otherSetAdvice, whileStoppedText } from '../../model/ways-around.ts';
 import { inForce } from '../in-force.ts';
 import { unknownNetworkHint } from '../network/address-allocation.ts';
 import { assignedAddresses } from '../network/bridged.ts';
@@ -20,12 +22,17 @@ export function inPlaceRefusal(
   spec: VmSpec,
   isRollback = false,
 ): Verdict | undefined {
+  const isSet = state.table('vmset').get(vm.name) !== undefined;
+  // The volumes of a set's VMs do not change one by one.
+  const ofDisks = (problem: string | undefined) =>
+    isSet && problem !== undefined
+      ? `the disks of the set ${vm.name} cannot change: ${otherSetAdvice(vm.name, '...')}`
+      : problem;
   const problem =
-    bootProblem(vm, spec) ??
-    volumeListProblem(state, vm, spec, isRollback) ??
-    failoverProblem(vm, spec) ??
+    ofDisks(bootProblem(vm, spec) ?? volumeListProblem(state, vm, spec, isRollback)) ??
+    failoverProblem(vm, spec, isSet) ??
     networkProblem(state, vm, spec) ??
-    volumeFieldProblem(state, vm, spec, isRollback);
+    ofDisks(volumeFieldProblem(state, vm, spec, isRollback));
   return problem === undefined ? undefined : no(ERROR_CODES.refused, problem, { name: vm.name });
 }
 
@@ -35,20 +42,39 @@ function bootProblem({ name, spec: before }: Existing, spec: VmSpec): string | u
 }
 
 /** An update neither adds nor removes a volume, and leaves each in its pool. */
-function volumeListProblem(
-  state: ClusterState,
-  { name, spec: before }: Existing,
-  spec: VmSpec,
-  isRollback: boolean,
-): string | undefined {
+function volumeListProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRollback: boolean): string | undefined {
+  const { name, spec: before } = vm;
   const disks = (of: VmSpec) =>
     volumeSpecs(of).map((volume) => `${volume.name} ${volume.pool ?? ''} ${volume.from ?? ''}`);
   if (same(disks(before), disks(spec))) return undefined;
-  const added = volumeSpecs(spec).find((one) => !volumeSpecs(before).some((old) => old.name === one.name));
-  if (added !== undefined && !isRollback && state.vm(name) !== undefined) {
-    return `an update does not add volume ${added.name} to ${name}: run \`${addingCommand(name, added)}\``;
+  const named = isRollback || state.vm(name) === undefined ? undefined : listChangeProblem(vm, volumeSpecs(spec));
+  return (
+    named ??
+    `the volumes of ${name} are not changed with its spec, so that none is ever let go by a line that was left out: attach, detach or create them by name, \`n3xctl volume attach|detach|create\``
+  );
+}
+
+/** The first volume that `next` adds, leaves out or puts into another pool, with the commands for that. */
+function listChangeProblem({ name, spec, volumes = [] }: Existing, next: readonly Volume[]): string | undefined {
+  const added = next.find((one) => !volumeSpecs(spec).some((old) => old.name === one.name));
+  if (added !== undefined)
+    return `an update does not add volume ${added.name} to ${name}: run ${commandsText(addingCommand(name, added))}`;
+  for (const { name: own, uid, pool } of volumes) {
+    const asked = next.find((one) => one.name === own);
+    if (asked === undefined) {
+      const lines = whileStoppedText(name, `volume detach ${uid}`);
+      return `an update does not remove volume ${own} from ${name}: run ${lines}. The volume keeps its data`;
+    }
+    const wanted = asked.pool ?? DEFAULT_POOL;
+    if (wanted === pool || asked.from !== undefined) continue;
+    const lines = commandsText(
+      `vm stop ${name} --wait`,
+      `vm export ${name} FILE`,
+      `vm import FILE --as NEW --pool ${wanted}`,
+    );
+    return `volume ${own} of ${name} stays in the pool ${pool}: for a copy of the VM with all its disks in ${wanted}, run ${lines}`;
   }
-  return `the volumes of ${name} are not changed with its spec, so that none is ever let go by a line that was left out: attach, detach or create them by name, \`n3xctl volume attach|detach|create\``;
+  return undefined;
 }
 
 /** The command of n3xctl that gives a VM this volume. */
@@ -57,18 +83,23 @@ function addingCommand(
   { name, sizeMib, mountPoint, fsType, from, pool, image, bus, keep }: Volume,
 ): string {
   if (from !== undefined)
-    return `n3xctl volume attach ${from} ${vm} --name ${name}${mountPoint ? ` --mount ${mountPoint}` : ''}`;
+    return `volume attach ${from} ${vm} --name ${name}${mountPoint ? ` --mount ${mountPoint}` : ''}`;
   const fs = fsType === 'ext4' || image !== undefined ? undefined : fsType;
   const fields = { name, size: formatSizeMib(sizeMib), mount: mountPoint, fs, pool, image, bus };
   const given = Object.entries(fields).filter(([, value]) => value !== undefined);
   const long = [...given.map((pair) => pair.join('=')), ...(keep ? ['keep'] : [])].join();
-  return `n3xctl volume create ${vm} ${(fs ?? pool ?? image ?? bus ?? keep) ? long : given.map(([, value]) => value).join(':')}`;
+  return `volume create ${vm} ${(fs ?? pool ?? image ?? bus ?? keep) ? long : given.map(([, value]) => value).join(':')}`;
 }
 
-function failoverProblem({ name, spec: before, assignment }: Existing, spec: VmSpec): string | undefined {
+function failoverProblem(
+  { name, spec: before, assignment }: Existing,
+  spec: VmSpec,
+  isSet: boolean,
+): string | undefined {
   if (assignment === null || isFenced(before) === isFenced(spec)) return undefined;
   const now = vmFailover(before);
-  return `${name} was started under failover ${now}, which cannot change while it has a host: say --failover ${now}, or create another one`;
+  const wayOut = isSet ? otherSetAdvice(name, `--failover ${vmFailover(spec)} --no-start`) : 'upgrade all hosts';
+  return `${name} was started under failover ${now}, which cannot change while it has a host: say --failover ${now}, or ${wayOut}`;
 }
 
 function networkProblem(state: ClusterState, vm: Existing, spec: VmSpec): string | undefined {
@@ -88,9 +119,9 @@ function volumeFieldProblem(state: ClusterState, vm: Existing, spec: VmSpec, isR
   for (const volume of spec.source.volumes) {
     const old = before.source.volumes.find((one) => one.name === volume.name);
     if (old === undefined) continue;
-    const change = { old, volume, isRollback, bootsOwnSystem: spec.source.boot !== undefined };
+    const change = { old, volume, isRollback };
     const problem =
-      imageProblem(name, change) ?? sizeProblem(state, vm, change) ?? fixedFieldProblem(name, change, 'fsType');
+      imageProblem(vm, change) ?? sizeProblem(state, vm, change) ?? fixedFieldProblem(name, change, 'fsType');
     if (problem !== undefined) return problem;
   }
   return undefined;
@@ -101,26 +132,35 @@ interface VolumeChange {
   readonly old: Volume;
   readonly volume: Volume;
   readonly isRollback: boolean;
-  readonly bootsOwnSystem: boolean;
 }
 
-function imageProblem(name: string, { old, volume, isRollback }: VolumeChange): string | undefined {
+function imageProblem({ name, volumes }: Existing, { old, volume, isRollback }: VolumeChange): string | undefined {
   if (volume.image === undefined || volume.image === old.image || isRollback) return undefined;
-  return `volume ${volume.name} of ${name} cannot change to the image ${volume.image}: create a new VM from it`;
+  const { from: _, ...fresh } = volume;
+  const uid = volumes?.find((one) => one.name === volume.name)?.uid;
+  const lines = whileStoppedText(name, `volume detach ${uid}`, addingCommand(name, fresh));
+  return `volume ${volume.name} of ${name} cannot change to the image ${volume.image}: for a new disk from it, run ${lines}. The old disk stays as volume ${uid}`;
 }
 
 function sizeProblem(state: ClusterState, { name, volumes }: Existing, change: VolumeChange): string | undefined {
-  const { old, volume, isRollback, bootsOwnSystem } = change;
+  const { old, volume, isRollback } = change;
   if (old.sizeMib === volume.sizeMib) return undefined;
   const actual = volumes?.find((one) => one.name === volume.name);
   if (actual === undefined || !inForce(state, 5)) return fixedFieldProblem(name, change, 'sizeMib');
   // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
   if (volume.sizeMib === actual.sizeMib || (isRollback && volume.sizeMib < actual.sizeMib)) return undefined;
-  if (!actual.created && bootsOwnSystem && volume.sizeMib > actual.sizeMib)
-    return `volume ${volume.name} of ${name} does not exist yet: recreate the VM, or start it before the volume grows`;
-  const grow = `grow it first, \`n3xctl volume grow ${actual.uid} ${formatSizeMib(volume.sizeMib)}\``;
-  const wayOut = volume.sizeMib > actual.sizeMib ? grow : 'volumes never shrink';
+  // Only a volume that exists can grow, and its host creates it for the first start.
+  const start = actual.created ? [] : [`vm start ${name} --wait`];
+  const grow = `grow it first, ${commandsText(...start, `volume grow ${actual.uid} ${formatSizeMib(volume.sizeMib)}`)}`;
+  const wayOut = volume.sizeMib > actual.sizeMib ? grow : `volumes never shrink, so ${copyAdvice(name, volume)}`;
   return `volume ${volume.name} of ${name} has ${formatSizeMib(actual.sizeMib)}: ${wayOut}`;
+}
+
+/** The way to a volume with the settings of `volume`, beside the present one. */
+function copyAdvice(vm: string, { from: _from, image: _image, ...volume }: Volume): string {
+  const name = `${volume.name.slice(0, 12)}-new`;
+  const copy = { ...volume, name, ...(volume.mountPoint && { mountPoint: `/mnt/${name}` }) };
+  return `add a volume with ${whileStoppedText(vm, addingCommand(vm, copy))}, and copy the data in the guest`;
 }
 
 function fixedFieldProblem(
@@ -130,5 +170,5 @@ function fixedFieldProblem(
 ): string | undefined {
   if (old[field] === volume[field]) return undefined;
   const text = (of: Volume) => (field === 'sizeMib' ? formatSizeMib(of.sizeMib) : of.fsType);
-  return `volume ${volume.name} of ${name} has ${text(old)}, which cannot change: for ${text(volume)}, add a volume with another name (\`n3xctl volume create\`) and copy the data in the guest`;
+  return `volume ${volume.name} of ${name} has ${text(old)}, which cannot change: for ${text(volume)}, ${copyAdvice(name, volume)}`;
 }

@@ -26,8 +26,6 @@ const disks = (...volumes: { name: string; sizeMib: number; pool?: string; fsTyp
 t.test('what its volumes cannot do in place', (t) => {
   const cluster = new Judged();
   cluster.put('db', disks({ name: 'data', sizeMib: 64 }));
-  const anew =
-    /^the volumes of db are not changed with its spec, .*: attach, detach or create them by name, `n3xctl volume attach/;
   t.match(
     cluster.update('db', disks({ name: 'data', sizeMib: 64 }, { name: 'more', sizeMib: 8 })),
     refused('run `n3xctl volume create db more:8M`'),
@@ -36,11 +34,11 @@ t.test('what its volumes cannot do in place', (t) => {
     cluster.update('db', disks({ name: 'more', sizeMib: 8, pool: 'fast' })),
     refused('run `n3xctl volume create db name=more,size=8M,pool=fast`'),
   );
-  t.match(cluster.update('db', { ...disks(), failover: 'stay' }), refused(anew));
-  t.match(cluster.update('db', disks({ name: 'data', sizeMib: 64, pool: 'fast' })), refused(anew));
+  t.match(cluster.update('db', { ...disks(), failover: 'stay' }), refused('`n3xctl volume detach v2-0`'));
+  t.match(cluster.update('db', disks({ name: 'data', sizeMib: 64, pool: 'fast' })), refused('--as NEW --pool fast`'));
   t.match(
     cluster.update('db', disks({ name: 'data', sizeMib: 128 })),
-    refused('volume data of db has 64M: grow it first, `n3xctl volume grow v2-0 128M`'),
+    refused('volume data of db has 64M: grow it first, `n3xctl vm start db --wait` and `n3xctl volume grow v2-0 128M`'),
   );
   t.match(
     cluster.update('db', disks({ name: 'data', sizeMib: 64, fsType: 'xfs' })),

@@ -1,0 +1,46 @@
+/** The ways around what an update cannot change. Each keeps the data. `tests/e2e/ways-around.test.ts` runs their commands. */
+
+/** Commands of n3xctl, in the order in which a user runs them. */
+export function commandsText(...lines: readonly string[]): string {
+  const all = lines.map((line) => `\`n3xctl ${line}\``);
+  return all.length < 2 ? all.join() : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`;
+}
+
+/** Commands that need a stopped VM. */
+export function whileStoppedText(vm: string, ...lines: readonly string[]): string {
+  return commandsText(`vm stop ${vm} --wait`, ...lines, `vm start ${vm}`);
+}
+
+/** Why a VM keeps its kind of guest, and how a new VM gets its volumes. */
+export function otherKindText(vm: string, volumes: readonly { readonly name: string }[]): string {
+  const why = `${vm} cannot change between a VM that Nix builds and an image-based VM: create another VM`;
+  const name = volumes.at(-1)?.name;
+  if (name === undefined) return why;
+  const lines = commandsText(`vm stop ${vm} --wait`, `volume detach ${vm}/${name}`, `volume attach ${vm}/${name} NEW`);
+  return `${why} with --no-start. To give it a disk, run ${lines}`;
+}
+
+/** The way to a set with other settings. `flags` name them. */
+export function otherSetAdvice(set: string, flags: string): string {
+  const create = commandsText(`vm create NEW --like ${set} --replicas N ${flags}`);
+  const remove = commandsText(`vm delete ${set} --keep-volumes --wait`);
+  return `create another set with ${create}. Then ${remove} keeps the old disks, and ${commandsText('volume attach VOLUME NEW-0')} gives one to a stopped VM`;
+}
+
+/** The way to a network with another subnet or link. */
+export function otherNetworkAdvice(): string {
+  const lines = commandsText('network create NEW ...', 'vm update VM --net NEW --wait');
+  return `give its VMs another network with ${lines}. They keep their disks`;
+}
+
+/** The same if the new network needs the subnet or the VLAN of the old one. `flags` are those that must differ. */
+export function sameNetworkAdvice(network: string, flags: string): string {
+  const lines = commandsText(
+    'vm update VM --net user --wait',
+    `network set ${network} --hold 0`,
+    `network delete ${network} --wait`,
+    `network create ${network} ... ${flags}`,
+    `vm update VM --net ${network}`,
+  );
+  return `create the network again with its settings and rules, while its VMs keep their disks: ${lines}`;
+}
