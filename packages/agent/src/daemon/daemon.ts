@@ -1,5 +1,6 @@
 /** n3xd: one host. Starts its parts in order, joins and leaves clusters, and stops without touching a VM. */
 import { randomBytes, randomUUID } from 'node:crypto';
+import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -12,12 +13,14 @@ import { type FleetlockServer, startFleetlock } from '../api/fleetlock/server.ts
 import { RemoteApi, situationOf } from '../api/remote/remote-api.ts';
 import { type ApiServer, startApiServer } from '../api/server.ts';
 import { AuditLog } from '../audit/audit-log.ts';
+import { exec } from '../base/exec.ts';
 import { Pace } from '../base/pace.ts';
 import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type LoadedConfig, loadConfig, reloadable, takeOver, underName } from '../config/load.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { isShuttingDown } from '../drivers/host/host-shutdown.ts';
+import { DiskHealth } from '../drivers/smart/disk-health.ts';
 import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
@@ -60,6 +63,7 @@ export class Daemon {
   readonly #mirrors: Drivers['mirrors'];
   readonly #system: SystemDriver;
   readonly #probes: Drivers['probes'];
+  readonly disks: DiskHealth;
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
   readonly remote: RemoteApi;
@@ -95,6 +99,8 @@ export class Daemon {
     this.#system = parts.system;
     this.#facts = parts.facts;
     this.#probes = parts.probes;
+    const kept = { path: join(parts.data.path, 'disks.json'), journal: parts.journal };
+    this.disks = new DiskHealth({ exec, root: '/', kept });
     this.remote = new RemoteApi(
       {
         dataDir: this.config.dataDir,
@@ -135,6 +141,7 @@ export class Daemon {
       const { driver, volumes, system, fencing } = drivers;
       daemon = new Daemon({ loaded, journal, data, node, ...drivers });
       await fencing.endFormer();
+      await daemon.disks.load();
       await daemon.tracing.refresh();
       await daemon.remote.refresh();
       if (known !== undefined) await daemon.#startMember(known, data.stored);
@@ -378,6 +385,7 @@ export class Daemon {
   /** Tells the cluster what the probes find, and whether the dead-man's switch works. VMs that need it wait for that. */
   #testHost(): void {
     this.#probes.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
+    this.disks.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.#fencing.try((fence) => {
       this.#facts = { ...this.#facts, fence };
       this.#member?.tell(this.#info());
@@ -485,7 +493,12 @@ export class Daemon {
     return {
       addresses: this.addresses,
       settings: this.config.settings,
-      facts: { ...this.#probes.addTo(this.#facts), ...this.remote.facts, sources: { nixpkgs, microvm } },
+      facts: {
+        ...this.#probes.addTo(this.#facts),
+        ...this.disks.facts,
+        ...this.remote.facts,
+        sources: { nixpkgs, microvm },
+      },
     };
   }
 

@@ -3,6 +3,7 @@ import { describeError } from '@n3x/core/base/errors';
 import type { ApiBackend, HostDiagnosis } from '../api/calls/backend.ts';
 import { exec } from '../base/exec.ts';
 import type { LoadedConfig } from '../config/load.ts';
+import type { DiskHealth } from '../drivers/smart/disk-health.ts';
 import type { Pending } from '../observe/doctor/examine.ts';
 import { noteBackup } from '../observe/doctor/survey/last-backup.ts';
 import type { Subject } from '../observe/doctor/survey/subject.ts';
@@ -17,17 +18,19 @@ export interface Diagnosed {
   readonly loaded: LoadedConfig;
   readonly member: Member | null;
   readonly journal: Journal;
+  readonly disks: DiskHealth;
 }
 
 type Backend = Pick<ApiBackend, 'local' | 'keyring'>;
 
-function subjectOf({ loaded, member }: Diagnosed, backend: Backend): Subject {
+function subjectOf({ loaded, member, disks }: Diagnosed, backend: Backend): Subject {
   const running = {
     local: backend.local(),
     state: member?.view?.state,
     hasQuorum: member?.shell.status.hasQuorum === true,
     isConnected: (hostId: number) => member?.contacts.to(hostId).connected === true,
     isFrozen: (vm: string) => (member?.processes.frozenSinceMs(vm) ?? null) !== null,
+    disks,
   };
   return { config: loaded.config, exec, root: '/', running };
 }

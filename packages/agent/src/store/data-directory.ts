@@ -9,6 +9,7 @@
  * | `left.json`     | the cluster that the host left last, see `departure.ts`                       |
  * | `switch.json`   | the name of the membership's dead-man's switch, see `switch-name.ts`         |
  * | `kvm.json`      | whether KVM was seen to work since the machine's boot; may be deleted at any time |
+ * | `disks.json`    | the last health of disks with a problem; may be deleted at any time          |
  * | `audit/`        | the audit log, see `../audit/files.ts`                                        |
  * | `usage/`        | the usage history, see `../observe/history/history-files.ts`; may be deleted at any time |
  * | `db/`           | the database, see `level-store.ts`; LevelDB's lock on it guards all the rest  |

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { hostNetbootSchema } from './boot-image.ts';
 import { BLOCKED_NETWORKS_MAX, BRIDGES_MAX, blockedNetworkSchema } from './bridge.ts';
+import { diskTroubleSchema, TROUBLED_DISKS_MAX } from './disk-trouble.ts';
 import { divergenceSchema } from './divergence.ts';
 import { drainSchema } from './drain.ts';
 import { endpointSchema } from './endpoint.ts';
@@ -96,6 +97,8 @@ export const hostFactsSchema = z.strictObject({
       .max(2)
       .optional(),
   ),
+  /** Its disks whose SMART data shows a problem. Absent if there are none. */
+  troubledDisks: since(7, 'omit', z.array(diskTroubleSchema).max(TROUBLED_DISKS_MAX).optional()),
   /** Its graphics cards, as text for people. Absent if it has none. */
   gpus: since(6, 'omit', z.array(z.string().max(64)).max(16).optional()),
 });

@@ -21,6 +21,8 @@ export const WARNING_CODES = {
   ShapingFailed: 'warning',
   PoolFailed: 'error',
   PoolFull: 'warning',
+  DiskFailing: 'error',
+  DiskDegraded: 'warning',
   DataInMemory: 'error',
   NewerOnDisk: 'warning',
   VolumesDiffer: 'error',

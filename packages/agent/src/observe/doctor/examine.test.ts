@@ -100,6 +100,19 @@ t.test('data in memory is found, also before its directory exists', async (t) =>
   }
 });
 
+t.test('a failing disk is found, and so is a missing smartctl', async (t) => {
+  const disk = { 'dev/nvme0n1': '', 'sys/block/nvme0n1/size': '2048', 'proc/self/status': '' };
+  t.same(await CHECKS['disk-health'](new Survey(await hostOf(t))), [], 'a host without such disks');
+  t.match(await finding(await hostOf(t, disk), 'disk-health'), /^unknown: smartctl is missing/);
+  const found = async (bits: number) => {
+    const output = { smartctl: { exit_status: 0 }, nvme_smart_health_information_log: { critical_warning: bits } };
+    return await finding(await hostOf(t, { ...disk, 'usr/sbin/smartctl': '' }, JSON.stringify(output)), 'disk-health');
+  };
+  t.match(await found(0), /^ok: healthy: nvme0n1 /);
+  t.match(await found(2), /^warn: disk nvme0n1 is too hot/);
+  t.match(await found(8), /^bad: disk nvme0n1 has become read-only: .* \$ smartctl --xall \/dev\/nvme0n1$/);
+});
+
 t.test('checks of files and units', async (t) => {
   const needsKvm = { 'runner/bin/microvm-run': 'qemu -enable-kvm' };
   const shares = { 'runner/share/microvm/virtiofs/store/socket': 's.sock', 'vms/web/s.sock': '' };

@@ -14,6 +14,7 @@ import { KERNEL_CHECKS } from './checks/kernel.ts';
 import { LINK_CHECKS } from './checks/links.ts';
 import { NIX_CHECKS } from './checks/nix.ts';
 import { SERVICE_CHECKS } from './checks/service.ts';
+import { SMART_CHECKS } from './checks/smart.ts';
 import { type CheckResult, unknown } from './survey/check-result.ts';
 import type { Subject } from './survey/subject.ts';
 import { type Check, Survey } from './survey/survey.ts';
@@ -25,6 +26,7 @@ export const CHECKS = {
   ...GUEST_CHECKS,
   ...DEVICE_CHECKS,
   ...DISK_CHECKS,
+  ...SMART_CHECKS,
   ...NIX_CHECKS,
   ...LINK_CHECKS,
   ...CLUSTER_CHECKS,

@@ -86,6 +86,15 @@ export function differingVolumes(vm: Vm): string | undefined {
   return volumesDifferProblem(vm) ?? (vm.status.reason === VOLUMES_DIFFER ? vm.status.message : undefined);
 }
 
+function* diskWarnings(host: Host): Generator<Warning> {
+  for (const { id, isFailing, message } of host.facts?.troubledDisks ?? []) {
+    // Separate topics, so that a channel also tells when a degraded disk begins to fail.
+    yield isFailing
+      ? warning(host, `disk/${id}`, 'DiskFailing', message)
+      : warning(host, `wear/${id}`, 'DiskDegraded', message);
+  }
+}
+
 function* hostWarnings(host: Host): Generator<Warning> {
   const { drain, facts, shape, reachableSinceMs: sinceMs } = host;
   const absence = absenceOf(host);
@@ -214,6 +223,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   yield* deliveryWarnings(state);
   for (const host of state.hosts()) {
     yield* hostWarnings(host);
+    yield* diskWarnings(host);
     const why = whyUnbootable(state, host);
     if (why !== undefined)
       yield warning(host, 'netboot', 'NetbootFailing', `it would not come back from a reboot: ${why}`);

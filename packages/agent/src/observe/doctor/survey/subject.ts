@@ -7,6 +7,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Exec } from '../../../base/exec.ts';
 import { readIfThere } from '../../../base/files.ts';
 import type { AgentConfig } from '../../../config/config.ts';
+import type { DiskHealth } from '../../../drivers/smart/disk-health.ts';
 
 /** What only a running n3xd knows. */
 export interface Running {
@@ -17,6 +18,8 @@ export interface Running {
   isConnected(hostId: number): boolean;
   /** Whether the dead-man's switch has frozen this VM here. */
   isFrozen(vm: string): boolean;
+  /** The watch of its disks. What a check finds through it also updates the warnings. */
+  readonly disks?: DiskHealth;
 }
 
 /** The host under examination. */

@@ -1,0 +1,48 @@
+/** What a host remembers about a disk, and when that needs a person. */
+import type { DiskTrouble } from '@n3x/core/model/disk-trouble';
+import { z } from 'zod';
+import type { Health } from './report.ts';
+
+/** Time in ms for which a count warns after it has risen. It never falls, so its warning could not end otherwise. */
+const NEWS_MS = 7 * 86_400_000;
+
+/** The last health of a disk. It stands while the disk sleeps. */
+export const recordSchema = z.object({
+  serial: z.string().max(64),
+  model: z.string().max(64),
+  failing: z.array(z.string()).readonly(),
+  degraded: z.array(z.string()).readonly(),
+  counts: z.record(z.string(), z.number()).readonly(),
+  /** The wall clock when a count was last seen to rise. Absent once that is old news. */
+  roseAtMs: z.number().optional(),
+});
+/** The last health of a disk. */
+export type DiskRecord = z.infer<typeof recordSchema>;
+
+/** The record after a new report. A clock that has jumped in either direction ends the news, at worst. */
+export function nextRecord(kept: DiskRecord | undefined, health: Health, wallMs: number): DiskRecord {
+  const before = kept?.serial === health.serial ? kept : undefined;
+  const hasRisen = Object.entries(health.counts).some(([name, count]) => count > (before?.counts[name] ?? 0));
+  const roseAtMs = hasRisen ? wallMs : before?.roseAtMs;
+  return roseAtMs !== undefined && Math.abs(wallMs - roseAtMs) < NEWS_MS ? { ...health, roseAtMs } : health;
+}
+
+/** The counts of a disk, such as `reallocated sectors: 8`. */
+export function countsText({ counts }: DiskRecord): string {
+  return Object.entries(counts)
+    .map(([name, count]) => `${name}: ${count}`)
+    .join(', ');
+}
+
+/** The problem of the disk with this kernel name. Undefined if it needs nobody. */
+export function troubleOf(name: string, record: DiskRecord): DiskTrouble | undefined {
+  const { serial, model, failing, degraded, roseAtMs } = record;
+  const counts = roseAtMs === undefined ? '' : countsText(record);
+  const problems = [...failing, ...degraded, ...(counts === '' ? [] : [`shows new damage (${counts})`])];
+  if (problems.length === 0) return undefined;
+  const label = [model, serial && `serial ${serial}`].filter(Boolean).join(', ');
+  const isFailing = failing.length > 0;
+  const advice = isFailing ? 'move its data away, and replace it' : 'check your backups, and watch it';
+  const message = `disk ${name}${label && ` (${label})`} ${problems.join(', and ').slice(0, 280)}: ${advice}`;
+  return { id: serial || name, isFailing, message };
+}

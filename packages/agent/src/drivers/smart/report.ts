@@ -1,0 +1,169 @@
+/** Judges the output of `smartctl --json`. Sources: smartctl(8), and the printing code of smartmontools 7.3 and later. */
+import { z } from 'zod';
+import { hardwareWord } from '../host/disks.ts';
+
+/** The exit codes that n3xd asks for. Both have the bit of a wrong command line with another one, which never happens otherwise. */
+export const EXIT = { asleep: 3, sleepUnknown: 5 } as const;
+/** The bit of the exit code for a wrong command line, or for an unknown type of device. */
+const UNKNOWN_TYPE_BIT = 1;
+/** An SSD is degraded from this share of its rated writes on, in percent. */
+const WORN_PERCENT = 90;
+
+/** What a disk says about itself. The texts continue its name. */
+export interface Health {
+  readonly serial: string;
+  readonly model: string;
+  /** Why it loses data, or expects to. */
+  readonly failing: readonly string[];
+  /** Wear and heat. */
+  readonly degraded: readonly string[];
+  /** Damage that it has dealt with, by its name. These counts never fall. */
+  readonly counts: Readonly<Record<string, number>>;
+}
+
+/** The result of one run. `none`: the disk has no SMART, or its bridge does not pass that on. */
+export type Report =
+  | { readonly type: 'health'; readonly health: Health }
+  | { readonly type: 'asleep' }
+  | { readonly type: 'none' }
+  | { readonly type: 'unreadable'; readonly reason: string };
+
+/** A part with an unexpected form must not hide the others. */
+const maybe = <T extends z.ZodType>(schema: T) => schema.optional().catch(undefined);
+const number = maybe(z.number());
+const coded = z.object({ value: z.number() });
+const scsiTestSchema = z.object({ code: coded, result: coded });
+
+const outputSchema = z.looseObject({
+  smartctl: z.object({ exit_status: z.int(), messages: maybe(z.array(z.object({ string: z.string() }))) }),
+  serial_number: maybe(z.string()),
+  model_name: maybe(z.string()),
+  scsi_model_name: maybe(z.string()),
+  smart_support: maybe(z.object({ available: z.boolean(), enabled: maybe(z.boolean()) })),
+  smart_status: maybe(z.object({ passed: z.boolean() })),
+  ata_smart_attributes: maybe(
+    z.object({
+      table: z.array(
+        z.object({
+          id: z.int(),
+          name: z.string(),
+          when_failed: maybe(z.string()),
+          raw: z.object({ string: z.string() }),
+        }),
+      ),
+    }),
+  ),
+  ata_smart_self_test_log: maybe(
+    z.object({ standard: z.object({ error_count_total: number, error_count_outdated: number }) }),
+  ),
+  nvme_smart_health_information_log: maybe(
+    z.object({
+      critical_warning: z.int(),
+      available_spare: number,
+      available_spare_threshold: number,
+      percentage_used: number,
+      media_errors: number,
+    }),
+  ),
+  nvme_self_test_log: maybe(
+    z.object({ table: z.array(z.object({ self_test_code: coded, self_test_result: coded }).nullable()) }),
+  ),
+  scsi_grown_defect_list: number,
+  scsi_percentage_used_endurance_indicator: number,
+});
+type Output = z.infer<typeof outputSchema>;
+
+/** The bits of NVMe's critical warning. */
+const SPARE_BIT = 0x01;
+const TEMPERATURE_BIT = 0x02;
+const CRITICAL: readonly (readonly [bit: number, text: string])[] = [
+  [SPARE_BIT, 'has too few spare blocks'],
+  [0x04, 'is no longer reliable'],
+  [0x08, 'has become read-only'],
+  [0x10, 'has lost its protection against power cuts'],
+  [0xe0, 'has a critical warning'],
+];
+
+/** The count of an ATA attribute. Some vendors use its id for something else, and smartctl then gives it another name. */
+function attribute({ ata_smart_attributes: all }: Output, id: number, name: RegExp): number {
+  const found = all?.table.find((one) => one.id === id && name.test(one.name));
+  // The whole raw value may have further counters in its upper bytes.
+  return Number(/^\d+/.exec(found?.raw.string ?? '')?.[0] ?? 0);
+}
+
+/** Whether a self-test has failed, and no long one has passed since. */
+function hasFailedTest(output: Output): boolean {
+  const { error_count_total: all = 0, error_count_outdated: outdated = 0 } =
+    output.ata_smart_self_test_log?.standard ?? {};
+  const nvme = (output.nvme_self_test_log?.table ?? []).flatMap((test) => {
+    const result = test?.self_test_result.value ?? -1;
+    return { hasFailed: result >= 5 && result <= 7, clears: result === 0 && test?.self_test_code.value === 2 };
+  });
+  const scsi = Array.from({ length: 20 }, (_, at) => {
+    const { code, result } = scsiTestSchema.safeParse(output[`scsi_self_test_${at}`]).data ?? {};
+    const value = result?.value ?? -1;
+    return { hasFailed: value >= 4 && value <= 7, clears: value === 0 && (code?.value === 2 || code?.value === 6) };
+  });
+  // Both logs begin with the newest test.
+  return all > outdated || [...nvme, ...scsi].find((test) => test.hasFailed || test.clears)?.hasFailed === true;
+}
+
+function healthOf(output: Output): Health {
+  const nvme = output.nvme_smart_health_information_log;
+  const lacksSpare = (nvme?.available_spare ?? 100) < (nvme?.available_spare_threshold ?? 0);
+  const bits = (nvme?.critical_warning ?? 0) | (lacksSpare ? SPARE_BIT : 0);
+  const pending = attribute(output, 197, /Pending_Sector/);
+  const used = nvme?.percentage_used ?? output.scsi_percentage_used_endurance_indicator ?? 0;
+  const belowLimit = output.ata_smart_attributes?.table.filter((one) => one.when_failed === 'now') ?? [];
+  const failing = [
+    // For NVMe, the verdict of smartctl only repeats the bits, and heat is among them.
+    nvme === undefined && output.smart_status?.passed === false && 'fails its own health check',
+    ...CRITICAL.map(([bit, text]) => (bits & bit) !== 0 && text),
+    pending > 0 && `cannot read ${pending} pending sector${pending === 1 ? '' : 's'}`,
+    hasFailedTest(output) && 'has failed a self-test',
+  ];
+  const degraded = [
+    (bits & TEMPERATURE_BIT) !== 0 && 'is too hot or too cold',
+    used >= WORN_PERCENT && `has used ${used} % of its rated writes`,
+    ...belowLimit.slice(0, 2).map(({ name }) => `has reached the limit of ${hardwareWord(name).slice(0, 32)}`),
+  ];
+  const counts = {
+    'reallocated sectors': attribute(output, 5, /Realloc|Retired|Bad_Bl/) + (output.scsi_grown_defect_list ?? 0),
+    'uncorrectable sectors': attribute(output, 198, /^Offline_Unc/),
+    'media errors': nvme?.media_errors ?? 0,
+  };
+  return {
+    serial: hardwareWord(output.serial_number ?? '').slice(0, 64),
+    model: hardwareWord(output.model_name ?? output.scsi_model_name ?? '').slice(0, 64),
+    failing: failing.filter((text) => text !== false),
+    degraded: degraded.filter((text) => text !== false),
+    counts: Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0)),
+  };
+}
+
+function parsed(text: string): Output | undefined {
+  try {
+    return outputSchema.parse(JSON.parse(text));
+  } catch {
+    // The caller says that there is no report.
+    return undefined;
+  }
+}
+
+/** Judges the standard output of one run. Undefined if that is no report of smartctl. */
+export function reportOf(text: string, isUsb: boolean): Report | undefined {
+  const output = parsed(text);
+  if (output === undefined) return undefined;
+  const { exit_status: code, messages = [] } = output.smartctl;
+  if (code === EXIT.asleep) return { type: 'asleep' };
+  if (code === EXIT.sleepUnknown) return { type: 'unreadable', reason: 'it cannot say whether it sleeps' };
+  // The other bits also tell of old errors and of commands that a healthy disk lacks, so only the data decides.
+  if ((output.smart_status ?? output.ata_smart_attributes ?? output.nvme_smart_health_information_log) !== undefined)
+    return { type: 'health', health: healthOf(output) };
+  const { available = true, enabled = true } = output.smart_support ?? {};
+  if (available && !enabled) return { type: 'unreadable', reason: 'its SMART is switched off' };
+  // The report names a device only after it has opened.
+  const isBridgeMute = isUsb && ((code & UNKNOWN_TYPE_BIT) !== 0 || output['device'] !== undefined);
+  if (!available || isBridgeMute || code === 0) return { type: 'none' };
+  return { type: 'unreadable', reason: hardwareWord(messages[0]?.string ?? `smartctl has ended with code ${code}`) };
+}

@@ -1,0 +1,115 @@
+/** Finds the disks that may have SMART, and runs smartctl on one without waking it. */
+import { join } from 'node:path';
+import { readFile, realpath } from '../../base/disk.ts';
+import { type Exec, type RunResult, toolEnvironment } from '../../base/exec.ts';
+import { exists, namesIn } from '../../base/files.ts';
+import { hardwareWord } from '../host/disks.ts';
+import { EXIT, type Report, reportOf } from './report.ts';
+
+/** Time limit in ms for one run. */
+export const RUN_MS = 60_000;
+/** SATA, SAS and USB disks, and namespaces of NVMe. Disks of virtio, SD cards and eMMC have no SMART. */
+const NAMES = /^(sd[a-z]+|nvme\d+n\d+)$/;
+const DISKS_MAX = 256;
+/** CAP_SYS_RAWIO for commands to ATA and SCSI, and CAP_SYS_ADMIN for those to NVMe: capabilities(7). */
+const CAPABILITIES = (1 << 17) | (1 << 21);
+
+/** A disk, as the kernel knows it. Reading this does not touch the disk. */
+export interface Disk {
+  readonly name: string;
+  /** Its world-wide id, or else its name. */
+  readonly key: string;
+  readonly isAta: boolean;
+  readonly isUsb: boolean;
+  /** Whether the kernel has powered it down. Opening it would power it up. */
+  readonly isSuspended: boolean;
+  /** The counts of its reads and writes, if it has platters. */
+  readonly activity: string | undefined;
+}
+
+/** The disks whose devices n3xd can see. `root` is the directory with `sys` and `dev`. */
+export async function listDisks(root: string): Promise<Disk[]> {
+  const disks: Disk[] = [];
+  const names = (await namesIn(join(root, 'sys/block'))).filter((name) => NAMES.test(name));
+  for (const name of names.slice(0, DISKS_MAX)) {
+    const place = join(root, 'sys/block', name);
+    // Each kind of disk lacks some of these files, or fails to read them.
+    const read = async (file: string) => (await readFile(join(place, file), 'utf8').catch(() => '')).trim();
+    // A card reader may be empty, and a container lists the disks of its machine.
+    if (Number(await read('size')) === 0 || !(await exists(join(root, 'dev', name)))) continue;
+    const [reads, , , , writes] = (await read('stat')).split(/\s+/);
+    disks.push({
+      name,
+      key: (await read('wwid')) || (await read('device/wwid')) || name,
+      isAta: (await read('device/vendor')) === 'ATA',
+      isUsb: /\/usb\d+\//.test(await realpath(place).catch(() => '')),
+      isSuspended: name.startsWith('sd') && (await read('device/power/runtime_status')).startsWith('suspend'),
+      activity: (await read('queue/rotational')) === '1' ? `${reads} ${writes}` : undefined,
+    });
+  }
+  return disks;
+}
+
+/** The path of smartctl. Undefined if the host lacks it. */
+export async function findSmartctl(root: string): Promise<string | undefined> {
+  for (const directory of (toolEnvironment()['PATH'] ?? '').split(':')) {
+    if (directory !== '' && (await exists(join(root, directory, 'smartctl')))) return join(directory, 'smartctl');
+  }
+  return undefined;
+}
+
+/** Whether smartctl needs a unit of its own, because the service of n3xd has given up the rights for it. */
+export async function needsUnit(root: string): Promise<boolean> {
+  if (!(await exists(join(root, 'run/systemd/system')))) return false;
+  const status = await readFile(join(root, 'proc/self/status'), 'utf8');
+  const held = Number.parseInt(/^CapEff:\s*\w{8}(\w{8})$/m.exec(status)?.[1] ?? '0', 16);
+  return /^Uid:\s+0\s/m.test(status) && (held & CAPABILITIES) !== CAPABILITIES;
+}
+
+function inUnit(command: readonly string[], device: string): Parameters<Exec>[0] {
+  const settings = [
+    `TimeoutStartSec=${RUN_MS / 1000}`,
+    'CapabilityBoundingSet=CAP_SYS_RAWIO CAP_SYS_ADMIN',
+    'NoNewPrivileges=yes',
+    `DeviceAllow=${device} r`,
+    'LogLevelMax=notice',
+  ];
+  return [
+    'systemd-run',
+    ...['--quiet', '--collect', '--no-ask-password', '--wait', '--pipe', '--service-type=oneshot'],
+    '--description=n3x: health of a disk',
+    ...settings.map((setting) => `--property=${setting}`),
+    // The exit code is in the output, and must not count as a failed unit. systemd would replace a single dollar sign.
+    ...['/bin/sh', '-c', '"$$@" || true', 'sh', ...command],
+  ];
+}
+
+function complaint({ stderr, spawnError, code }: RunResult): string {
+  return hardwareWord(spawnError ?? (stderr.split('\n')[0] || `smartctl has ended with code ${code}, and no report`));
+}
+
+/** How smartctl is run. */
+export interface Smartctl {
+  readonly exec: Exec;
+  readonly program: string;
+  readonly hasUnit: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Asks a disk. Never rejects, but a program that waits for a dead disk may never end. */
+export async function askDisk({ exec, program, hasUnit, signal }: Smartctl, disk: Disk): Promise<Report> {
+  if (disk.isSuspended) return { type: 'asleep' };
+  const device = `/dev/${disk.name}`;
+  // smartctl would ask a disk that cannot say whether it sleeps. That does no harm without platters.
+  const codes = disk.activity === undefined ? [EXIT.asleep] : [EXIT.asleep, EXIT.sleepUnknown];
+  const command = [
+    program,
+    ...['--json=c', '--info', '--health', '--attributes', '--log=selftest', `--nocheck=standby,${codes.join(',')}`],
+    // The search for the type may wake the disk.
+    ...(disk.isAta && !disk.isUsb ? ['--device=sat'] : []),
+    device,
+  ] as const;
+  const options = { timeoutMs: RUN_MS, env: toolEnvironment(), ...(signal && { signal }) };
+  const result = await exec(hasUnit ? inUnit(command, device) : command, options);
+  return reportOf(result.stdout, disk.isUsb) ?? { type: 'unreadable', reason: complaint(result) };
+}

@@ -1,0 +1,23 @@
+import t from 'tap';
+import type { DiskTrouble } from '../../model/disk-trouble.ts';
+import { sampleFacts, sampleSettings } from '../sample.ts';
+import { DataCluster } from '../snapshot/test-cluster.ts';
+import { warningsOf } from './warnings.ts';
+
+t.test('a degraded disk that begins to fail is a new warning, and a healthy host has none', async (t) => {
+  const lab = new DataCluster();
+  const warned = (...troubledDisks: DiskTrouble[]) => {
+    const facts = sampleFacts(troubledDisks.length === 0 ? {} : { troubledDisks });
+    lab.apply({ type: 'hostReport', hostId: 2, addresses: [], settings: sampleSettings(), facts });
+    return warningsOf(lab.state, lab.wallMs).filter(({ code }) => code.startsWith('Disk'));
+  };
+  const [worn] = warned({ id: 'S1', isFailing: false, message: 'disk sda is worn' });
+  t.has(worn, { code: 'DiskDegraded', severity: 'warning', name: 'n2', message: 'disk sda is worn' });
+  const failing = warned({ id: 'S1', isFailing: true, message: 'disk sdb fails' });
+  t.same(
+    failing.map(({ code, severity }) => [code, severity]),
+    [['DiskFailing', 'error']],
+  );
+  t.not(failing[0]?.key, worn?.key);
+  t.same(warned(), []);
+});

@@ -1,0 +1,69 @@
+/** The real smartctl asks emulated disks, started by an n3xd whose unit lacks the rights for that. */
+import type { Examination } from '@n3x/core/api/doctor-routes';
+import type { Warning } from '@n3x/core/model/warning';
+import t from 'tap';
+import { until } from '../../e2e/until.ts';
+import { Lab } from '../lab.ts';
+
+const LIMIT = { timeoutMs: 1_200_000 };
+/** By serial number. The bits of the warning are reliability with read-only, and temperature. */
+const DISKS = {
+  good: 'nvme',
+  failing: 'nvme,smart_critical_warning=12',
+  hot: 'nvme,smart_critical_warning=2',
+  ata: 'ide-hd,bus=ata.0',
+  virtual: 'scsi-hd,bus=scsi.0',
+};
+const devices = [
+  ...['-device', 'piix4-ide,id=ata', '-device', 'virtio-scsi-pci,id=scsi'],
+  ...Object.entries(DISKS).flatMap(([name, device]) => [
+    ...['-blockdev', `null-co,node-name=${name},read-zeroes=on`],
+    ...['-device', `${device},drive=${name},serial=${name}`],
+  ]),
+];
+
+t.setTimeout(3_600_000);
+const files = { 'etc/systemd/system/n3xd.service.d/slow.conf': '[Service]\nTimeoutStartSec=20min\n' };
+const lab = await Lab.start({ hosts: 1, kind: 'machine', devices, files: { n1: files } });
+t.teardown(() => lab.destroy());
+await lab.watch.stop();
+const host = lab.host('n1');
+const shell = (script: string) => host.must(['sh', '-ec', script], LIMIT);
+
+await shell('modprobe -a ata_piix virtio_scsi sd_mod; until [ -e /dev/sda ] && [ -e /dev/sdb ]; do sleep 1; done');
+await until('n3xd answers', LIMIT.timeoutMs, () => host.ask('/v1/local').catch(() => false));
+await shell('n3xctl cluster init --timeout 20m');
+
+const warnings = async () =>
+  (await host.ask<{ items: Warning[] }>('/v1/warnings', 120_000)).items
+    .filter(({ code }) => code.startsWith('Disk'))
+    .map(({ code, message }) => `${code}: ${message.replace(/nvme\dn1/, 'nvme')}`);
+const EXPECTED = [
+  'DiskFailing: disk nvme (QEMU NVMe Ctrl, serial failing) is no longer reliable, and has become read-only: move its data away, and replace it',
+  'DiskDegraded: disk nvme (QEMU NVMe Ctrl, serial hot) is too hot or too cold: check your backups, and watch it',
+];
+const finding = async () =>
+  (await host.ask<Examination>('/v1/local/doctor', 120_000)).findings.find(({ id }) => id === 'disk-health');
+
+await t.test('n3xd warns of the two sick disks by itself', async (t) => {
+  t.notMatch(await shell('systemctl show -P CapabilityBoundingSet n3xd'), /sys_admin|sys_rawio/);
+  await until('there are two warnings', LIMIT.timeoutMs, async () => (await warnings()).length >= 2);
+  t.same(await warnings(), EXPECTED);
+  const found = await until('the check ends in time', LIMIT.timeoutMs, async () => {
+    const one = await finding();
+    return one?.status !== 'unknown' && one;
+  });
+  t.match(found, { status: 'bad', message: /serial failing.*\(and 1 more\)$/, remedy: /^smartctl --xall \/dev\/nvme/ });
+  t.equal(await shell('systemctl list-units --failed --plain --no-legend "run-*"'), '');
+});
+
+await t.test('without the sick disks, the warnings end, and the ATA and the virtual disk raise none', async (t) => {
+  await shell('for one in /sys/class/nvme/nvme?; do grep -q good $one/serial || echo 1 >$one/device/remove; done');
+  const found = await until('all disks answer in time', LIMIT.timeoutMs, async () => {
+    const one = await finding();
+    t.comment(JSON.stringify(one));
+    return one?.status === 'ok' && one;
+  });
+  t.match(found.message, /^healthy: nvme\dn1, sd.; without SMART: sd.$/);
+  await until('the warnings end', LIMIT.timeoutMs, async () => (await warnings()).length === 0);
+});
