@@ -21,6 +21,7 @@ import type { Figure } from './figure.ts';
 import { benchFleet, benchFleetBurst, benchFleetRollout } from './fleet.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchGuests } from './guests.ts';
+import { benchHistory } from './history.ts';
 import { benchIdle } from './idle.ts';
 import { benchImages } from './images.ts';
 import { benchList } from './list.ts';
@@ -72,6 +73,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   burst: benchFleetBurst,
   forecasts: benchForecasts,
   guests: benchGuests,
+  history: benchHistory,
   images: benchImages,
   live: benchLiveMoves,
   idle: benchIdle,

@@ -148,6 +148,11 @@ export const SECTIONS = {
     about: "Scrapes of a leader with 200 VMs, in processor time of the loop's thread. Medians of 15.",
     hidden: /longest turn, median|, (with|and) |^prom-client/,
   },
+  history: {
+    title: 'Usage history',
+    about:
+      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. Each row begins with their difference. The VMs are sleeping processes with a month of history.',
+  },
   traces: { title: 'Traces', about: 'Three clusters take turns at the same writes.', hidden: /per write|off: against/ },
   forecasts: {
     title: 'Forecasts',
