@@ -12,7 +12,7 @@ const HASHES = 3;
 
 type Measured = Pick<ImageContent, 'digest' | 'usedMib'>;
 /** Gets the offset up to which an image has been read. */
-type OnRead = (offset: number) => void;
+export type OnRead = (offset: number) => void;
 
 /** Each MiB of the first `bytes` that is not all zeros. It is valid until the next one is asked for. */
 async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal, onRead?: OnRead) {

@@ -15,7 +15,7 @@ import { logReceived, receiveRanges } from '../copy/range-receiver.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
-import { copyData, ImageDigest, measure } from './image-data.ts';
+import { copyData, ImageDigest, measure, type OnRead } from './image-data.ts';
 import type { ImagePlace } from './image-store.ts';
 import { convertImage } from './intake/convert.ts';
 import { download } from './intake/download.ts';
@@ -24,6 +24,8 @@ import { receiveUpload } from './upload.ts';
 const MIB = 1_048_576;
 /** Bytes of the source between two checks of the room. */
 const ROOM_BYTES = 16 * MIB;
+/** The same for a copy between volumes. A block pool runs a program to tell its room. */
+const COPY_ROOM_BYTES = 64 * MIB;
 const INTAKE = 'intake';
 
 type Make = Extract<ImageAction, { type: 'make' }>;
@@ -82,6 +84,22 @@ async function takeSource(work: Work, action: FromFile, to: string, client: Clie
 /** Waits for the client of an upload. Its stream breaks with the signal. */
 type Client = (signal: AbortSignal) => Promise<Readable>;
 
+/** Copies a volume into the image. Guests and other copies fill the pool meanwhile, so it ends at the guests' reserve. */
+async function copyWhileRoom(work: Work, from: PooledImage, bytes: number, onRead: OnRead): Promise<void> {
+  const { place, reserveBytes } = work;
+  const full = new AbortController();
+  let checkedBytes = 0;
+  await copyData(from, place, bytes, AbortSignal.any([work.signal, full.signal]), (offset) => {
+    onRead(offset);
+    if (offset - checkedBytes < COPY_ROOM_BYTES) return;
+    checkedBytes = offset;
+    place.driver
+      .room()
+      .then(({ freeBytes }) => needRoom('the image', place.pool, freeBytes, 1, reserveBytes))
+      .catch((error: unknown) => full.abort(error));
+  });
+}
+
 /** The guest wrote these bytes, so no program interprets them. After a failure, no copy stays in the pool. */
 async function fromSnapshot(work: Work, part: PooledImage | undefined): Promise<ImageContent> {
   const { place, signal, reserveBytes } = work;
@@ -105,7 +123,7 @@ async function fromSnapshot(work: Work, part: PooledImage | undefined): Promise<
       await driver.grow(directory, storedBytes);
     } else {
       await driver.create(directory, storedBytes);
-      await copyData(part, place, bytes, signal, inPass(1));
+      await copyWhileRoom(work, part, bytes, inPass(1));
     }
   } catch (error) {
     await driver.remove(directory);
