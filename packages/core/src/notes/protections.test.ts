@@ -78,6 +78,9 @@ t.test('a VM that leaves its last rule for the outside has no limit any more', a
   const web = cluster.state.vm('web');
   const [note] = web ? notesOn(cluster.state, web, { ...web, spec: sampleSpec({ source }) }) : [];
   t.match(note, { code: 'RulesEnd', message: /label:tier=prod do not apply to web, so nothing limits/ });
+  cluster.run({ type: 'vmUpdate', name: 'web', spec: sampleSpec({ labels: PROD }), rebuild: false });
+  const [left] = web ? notesOn(cluster.state, web, cluster.state.vm('web') ?? web) : [];
+  t.match(left, { code: 'RulesEnd', message: /^web leaves network lan, whose rules limited/ });
 });
 
 t.test('a rollback keeps the protections of today, and names the probes that go back', async (t) => {

@@ -5,6 +5,7 @@ import { replicaPlan } from '../machine/snapshot/replicas.ts';
 import { keptSnapshots } from '../machine/snapshot/standing.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { interfacesOf } from '../machine/vm/reallocation.ts';
 import { poolEngine } from '../model/mirror.ts';
 import { fits, type GuestSelector, selectorWords } from '../model/network-rule.ts';
 import type { Note } from '../model/note.ts';
@@ -36,12 +37,19 @@ function* endedBackups(state: ClusterState, name: string, before: Vm, after: Vm)
 /** The other end of a rule may be in another project, so only the VM's own end is named. */
 function* endedRules(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
   const isLost = (selector: GuestSelector) => fits(before, selector) && !fits(after, selector);
-  for (const network of new Set(after.allocation.addresses?.map((one) => one.network))) {
+  const networksOf = (vm: Vm) => new Set(interfacesOf(vm.spec).flatMap((one) => one.network ?? []));
+  const kept = networksOf(after);
+  for (const network of new Set([...networksOf(before), ...kept])) {
     const { rules = [] } = state.table('network').get(network)?.spec ?? {};
+    const isLimited = (vm: Vm) => rules.some(({ from, outside }) => outside !== undefined && fits(vm, from));
+    if (!kept.has(network)) {
+      const message = `${name} leaves network ${network}, whose rules limited its connections to the outside`;
+      if (isLimited(before)) yield { code: 'RulesEnd', message };
+      continue;
+    }
     const lost = rules.flatMap(({ from, to }) => [from, to]).filter(isLost);
     if (lost.length === 0) continue;
     const selectors = firstFew([...new Set(lost.map((one) => selectorWords(one).join(' and ')))], NAMED);
-    const isLimited = (vm: Vm) => rules.some(({ from, outside }) => outside !== undefined && fits(vm, from));
     const opened = isLimited(before) && !isLimited(after) ? ', so nothing limits its connections to the outside' : '';
     yield {
       code: 'RulesEnd',
