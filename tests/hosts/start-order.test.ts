@@ -128,6 +128,27 @@ await t.test('if the first never gets ready, the others start after the limit, a
   t.match(await n1.must(['n3xctl', 'events']), new RegExp(`StartedOutOfOrder: ${said}`));
 });
 
+await t.test('the hold of a guest that never notifies systemd does not keep n3xd from starting', async (t) => {
+  // The start job of its unit never ends, as with a runner of Type=notify whose guest hangs.
+  const never = '[Service]\nExecStartPost=/bin/sleep infinity\nTimeoutStartSec=infinity\n';
+  await n1.write({ 'etc/systemd/system/microvm@mute.service.d/zz-never.conf': never });
+  await n1.reloadUnits();
+  await createVm(lab, 'mute', { args: ['--host', 'n1'] });
+  const jobs = () => n1.must(['systemctl', 'list-jobs', '--no-legend']);
+  await until('systemd waits for mute', timeoutMs, async () => /microvm@mute/.test(await jobs()));
+  await n1.must(['n3xctl', 'vm', 'update', 'app', '--after', 'db', '--after', 'mute']);
+  await until(
+    'mute is held',
+    timeoutMs,
+    async () => (await n1.run(['systemctl', 'is-active', 'n3x-hold-mute'])).code === 0,
+  );
+  await n1.daemon('restart');
+  t.match(await jobs(), /microvm@mute/);
+  await lab.isWhole();
+  await n1.must(['n3xctl', 'vm', 'update', 'app', '--after', 'db']);
+  await n1.must(['n3xctl', 'vm', 'delete', 'mute', '--wait'], { timeoutMs });
+});
+
 await t.test('without a start order, no hold is left', async (t) => {
   const holds = () => n1.must(['systemctl', 'list-units', '--all', '--plain', '--no-legend', 'n3x-hold-*']);
   t.match(await holds(), /^n3x-hold-dns\.service +loaded +active/);

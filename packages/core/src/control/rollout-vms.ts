@@ -15,6 +15,7 @@ import { DRAIN_PARALLEL } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
 import type { Rollout } from '../model/rollout.ts';
 import { hasNewSystem, isThrough, type RolloutHost } from '../model/rollout-host.ts';
+import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '../model/start-order.ts';
 import type { Vm } from '../model/vm.ts';
 import { isDisposable } from '../model/vm.ts';
 import { isBetterOn, mayMove } from '../scheduler/rebalance.ts';
@@ -46,7 +47,10 @@ function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Ti
   if (host !== undefined && (isRebooting(state, host.id) || (vm.moving !== undefined && host.reachable))) return false;
   const key = `${name}/${vm.uid}/${vm.assignment?.epoch}`;
   const limitMs = vm.spec.readyTimeoutSeconds * 1000;
-  if (timers.elapsedMs(key) > limitMs + spec.timeoutSeconds * 1000) return true;
+  const waitSeconds = vm.spec.after === undefined ? 0 : (vm.spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS);
+  if (timers.elapsedMs(key) > limitMs + (spec.timeoutSeconds + waitSeconds) * 1000) return true;
+  // Its time to boot begins after the wait for its predecessors.
+  if (vm.status.reason === WAITS_FOR_VM) return false;
   const isBuilt = vm.status.phase !== 'building' || timers.runs(`${key}/built`);
   return isBuilt && timers.elapsedMs(`${key}/built`) > limitMs;
 }

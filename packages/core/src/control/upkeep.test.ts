@@ -199,6 +199,21 @@ t.test('a pause holds for a host that is draining', async (t) => {
   t.equal(lab.state.host(2)?.cordonedSinceMs, undefined, 'the rollout ends its own cordon');
 });
 
+t.test('the time that a VM waits for its predecessors does not count as its boot', async (t) => {
+  const lab = new Lab([1, 2, 3]);
+  lab.roll();
+  lab.move('web-1');
+  lab.report('web-1', 'starting', { reason: 'WaitsForVm' });
+  lab.lead();
+  lab.lead(200_000);
+  lab.report('web-1', 'starting', { reason: '' });
+  lab.lead();
+  lab.lead(120_000);
+  t.equal(lab.rollout.state, 'running');
+  lab.lead(1);
+  t.match(lab.rollout, { state: 'paused', message: /not ready again in time/ });
+});
+
 t.test('a system on which no guest gets ready costs one VM, and pauses the rollout', async (t) => {
   const lab = new Lab([1, 2, 3]);
   lab.roll();

@@ -64,11 +64,12 @@ export function inStartOrder<Item>(items: readonly Item[], predecessorsOf: (item
 /** A predecessor that was not ready when a VM started. `late`: the time limit had passed. The others were not awaited. */
 export interface Skipped {
   readonly name: string;
-  readonly why: 'late' | 'stopped' | 'missing';
+  readonly why: 'late' | 'failing' | 'stopped' | 'missing';
 }
 
 const SKIPPED: Readonly<Record<Skipped['why'], string>> = {
   late: 'was not ready within --after-timeout',
+  failing: 'was already failing',
   stopped: 'was stopped',
   missing: 'does not exist',
 };

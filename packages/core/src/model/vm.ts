@@ -227,7 +227,7 @@ export const vmStatusSchema = z.strictObject({
     7,
     'omit',
     z
-      .array(z.strictObject({ name: z.string().max(128), why: z.enum(['late', 'stopped', 'missing']) }))
+      .array(z.strictObject({ name: z.string().max(128), why: z.enum(['late', 'failing', 'stopped', 'missing']) }))
       .max(AFTER_MAX)
       .optional(),
   ),

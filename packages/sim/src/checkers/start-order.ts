@@ -42,6 +42,14 @@ function vmsNamed(state: ClusterState, name: string): Vm[] {
   return [...state.vms()].filter((vm) => vm.name === name || vm.memberOf?.set === name);
 }
 
+/** A restart does not wait for a predecessor that is broken, has no host, or whose host is away. */
+function isOutOfOrder(state: ClusterState, { assignment, status }: Vm): boolean {
+  return (
+    state.host(assignment?.hostId ?? 0)?.reachable !== true ||
+    ['unhealthy', 'failed', 'pending', 'lost'].includes(status.phase)
+  );
+}
+
 function startsAfter(successor: Vm, { name, memberOf }: Vm): boolean {
   return successor.spec.after?.some((one) => one === name || one === memberOf?.set) === true;
 }
@@ -67,6 +75,8 @@ export class StartOrderRules implements WorldObserver {
   readonly #daemonMs = new Map<ObservedHost, number>();
   /** By host and uid: when it last tried a start. A repeated attempt does not wait again. */
   readonly #triedMs = new Map<string, number>();
+  /** The guests that a host has stopped only to start them again, by host and uid. */
+  readonly #restarting = new Set<string>();
   readonly #shutdowns = new Map<ObservedHost, Shutdown>();
 
   /** With `hasSingleFaults`, hosts can talk to each other while they shut down. */
@@ -136,7 +146,9 @@ export class StartOrderRules implements WorldObserver {
     const vm = state?.vm('vm' in action ? action.vm.name : action.name);
     if (state === undefined || vm === undefined) return;
     if (action.type === 'start' && action.incoming === undefined) this.#judgeStart(host, state, vm);
-    if (action.type === 'stop' && action.timeoutSeconds > 0 && action.uid === vm.uid) this.#judgeStop(host, state, vm);
+    if (action.type !== 'stop' || action.timeoutSeconds === 0 || action.uid !== vm.uid) return;
+    if (vm.power === 'running') this.#restarting.add(`${host.id}/${vm.uid}`);
+    this.#judgeStop(host, state, vm);
   }
 
   #wasReadyAfter({ uid }: Vm, sinceMs: number): boolean {
@@ -149,9 +161,11 @@ export class StartOrderRules implements WorldObserver {
     const key = `${host.id}/${vm.uid}`;
     const isRepeated = (this.#triedMs.get(key) ?? -1) >= sinceMs;
     this.#triedMs.set(key, this.#nowMs);
+    const isRestart = this.#restarting.delete(key);
     for (const name of isRepeated ? [] : (vm.spec.after ?? [])) {
       const named = vmsNamed(state, name);
       if (!named.some((one) => one.power === 'running' && !one.deleting && !isHalted(one))) continue;
+      if (isRestart && named.every((one) => isOutOfOrder(state, one))) continue;
       if (named.some((one) => this.#wasReadyAfter(one, sinceMs))) {
         this.counts.orderedStarts++;
       } else if (this.#nowMs - sinceMs >= (vm.spec.afterTimeoutSeconds ?? 300) * 1000 * CLOCK_SHARE) {

@@ -44,6 +44,8 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
   /** The last entry of `startWaits` in a result, by the uid of the VM. */
   readonly startWaits?: ReadonlyMap<string, StartWait>;
+  /** The entries of `restarting` in earlier results, until the VM has started. */
+  readonly restarting?: ReadonlyMap<string, string>;
   /** The `stopWaits` of the last result. */
   readonly stopWaits?: ReadonlyMap<string, number>;
 }
@@ -74,6 +76,8 @@ export interface Reconciliation {
   readonly unwanted: readonly string[];
   /** Starts that wait for predecessors or have just ended their wait, each with the uid of its VM. */
   readonly startWaits: readonly (readonly [string, StartWait])[];
+  /** VMs with predecessors that are stopped for a restart or an update: the uid, and the request. */
+  readonly restarting: readonly (readonly [string, string])[];
   /** VMs whose stop waits or has waited for successors: the uid, and the monotonic time at which it became due. */
   readonly stopWaits: readonly (readonly [string, number])[];
 }
@@ -127,6 +131,7 @@ export function beginPass(input: ReconcileInput): Pass {
     sources: [],
     unwanted: [],
     startWaits: [],
+    restarting: [],
     stopWaits: [],
   };
   return { input, observed, misnamed, lost: lostChanges(input), startHold, result };

@@ -90,3 +90,37 @@ t.test('VMs on a cycle, as a restore can make it, start after their limit', asyn
   host.cluster.state.put({ ...db, spec: { ...db.spec, after: ['app'] } });
   t.same(pass(host, 31).sort(), ['start app', 'start db']);
 });
+
+t.test('a predecessor that crashes and waits again and again has only one turn', async (t) => {
+  const host = chain();
+  const actions = Array.from({ length: 90 }, () => {
+    const { process } = host.driver.vms.get('db') ?? {};
+    if (process !== undefined && host.nowMs - process.startedAtMs >= 10_000) host.driver.crash('db', host.nowMs);
+    return pass(host, 1);
+  });
+  t.same(actions.flat().slice(0, 2), ['start db', 'start app']);
+});
+
+t.test('a restart or an update waits for a predecessor that boots, but not for one that is failing', async (t) => {
+  const host = chain();
+  for (const _ of [1, 2, 3]) {
+    host.driver.boot();
+    host.settle();
+  }
+  host.driver.probe('db', 'slow');
+  host.settle();
+  host.cluster.apply({
+    type: 'vmUpdate',
+    name: 'app',
+    spec: { ...host.vm('app').spec, memoryMib: 1024 },
+    rebuild: false,
+  });
+  t.same(host.settle(), ['build app', 'stop app', 'start app']);
+  t.match(events(host), [{ severity: 'warning', message: 'started without db, which was already failing' }]);
+  host.driver.boot();
+  host.settle();
+  for (const name of ['db', 'app']) host.cluster.apply({ type: 'vmRestart', name });
+  t.same(host.settle().sort(), ['start db', 'stop app', 'stop db']);
+  host.driver.boot();
+  t.same(host.settle(), ['start app']);
+});

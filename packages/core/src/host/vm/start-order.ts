@@ -10,11 +10,13 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { effectivePhase } from '../../machine/vm/effective.ts';
 import { isLeaving } from '../../model/move.ts';
 import { AFTER_TIMEOUT_SECONDS, predecessorNames, type Skipped, WAITS_FOR_VM } from '../../model/start-order.ts';
-import { isHalted, type Vm, type VmStatus } from '../../model/vm.ts';
+import { isHalted, type Vm, type VmPhase, type VmStatus } from '../../model/vm.ts';
 import type { VmSet } from '../../model/vm-set.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { Seen } from './seen.ts';
 import type { Step } from './want.ts';
+
+const FAILING: ReadonlySet<VmPhase> = new Set(['pending', 'unhealthy', 'failed', 'lost']);
 
 /** The wait before one start. A new daemon begins it again. */
 export interface StartWait {
@@ -24,11 +26,16 @@ export interface StartWait {
   readonly sinceMs: number;
   /** Index of the first current state during the wait. */
   readonly index: number | undefined;
-  /** Set once the wait is over. */
+  /** The VMs in front of this one that have been seen waiting for their own predecessors. */
+  readonly queue?: Queue;
+  /** Set while the VM may start. A start that is not carried out is judged again, on a newer state. */
   readonly skipped?: readonly Skipped[];
   /** Set once the VM has started, so that its next start waits again. */
   readonly isUsed?: true;
 }
+
+/** By uid: whether the VM still waits. Once it has had its turn, a later wait of its own delays nobody. */
+type Queue = ReadonlyMap<string, boolean>;
 
 /** The parts of a reconciliation that this needs. */
 interface Moment {
@@ -39,6 +46,8 @@ interface Moment {
     readonly isAlone?: boolean;
     /** By the uid of the VM. */
     readonly startWaits?: ReadonlyMap<string, StartWait>;
+    /** By uid: the request for which this host has stopped a running guest, only to start it again. */
+    readonly restarting?: ReadonlyMap<string, string>;
   };
   readonly observed: ReadonlyMap<string, ObservedVm>;
 }
@@ -47,7 +56,8 @@ function limitMs({ spec }: Vm): number {
   return (spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS) * 1000;
 }
 
-function wishOf({ assignment, poweredGeneration, restarts }: Vm): string {
+/** The request and the assignment that a start is for. */
+export function wishOf({ assignment, poweredGeneration, restarts }: Vm): string {
   return `${assignment?.epoch}/${poweredGeneration}/${restarts}`;
 }
 
@@ -84,26 +94,40 @@ function isWaiting({ input: { state, hostId, nowMs, isAlone, startWaits } }: Mom
   return wait !== undefined && wait.skipped === undefined && nowMs < wait.sinceMs + limitMs(vm);
 }
 
+/** Whether a VM is out of order, and nobody has asked for a restart that could change that. */
+function isFailing(state: ClusterState, vm: Vm): boolean {
+  const phase = effectivePhase(vm, state.host(vm.assignment?.hostId ?? 0));
+  return FAILING.has(phase) && vm.status.observedRestarts === vm.restarts;
+}
+
 /** The predecessors that are not ready. One ready VM is enough for a set. */
 function unready(moment: Moment, vm: Vm, index: number | undefined): Skipped[] {
-  const { state } = moment.input;
+  const { state, restarting } = moment.input;
+  // The guest has run without a failing predecessor until now, so a wait would only turn its restart into an outage.
+  const isRestart = restarting?.get(vm.uid) === wishOf(vm);
   return predecessorNames(vm.name, vm.spec).flatMap((name): Skipped[] => {
     const one = vmOrSet(state, name);
     if (one === undefined || one.deleting) return [{ name, why: 'missing' }];
     if (!isWanted(one)) return [{ name, why: 'stopped' }];
-    return vmsOf(state, one).some((member) => isReady(moment, member, index)) ? [] : [{ name, why: 'late' }];
+    const vms = vmsOf(state, one);
+    if (vms.some((member) => isReady(moment, member, index))) return [];
+    return [{ name, why: isRestart && vms.every((member) => isFailing(state, member)) ? 'failing' : 'late' }];
   });
 }
 
-/** Whether the time limit has not begun yet, because a predecessor has not had its turn. */
-function isQueued(moment: Moment, vm: Vm, awaited: readonly string[]): boolean {
+/** The queue in front of a VM, after `before`. Its time limit has not begun while any VM in it still waits. */
+function queueOf(moment: Moment, vm: Vm, awaited: readonly string[], before: Queue | undefined): Queue {
   const { state } = moment.input;
-  return awaited.some((name) => {
+  const queue = new Map([...(before?.keys() ?? [])].map((uid) => [uid, false]));
+  for (const name of awaited) {
     const one = vmOrSet(state, name);
-    const waits = one !== undefined && vmsOf(state, one).some((member) => isWaiting(moment, member));
+    const members = one === undefined ? [] : vmsOf(state, one);
+    const waiting = members.filter((member) => before?.get(member.uid) !== false && isWaiting(moment, member));
     // A restore or the rollback of a set can close a cycle, whose VMs would wait for each other forever.
-    return waits && cycleOf(state, vm.name, [name]) === undefined;
-  });
+    if (waiting.length === 0 || cycleOf(state, vm.name, [name]) !== undefined) continue;
+    for (const { uid } of waiting) queue.set(uid, true);
+  }
+  return queue;
 }
 
 /** The step of a VM, without its start while it must wait. `wait` is what to remember. */
@@ -113,12 +137,12 @@ export function withStartOrder(moment: Moment, vm: Vm, step: Step): { readonly s
   if (step.action?.type !== 'start' || (vm.spec.after === undefined && last === undefined)) return { step };
   const wish = wishOf(vm);
   const known = last?.wish === wish && last.isUsed !== true ? last : undefined;
-  if (known?.skipped !== undefined) return { step };
   const index = known?.index ?? (isAlone === true ? undefined : state.index);
   const skipped = unready(moment, vm, index);
   const awaited = skipped.filter(({ why }) => why === 'late').map(({ name }) => name);
-  const sinceMs = known === undefined || isQueued(moment, vm, awaited) ? nowMs : known.sinceMs;
-  const wait = { wish, sinceMs, index };
+  const queue = queueOf(moment, vm, awaited, known?.queue);
+  const sinceMs = known === undefined || [...queue.values()].includes(true) ? nowMs : known.sinceMs;
+  const wait = { wish, sinceMs, index, queue };
   if (awaited.length === 0 || nowMs >= sinceMs + limitMs(vm)) return { step, wait: { ...wait, skipped } };
   const message = `waits for ${awaited.join(', ')} to get ready, for at most ${limitMs(vm) / 1000} s`;
   const seen: Seen = {

@@ -168,6 +168,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       lease,
       isAlone: !current,
       startWaits: this.#order.startWaits,
+      restarting: this.#order.restarting,
       stopWaits: this.#order.stopWaits,
     });
     const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = result;

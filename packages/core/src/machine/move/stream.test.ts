@@ -5,6 +5,7 @@ import { targetStep } from '../../host/vm/live.ts';
 import { relocate } from '../../scheduler/relocation.ts';
 import { isDue } from '../backup/due.ts';
 import type { Command } from '../command.ts';
+import { sampleSpec } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { bootStateOn } from './boot-state.ts';
 import { liveObstacle } from './obstacles.ts';
@@ -39,6 +40,18 @@ t.test('whatever ends the move first makes the hand-over void', async (t) => {
     lab.apply({ type: 'vmHandedOver', ...of, pid: 9 });
     t.same([lab.move, lab.db.assignment?.hostId], [undefined, 1], command.type);
   }
+});
+
+t.test('a rename waits for the live migration of a VM that starts after the renamed one', async (t) => {
+  const lab = new LiveCluster();
+  lab.create('dns');
+  lab.must(
+    lab.apply({ type: 'vmUpdate', name: 'db', spec: sampleSpec({ ...lab.db.spec, after: ['dns'] }), rebuild: false }),
+  );
+  lab.status({ observedGeneration: lab.db.generation });
+  lab.stream();
+  t.match(said(lab.apply({ type: 'vmRename', name: 'dns', to: 'names' })), /db starts after it, and is on its way/);
+  t.equal(lab.move?.step, 'stream');
 });
 
 t.test('a lost target leaves its reason, and a drain still moves live', async (t) => {

@@ -48,16 +48,28 @@ export function successorsOf(state: ClusterState, { name, memberOf }: Vm): Vm[] 
 
 /** The longest time in seconds that the stop of a VM waits: its successors may shut down one after another. 0 if it has none. */
 export function stopWaitSeconds(state: ClusterState, vm: Vm): number {
-  const longest = new Map<Vm, number>();
-  const open: (readonly [Vm, number])[] = [[vm, ANNOUNCEMENT_SECONDS]];
+  const { successors } = state.indexes;
+  // The walk goes by names, so that it visits the successors of a set once, and not for each of its VMs.
+  const longest = new Map<string, number>();
+  const open: (readonly [string, number])[] = [];
+  const reach = ({ name, memberOf }: Vm, seconds: number): void => {
+    for (const one of memberOf === undefined ? [name] : [name, memberOf.set]) {
+      if (!successors.has(one) || seconds <= (longest.get(one) ?? 0)) continue;
+      longest.set(one, seconds);
+      open.push([one, seconds]);
+    }
+  };
+  let most = 0;
+  reach(vm, ANNOUNCEMENT_SECONDS);
   for (const [from, before] of open) {
-    for (const next of successorsOf(state, from)) {
+    for (const name of successors.get(from) ?? []) {
+      const next = state.vm(name);
+      if (next === undefined) continue;
       const seconds = before + next.spec.stopTimeoutSeconds;
       if (seconds >= STOP_WAIT_MAX_SECONDS) return STOP_WAIT_MAX_SECONDS;
-      if (seconds <= (longest.get(next) ?? 0)) continue;
-      longest.set(next, seconds);
-      open.push([next, seconds]);
+      most = Math.max(most, seconds);
+      reach(next, seconds);
     }
   }
-  return Math.max(0, ...longest.values());
+  return most;
 }

@@ -50,6 +50,10 @@ function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefine
   const preempts = [...state.indexes.moving].some((other) => displacedBy(state.vm(other) ?? {}) === name);
   if (vm.moving !== undefined || isArriving(vm) || preempts)
     return 'it is on its way to a host. Try again when it has arrived';
+  // The rename changes their specs, which would end a live migration.
+  const moving = followingSuccessors(state, vm, to).find((one) => one.moving !== undefined);
+  if (moving !== undefined)
+    return `${moving.name} starts after it, and is on its way to a host. Try again when it has arrived`;
   const held = [...state.table('device').all()].find(({ formerClaims }) => formerClaims.some((one) => one.uid === uid));
   if (held !== undefined) return `it is still giving the device ${held.name} back. Try again when that is done`;
   const job = activeJobs(state).find((one) => one.vm === name || one.creates?.uid === uid);

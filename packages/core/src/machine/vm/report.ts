@@ -56,7 +56,7 @@ function fallbackEvents(tx: Transaction, vm: Vm, { io }: VmStatus): void {
 /** Says once for each process which of its predecessors were not ready. */
 function startOrderEvent(tx: Transaction, { name, status: before }: Vm, { skipped, pid }: VmStatus): void {
   if (skipped === undefined || (before.skipped !== undefined && before.pid === pid)) return;
-  const severity = skipped.some(({ why }) => why === 'late') ? 'warning' : 'info';
+  const severity = skipped.some(({ why }) => why === 'late' || why === 'failing') ? 'warning' : 'info';
   tx.event(aboutVm(name), 'StartedOutOfOrder', skippedText(skipped), severity);
 }
 

@@ -45,8 +45,8 @@ export class UnitHolds {
     for (const name of wanted) if (!held.includes(name)) await this.#hold(name);
   }
 
-  #hold(name: string): Promise<void> {
-    return this.#run(name, [
+  async #hold(name: string): Promise<void> {
+    await this.#run(name, [
       ...(['systemd-run', '--quiet', '--collect', '--no-ask-password', '--no-block', '--remain-after-exit'] as const),
       `--unit=${holdOf(name)}`,
       `--description=n3x: VM ${name} shuts down after the VMs that start after it`,
@@ -54,6 +54,8 @@ export class UnitHolds {
       '--property=Before=n3xd.service',
       ...['/bin/sh', '-c', ':'],
     ]);
+    // The order also applies to starts: the hold would wait for a guest that has yet to notify systemd, and a new n3xd for the hold.
+    await this.#run(name, ['systemctl', 'start', '--no-block', '--job-mode=ignore-dependencies', holdOf(name)]);
   }
 
   async #run(vm: string, argv: Parameters<Exec>[0]): Promise<void> {
