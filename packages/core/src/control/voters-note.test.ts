@@ -15,7 +15,7 @@ t.test('what is amiss with the voters is said, with a way out', async (t) => {
   );
   t.equal(
     note(new MembershipLab([auto, auto, agent], conf([1], [2, 3]))),
-    'to survive the loss of a host, the cluster needs 3 hosts that may vote, and it has 2, of which only 1 does to keep the number odd: join 1 more host, or let n3 vote with `n3xctl host set n3 --role auto`',
+    'to survive the loss of a host, the cluster needs 3 hosts that may vote, and it has 2 (1 votes now, to keep the number odd): join 1 more host, or let n3 vote with `n3xctl host set n3 --role auto`',
   );
   const lab = new MembershipLab([auto, auto, auto, auto], conf([1, 2, 3], [4]));
   t.equal(note(lab), undefined);

@@ -46,8 +46,7 @@ export function votersNote(state: ClusterState): string | undefined {
   if (total < settings.voters) {
     const lost = (settings.voters - 1) / 2;
     const aim = `to survive the loss of ${lost === 1 ? 'a host' : `${lost} hosts`}`;
-    const odd =
-      total % 2 === 0 ? `, of which only ${total - 1} ${total === 2 ? 'does' : 'do'} to keep the number odd` : '';
+    const odd = total % 2 === 0 ? ` (${total - 1} ${total === 2 ? 'votes' : 'vote'} now, to keep the number odd)` : '';
     const more = settings.voters - total;
     return `${aim}, the cluster needs ${settings.voters} hosts that may vote, and it has ${total}${odd}: join ${more} more ${more === 1 ? 'host' : 'hosts'}${letAgent}`;
   }
