@@ -36,9 +36,9 @@ await t.test('the changes of somebody else stay', { timeout }, async (t) => {
   const me = await open(t);
   await show(me.page, '/vms/web?tab=hardware');
   await me.press('Add port');
-  await me.fill({ 'Port in the guest': 'https' });
+  await me.fill({ 'Guest port': 'https' });
   t.match(await me.dryRun(), /would fail"https" is not/);
-  await me.fill({ 'Port in the guest': '443', 'Port on the host': '8443' });
+  await me.fill({ 'Guest port': '443', 'Host port': '8443' });
   t.match(await me.dryRun(), 'restarts');
   await ctl('vm update web --forward 8080:80 --forward 5353:53/udp');
   t.equal(await me.attempt(), '');
@@ -139,7 +139,7 @@ await t.test('a list that no flag can repeat stays whole', { timeout }, async (t
   const me = await open(t);
   await show(me.page, '/vms/odd?tab=hardware');
   await me.press('Add port');
-  await me.fill({ 'Port in the guest': '443' });
+  await me.fill({ 'Guest port': '443' });
   t.match(await me.attempt(), 'n3xctl vm edit odd');
   t.equal(vm('odd').source.forwards.length, 1);
 });
@@ -149,7 +149,7 @@ await t.test('a member changes a whole set', { timeout }, async (t) => {
   const me = await open(t, { key: lab.user('dev', { role: 'member', project: 'shop' }).text });
   await show(me.page, '/vms/shop.api-1?tab=hardware');
   await me.press('Add port');
-  await me.fill({ 'Port in the guest': '443' });
+  await me.fill({ 'Guest port': '443' });
   const { lines } = await me.submit('set-port', /restarts its VMs/);
   t.same(lines, ['n3xctl vm update shop.api --forward 80 --forward 443']);
   settle(lab.cluster);

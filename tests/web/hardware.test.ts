@@ -37,7 +37,7 @@ async function extend(t: Test, me: Awaited<ReturnType<typeof open>>, name: strin
   await me.fill({ Size: '32M', 'Mount point': '/srv' });
   await me.submit('add-disk', /gets the empty disk data of 32M/);
   await me.press('Add port');
-  await me.fill({ 'Port in the guest': '80' });
+  await me.fill({ 'Guest port': '80' });
   await me.submit('add-port', /adds \d+ → 80.*keeps \d+ → 80/);
   await between?.();
   await me.press('Add network');
@@ -135,12 +135,44 @@ await t.test('a stopped image-based VM, at 400 pixels', { timeout }, async (t) =
   await me.submit('bus', /bus=sata/);
   for (const text of [/Firmware.*UEFI/, /Network, then Disk/, /data.*sata/]) await me.sees('tr', text);
 
+  await me.press('Start');
+  await reaches('own', 'running');
+  await me.press('Make a template');
+  await me.fill({ 'Name of the image': 'base' });
+  const { lines } = await me.submit('template', /own runs.*base gets a copy of the disk root/);
+  t.same(lines, ['n3xctl image create base --from-vm own']);
+  await me.sees('tr', /base.*ready/);
+  await ctl('vm stop own --force --wait');
+
   await me.follow('VMs');
   await me.press('Create VM');
-  await me.dryRun();
+  await me.fill({ Name: 'copy' });
+  await me.choose('Disk image', 'base');
+  t.match(await me.dryRun(), 'Placement');
   const button = await me.page.locator('dialog [type=submit]').boundingBox();
   t.ok(button && button.y + button.height <= 800, 'the button of a long form is on the screen');
   await me.look('create');
+  t.same(me.errors, []);
+});
+
+await t.test('a VM says for whom it waits, and without whom it has started', { timeout }, async (t) => {
+  await ctl('vm create dns --memory 160M --net none --no-ssh --ready console:NEVER --ready-timeout 1h');
+  await ctl('vm create app --memory 160M --net none --no-ssh --no-start');
+  const me = await open(t, 1280);
+  await show(me.page, '/vms/app');
+  await me.press('Edit');
+  await me.fill({ 'Start after': 'dns', 'Time limit of the start order': '1h' });
+  await me.submit('start-order', /Start after: adds dns.*not set → 1h/);
+  await me.press('Start');
+  await me.sees('.notice', /waits for dns to get ready/);
+  await me.sees('dt:text-is("Starts after") + dd', 'dns (waits at most 60m)');
+  await me.look('waiting');
+  await ctl('vm stop dns --force');
+  await me.sees('dt:text-is("Last start") + dd', 'started without dns, which was stopped');
+  await me.press('Edit');
+  await me.fill({ 'Start after': '', 'Time limit of the start order': '' });
+  await me.submit('no-order', /Start after: removes dns/);
+  await ctl('vm stop app --force --wait');
   t.same(me.errors, []);
 });
 

@@ -9,7 +9,7 @@ export { addImage } from './images.ts';
 export { createNetwork } from './networks.ts';
 export { acceptMachine } from './new-machine.ts';
 export { changeRole, createUser } from './users.ts';
-export { cloneVm, renameVm } from './vm/clone.ts';
+export { cloneVm, makeTemplate, renameVm } from './vm/clone.ts';
 export { createVm } from './vm/create.ts';
 export { addDisk, attachDisk, detachDisk, editDisk, growVolume } from './vm/disks.ts';
 export { changeCdroms, editPart, editVm, type Part } from './vm/edit.ts';

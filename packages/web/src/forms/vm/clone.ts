@@ -1,9 +1,10 @@
-/** The forms that clone and rename a VM. */
+/** The forms that clone a VM, make a template of it, and rename it. */
 import { parseInterfaces } from '@n3x/cli/sdk/requests/network';
 import { vmNameIn } from '@n3x/cli/sdk/requests/project-name';
 import type { VmView } from '@n3x/core/api/schemas';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { call, LOCAL } from '../../api/client.ts';
-import { hostField, NAME, QUIESCE } from '../common-fields.ts';
+import { hostField, NAME, optionsOf, QUIESCE } from '../common-fields.ts';
 import { checked, type Field, type Form, lineOf, type Option, step } from '../form.ts';
 import { networkOptions } from './fields.ts';
 import { cardOption } from './lists.ts';
@@ -21,20 +22,25 @@ async function cardFields({ source }: VmView['spec']): Promise<Field[]> {
   }));
 }
 
-/** `vm clone`. */
-export async function cloneVm({ name, project, spec }: VmView): Promise<Form> {
-  const cards = await cardFields(spec);
-  const { items } = await call('listSnapshots', { query: { ...LOCAL, vm: name } });
+/** A choice between the present data of a VM and its snapshots, if it has any. */
+async function snapshotField(vm: string): Promise<Field | false> {
+  const { items } = await call('listSnapshots', { query: { ...LOCAL, vm } });
   const snapshots = items
     .filter((one) => one.purpose === 'user' && one.state === 'ready')
     .map((one): Option => [one.id, `Snapshot ${one.name}`]);
+  return snapshots.length > 0 && { name: 'snapshot', label: 'Data', options: [['', 'As it is now'], ...snapshots] };
+}
+
+/** `vm clone`. */
+export async function cloneVm({ name, project, spec }: VmView): Promise<Form> {
+  const [cards, data] = await Promise.all([cardFields(spec), snapshotField(name)]);
   return {
     title: `Clone ${name}`,
     submit: 'Clone',
     intro: 'The clone gets its own MACs, addresses and host ports.',
     fields: ({ snapshot }) => [
       NAME,
-      snapshots.length > 0 && { name: 'snapshot', label: 'Data', options: [['', 'As it is now'], ...snapshots] },
+      data,
       hostField('host'),
       ...cards,
       !snapshot && QUIESCE,
@@ -58,6 +64,36 @@ export async function cloneVm({ name, project, spec }: VmView): Promise<Form> {
       ];
     },
     next: ({ name: to = '' }) => `/vms/${vmNameIn(project, to)}`,
+  };
+}
+
+/** `image create --from-vm`. */
+export async function makeTemplate({ name: vm, project, power, volumes = [] }: VmView): Promise<Form> {
+  const data = await snapshotField(vm);
+  const disks = volumes.filter((one) => !isMachineVolume(one)).map((one) => one.name);
+  return {
+    title: `Make a template of ${vm}`,
+    submit: 'Make template',
+    intro: `A template is an image with a copy of one disk. Create VM then offers it, and ${vm} stays as it is.`,
+    fields: ({ snapshot }) => [
+      { ...NAME, label: 'Name of the image' },
+      disks.length > 1 && { name: 'disk', label: 'Disk', options: optionsOf(disks), short: true },
+      data,
+      !snapshot && power === 'running' && QUIESCE,
+    ],
+    steps: ({ name: given = 'NAME', disk, snapshot, quiesce }) => {
+      const name = vmNameIn(project, given);
+      const flags = { volume: disk === disks[0] ? undefined : disk, snapshot, quiesce: checked(quiesce) };
+      return [
+        step(
+          lineOf('image create', [name], { fromVm: vm, ...flags }),
+          'createImage',
+          () => ({ params: { name }, body: { source: { type: 'vm', vm, ...flags } } }) as const,
+          () => ({ effects: [`The image ${name} gets a copy of the disk ${disk ?? disks[0]}.`] }),
+        ),
+      ];
+    },
+    next: () => '/images',
   };
 }
 

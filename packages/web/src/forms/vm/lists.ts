@@ -156,10 +156,10 @@ export function editPort(vm: VmView, position?: number): Promise<Form> {
   const port = source.kind === 'inline' ? source.forwards[position ?? -1] : undefined;
   const wasOfCluster = port?.clusterPort === undefined ? '' : 'true';
   const fields = ({ cluster = wasOfCluster }: Values): Field[] => [
-    { name: 'guest', label: 'Port in the guest', required: true, short: true, initial: port?.guestPort.toString() },
+    { name: 'guest', label: 'Guest port', required: true, short: true, initial: port?.guestPort.toString() },
     {
       name: 'outer',
-      label: cluster ? 'Port of the cluster' : 'Port on the host',
+      label: cluster ? 'Cluster port' : 'Host port',
       short: true,
       initial: (port?.clusterPort ?? port?.hostPort)?.toString(),
       placeholder: cluster ? 'the same' : 'automatic',

@@ -1,13 +1,16 @@
 /** The page of one VM. */
 
+import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { portText } from '@n3x/cli/sdk/texts/attachment-text';
 import { cpuText, moveFields, moveText } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { hasScreen } from '@n3x/core/model/screen';
+import { AFTER_TIMEOUT_SECONDS, predecessorNames, skippedText, WAITS_FOR_VM } from '@n3x/core/model/start-order';
 import { h } from 'preact';
 import { LOCAL, send } from '../../api/client.ts';
 import { go, useParameter } from '../../live/address.ts';
@@ -34,7 +37,7 @@ import { empty, loaded, page, prose } from '../../parts/page.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
-import { formButton } from '../form-button.ts';
+import { formButton, type Opener } from '../form-button.ts';
 import { replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
 import { vmActions } from './actions.ts';
@@ -49,7 +52,8 @@ const Guest = onDemand<{ name: string }>(null, async () => (await import('../lat
 const Hardware = onDemand<{ vm: VmView }>(null, async () => (await import('../later/hardware.ts')).Hardware);
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
-const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
+const hasProcess = ({ phase, status }: VmView) =>
+  ['starting', 'running', 'unhealthy', 'stopping'].includes(phase) && status.reason !== WAITS_FOR_VM;
 const usage = (vm: VmView) => h(Usage, { kind: 'vm', name: vm.name, isOff: !hasProcess(vm) });
 
 /** How far a live migration has copied the disks, or after them the memory. */
@@ -65,6 +69,21 @@ function notesCard(vm: VmView): View {
     formButton({ label: 'Edit notes', needs: 'vm.annotate', target: { name }, form: (forms) => forms.editNotes(vm) }),
     h('p', { class: 'notes' }, annotations?.notes ?? dim('No notes.')),
   );
+}
+
+/** Only a guest that boots its own system from a disk can become a template. */
+function templateButton(vm: VmView): View {
+  const { name, spec, volumes = [] } = vm;
+  if (spec.source.kind !== 'inline' || spec.source.boot === undefined || volumes.every(isMachineVolume)) return null;
+  const form: Opener['form'] = (forms) => forms.makeTemplate(vm);
+  return formButton({ label: 'Make a template', needs: 'vm.export', target: { name }, form });
+}
+
+/** A predecessor may be a set or be gone, so its link leads to the list. */
+function startsAfter({ name, spec }: VmView): View {
+  const limit = formatSpan(1000 * (spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS));
+  const links = predecessorNames(name, spec).map((one, at) => [at > 0 && ', ', link(`/vms?q=${one}`, one)]);
+  return links.length > 0 && [links, dim(` (waits at most ${limit})`)];
 }
 
 /** The reason for the state, and the way to its details. */
@@ -125,6 +144,7 @@ function overview(vm: VmView): View {
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
           ...Object.fromEntries(moveFields(vm)),
           'Recent restarts': status.startedAgain,
+          'Last start': status.skipped && skippedText(status.skipped),
           'Last stop': status.killed === undefined ? undefined : killedText(vm, status.killed),
           Created: age(vm.createdAtMs, ' ago'),
           Annotations: tags(annotations),
@@ -141,6 +161,7 @@ function overview(vm: VmView): View {
             Devices: spec.source.devices?.join(', '),
             Folders: spec.source.shares?.map(({ name, mountPoint }) => `${name} at ${mountPoint}`).join(', '),
           }),
+          'Starts after': startsAfter(vm),
           'If its host dies': ifHostDies(vm),
           Labels: tags(spec.labels),
         }),
@@ -230,6 +251,7 @@ export function VmPage({ name }: { name: string }): View {
           !vm.memberOf &&
             formButton({ label: 'Edit', needs: 'vm.update', target: { name }, form: (forms) => forms.editVm(vm) }),
           formButton({ label: 'Clone', needs: 'vm.clone', target: { name }, form: (forms) => forms.cloneVm(vm) }),
+          templateButton(vm),
           !vm.memberOf &&
             formButton({ label: 'Rename', needs: 'vm.rename', target: { name }, form: (forms) => forms.renameVm(vm) }),
           vmActions([vm], () => go('/vms')),
