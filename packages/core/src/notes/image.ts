@@ -46,7 +46,7 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
   }
   const [, ...others] = guestDisks(vm).map((one) => one.name);
   if (source.volume === undefined && others.length > 0) {
-    const message = `an image is one disk, so it lacks ${others.join(', ')}: --volume chooses another disk, and a clone has all`;
+    const message = `an image is one disk, so it lacks the ${others.length === 1 ? 'volume' : 'volumes'} ${others.join(', ')}: --volume chooses another disk, and a clone has all`;
     yield { code: 'ImageLacksVolumes', message };
   }
   if (machine !== undefined) yield* ofSystemDisk(vm);
