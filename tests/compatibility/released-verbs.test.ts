@@ -14,6 +14,13 @@ const RENAMED: Record<string, Record<string, string>> = {
   'secret rotate': { follow: 'onChange' },
 };
 
+/** The same for flags that e5356626 still had. */
+const RENAMED_LATER: typeof RENAMED = { 'vm create': { replicas: 'count' }, 'vm scale': { replicas: 'count' } };
+
+function renamed(values: Values, names: Record<string, string> = {}): Values {
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [names[name] ?? name, value]));
+}
+
 /** The values that today's handler must get for those of a release before e5356626. */
 function expected({ verb, flags, defaults }: ReleasedVerb, given: Values, now: Values): Values {
   // `--publish` also set `forward`, which is the one that handlers read.
@@ -25,7 +32,7 @@ function expected({ verb, flags, defaults }: ReleasedVerb, given: Values, now: V
   // Later builds added `--no-ssh`, and moved the default of `events --lines` to the handler: its request shows it.
   if (now['ssh'] === true) values['ssh'] = true;
   if (verb === 'events' && given['lines'] === undefined) delete values['lines'];
-  return Object.fromEntries(Object.entries(values).map(([name, value]) => [RENAMED[verb]?.[name] ?? name, value]));
+  return renamed(values, RENAMED[verb]);
 }
 
 /** Releases share most of their lines. */
@@ -45,7 +52,7 @@ for (const commit of ['66b8f75', 'b6bebde5', 'e5356626']) {
         const now = parsed.get(line) ?? (await valuesOf(today, line));
         parsed.set(line, now);
         const wanted = commit === 'e5356626' ? { ...released.defaults, ...values } : expected(released, values, now);
-        t.strictSame(now, wanted, line);
+        t.strictSame(now, renamed(wanted, RENAMED_LATER[verb]), line);
       }
       // Since b6bebde5 it reads the VM first, to name the volumes that go with it.
       if ('vm delete x' in runs) runs['vm delete x'] = 'GET /v1/vms/x?consistency=linearizable';

@@ -44,7 +44,10 @@ await t.test('the daemon of a host is killed and not started again', async (t) =
   const web = await runningOn('web', [n3]);
   const db = await runningOn('db', [n3]);
   t.match((await n1.ctl(['vm', 'show', 'web'])).stdout, /Failover: +restart elsewhere\n/);
-  t.match((await n1.ctl(['vm', 'show', 'db'])).stdout, /Failover: +stay: it waits for its host\n/);
+  t.match(
+    (await n1.ctl(['vm', 'show', 'db'])).stdout,
+    /Failover: +stay: it waits for its host, and drains do not move it\n/,
+  );
   await n1.json(['host', 'uncordon', 'n1']);
   await n1.json(['host', 'uncordon', 'n2']);
 

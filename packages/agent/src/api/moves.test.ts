@@ -37,7 +37,12 @@ t.test('a drain is begun, looked at and ended', async (t) => {
   t.match(await call(socket, 'GET', '/v1/hosts/n1'), { json: { drain: { mode: 'evacuate', parallel: 256 } } });
   cluster.apply({ type: 'hostReachable', hostId: 1, reachable: false });
   t.match(await call(socket, 'GET', '/v1/hosts/n1/drain'), {
-    json: { vms: [{ state: 'waiting', text: /^n1 is unreachable and cannot stop it/ }, Object] },
+    json: {
+      vms: [
+        { name: 'data', state: 'waiting', text: /^waits for n1, which is unreachable.*failover: off/ },
+        { name: 'web', state: 'waiting', text: /^n1 is unreachable and cannot stop it/ },
+      ],
+    },
   });
   t.match(await call(socket, 'POST', '/v1/hosts/n1/undrain'), { status: 200, json: { changed: true } });
   t.match(await call(socket, 'POST', '/v1/hosts/n1/undrain'), { status: 200, json: { changed: false } });

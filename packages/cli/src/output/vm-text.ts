@@ -246,7 +246,8 @@ function placementFields({ placement, priority, disposable }: VmView['spec']): [
 
 /** What becomes of it once its host is lost. */
 function failoverText({ failover, spec }: VmView): string {
-  if (failover === 'stay') return 'stay: it waits for its host';
+  if (spec.failover === 'stay') return 'stay: it waits for its host, and drains do not move it';
+  if (failover === 'stay') return 'off: it waits for its host';
   const grace = spec.hostLossGraceSeconds ?? 0;
   return grace === 0 ? 'restart elsewhere' : `restart elsewhere, ${formatSpan(grace * 1000)} after its lease`;
 }

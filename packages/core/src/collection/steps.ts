@@ -146,7 +146,7 @@ function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => s
   const leaving = membersOf(state, set).filter(({ memberOf }) => (memberOf?.ordinal ?? 0) >= replicas);
   const withData = leaving.find((vm) => hasOwnDisks(vm) || (!mayLoseData(vm) && vm.volumes?.some(({ keep }) => !keep)));
   if (replicas < set.replicas && withData !== undefined) {
-    return `fewer replicas would delete the data of ${withData.name}: if you want that, run \`n3xctl vm scale ${name} --replicas ${replicas}\` first`;
+    return `fewer VMs would delete the data of ${withData.name}: if you want that, run \`n3xctl vm scale ${name} --count ${replicas}\` first`;
   }
   const steps: Step[] = [];
   const now = [templateRevision(set, set.current)?.template, set.maxUnavailable, set.onFailure];

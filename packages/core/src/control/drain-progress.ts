@@ -9,7 +9,7 @@ import type { Drain } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
 import { liveText } from '../model/live-text.ts';
 import { delaysDrain, displacedBy, isLeaving, moveOf } from '../model/move.ts';
-import { isFenced, type Vm } from '../model/vm.ts';
+import { failoverWord, isFenced, type Vm } from '../model/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { EXAMINED_PER_HOST } from './moves.ts';
 
@@ -77,10 +77,10 @@ function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): Drain
       const text = `may still run on ${host.name}, which is unreachable: it waits for its grace of ${grace} s, unless you evacuate with --host-is-off`;
       return { name, state: 'waiting', to: null, text, inGrace: true };
     }
-    const text =
-      vm.spec.failover === 'stay'
-        ? `waits for ${host.name}, which is unreachable: it stays with its host (failover: stay)`
-        : `${host.name} is unreachable and cannot stop it: it is restarted elsewhere once the lease of ${host.name} has expired`;
+    const text = !isFenced(vm.spec)
+      ? `waits for ${host.name}, which is unreachable: it stays with its host (failover: ${failoverWord(vm.spec)})`
+      : `${host.name} is unreachable and cannot stop it: it is restarted elsewhere once the lease of ${host.name} has expired`;
+    // Without `stay`, it moves when its host is back.
     return { name, state: vm.spec.failover === 'stay' ? 'stuck' : 'waiting', to: null, text };
   }
   const failure = vm.moveFailure;

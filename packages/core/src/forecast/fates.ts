@@ -8,7 +8,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster.ts';
 import { roughDuration } from '../model/duration.ts';
 import type { Host } from '../model/host.ts';
-import { isDisposable, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { failoverWord, isDisposable, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { explainUnplaceable } from '../scheduler/feasible.ts';
 import { relocate } from '../scheduler/relocation.ts';
@@ -77,7 +77,7 @@ function boundTo(vm: Vm, host: string): Why {
   if (vm.spec.placement.host !== undefined) return pinned(host);
   return {
     reason: 'Stays',
-    message: `waits for ${host} (failover: stay)`,
+    message: `waits for ${host} (failover: ${failoverWord(vm.spec)})`,
     remedy: 'create it with --failover restart',
   };
 }

@@ -17,6 +17,7 @@ export const NOTE_LEVELS = {
   SecureBootKeysStay: 'warning',
   HardwareUnchecked: 'warning',
   DevicesReplaced: 'warning',
+  ListReplaced: 'warning',
   FailoverKept: 'warning',
   FailedBefore: 'warning',
   GuestMustGrow: 'effect',
@@ -54,6 +55,7 @@ export const NOTE_LEVELS = {
   ReplacedVolume: 'warning',
   SecondSystemDisk: 'warning',
   NoLiveMove: 'hint',
+  SeparateData: 'hint',
 
   ImageHasFiles: 'hint',
   ImageOfRunningVm: 'hint',
@@ -77,6 +79,7 @@ export const NOTE_LEVELS = {
   GraceUnused: 'hint',
   ReadyAtOnce: 'hint',
   AfterStoppedVm: 'hint',
+  DrainsSkip: 'hint',
 
   AddressesStay: 'hint',
   VlanChanged: 'warning',

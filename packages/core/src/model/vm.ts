@@ -78,8 +78,11 @@ export const vmSpecSchema = z
     priority: z.int().min(-1000).max(1000).optional(),
     /** Whether its disks may be deleted when it is preempted. Default: true if it has no volumes that n3x manages. */
     disposable: z.boolean().optional(),
-    /** What happens when its host is lost. Default: see {@link vmFailover}. */
-    failover: failoverSchema.optional(),
+    /**
+     * What happens when its host is lost. Default: see {@link vmFailover}. With `off` and `stay` it waits for the host, and
+     * `stay` also keeps it there in a drain.
+     */
+    failover: since(7, 'refuse', z.enum([...failoverSchema.options, 'off']), ['off']).optional(),
     /**
      * Seconds that it waits for a lost host after the lease has ended, before it is restarted elsewhere. 0 when absent.
      */
@@ -399,9 +402,14 @@ export function isRenaming({ assignment, renamed, status }: Vm): boolean {
  * data there, and when only the user may choose its host.
  */
 export function vmFailover(spec: VmSpec): Failover {
-  if (spec.failover !== undefined) return spec.failover;
+  if (spec.failover !== undefined) return spec.failover === 'off' ? 'stay' : spec.failover;
   const { host, strategy } = spec.placement;
   return isDisposable({ spec }) && host === undefined && strategy !== 'manual' ? 'restart' : 'stay';
+}
+
+/** The value of `--failover` that a VM has. Typing it changes nothing, also where it is only the default. */
+export function failoverWord(spec: VmSpec): NonNullable<VmSpec['failover']> {
+  return spec.failover ?? (vmFailover(spec) === 'stay' ? 'off' : 'restart');
 }
 
 /** The volumes of a VM; empty if it has none. */

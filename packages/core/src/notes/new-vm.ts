@@ -9,10 +9,11 @@ import { imageNameFor } from '../model/image.ts';
 import { isCatalogueRef } from '../model/image-names.ts';
 import type { Note } from '../model/note.ts';
 import { smallDiskNotes } from '../model/root-disk.ts';
-import type { InlineSource, VmSpec, Volume } from '../model/vm.ts';
+import { type InlineSource, isDisposable, type VmSpec, type Volume } from '../model/vm.ts';
 import { otherMachineNotes } from './image.ts';
 import { specNotes } from './spec.ts';
 import { startOrderNotes } from './start-order.ts';
+import { emptyMemberNotes } from './successors.ts';
 
 /** Why a VM will restart whenever it moves. Undefined too if it has nowhere to move. */
 export function whyNeverLive(state: ClusterState, spec: VmSpec): string | undefined {
@@ -97,4 +98,14 @@ export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Not
   if (obstacle !== undefined)
     notes.push({ code: 'NoLiveMove', message: `${name} cannot migrate live, because ${obstacle}` });
   return notes;
+}
+
+/** About the VMs of a new set. Its field `replicas` counts them, and its user may have meant replicas of the data. */
+export function newMemberNotes(state: ClusterState, set: Parameters<typeof emptyMemberNotes>[1]): Note[] {
+  const { name, template: spec, replicas } = set;
+  const empty = emptyMemberNotes(state, set);
+  if (replicas < 2 || spec.source.kind !== 'inline' || isDisposable({ spec }) || spec.maxLossSeconds !== undefined)
+    return empty;
+  const message = `${name} is ${replicas} separate VMs, and none has a copy of another's disks: for replicas of the data, use --max-loss`;
+  return [...empty, { code: 'SeparateData', message }];
 }

@@ -9,8 +9,9 @@ import { newGapNotes } from './backup-gaps.ts';
 import { scheduleNotes, targetNotes } from './backups.ts';
 import { imageNotes } from './image.ts';
 import { networkNotes } from './network.ts';
-import { newVmNotes } from './new-vm.ts';
+import { newMemberNotes, newVmNotes } from './new-vm.ts';
 import { projectNotes } from './project.ts';
+import { replacedNetworkLists } from './replaced-lists.ts';
 import { specNotes } from './spec.ts';
 import { emptyMemberNotes } from './successors.ts';
 import { changeNotes, grownVolumeNotes, specOf } from './vm-change.ts';
@@ -36,11 +37,13 @@ export function notesOn(
       return guestNotes(state, before?.kind === 'vm' ? before : undefined, after, rebuild);
     case 'vmset': {
       const set = before?.kind === 'vmset' ? before : undefined;
-      const empty = emptyMemberNotes(state, { ...after, template: specOf(after) }, set?.replicas);
-      return [...guestNotes(state, set, after, rebuild), ...empty];
+      const asked = { ...after, template: specOf(after) };
+      const members = set ? emptyMemberNotes(state, asked, set.replicas) : newMemberNotes(state, asked);
+      return [...guestNotes(state, set, after, rebuild), ...members];
     }
     case 'network':
-      return networkNotes(state, before?.kind === 'network' ? before : undefined, after);
+      if (before?.kind !== 'network') return networkNotes(state, undefined, after);
+      return [...networkNotes(state, before, after), ...replacedNetworkLists(before, after)];
     case 'project':
       return projectNotes(state, before?.kind === 'project' ? before : undefined, after);
     case 'backupschedule':

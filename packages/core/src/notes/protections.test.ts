@@ -32,11 +32,12 @@ function codesOf(cluster: DataCluster, changes: Partial<VmSpec>): string[] {
 t.test('an update names each protection that it ends, and no other', async (t) => {
   const limited = { failover: 'restart', maxLossSeconds: 900 };
   for (const [spec, changes, codes] of [
-    [{}, { labels: { owner: 'shop' } }, ['BackupsEnd']],
+    [{}, { labels: { owner: 'shop' } }, ['BackupsEnd', 'ListReplaced']],
     [{}, { labels: { ...PROD, owner: 'shop' } }, []],
     [limited, { maxLossSeconds: undefined }, ['ReplicasEnd', 'FailoverEnds']],
     [limited, { maxLossSeconds: 600 }, []],
-    [{ failover: 'restart' }, { failover: 'stay' }, ['FailoverEnds']],
+    [{ failover: 'restart' }, { failover: 'stay' }, ['FailoverEnds', 'DrainsSkip']],
+    [{ failover: 'restart' }, { failover: 'off' }, ['FailoverEnds']],
     [{}, { failover: 'restart' }, ['RunsUnderLease']],
     [{ failover: 'stay' }, { disposable: true }, ['DataDisposable']],
   ] as const) {

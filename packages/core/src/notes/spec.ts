@@ -1,6 +1,7 @@
 /** Notes that hold for as long as a VM has its spec. */
 import { firstFew } from '../base/first-few.ts';
 import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
+import { inForce } from '../machine/in-force.ts';
 import { portClaims } from '../machine/network/cluster-ports.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { flakeRefs } from '../model/flake-refs.ts';
@@ -78,6 +79,20 @@ function unconnected(state: ClusterState, { interfaces }: InlineSource): Note[] 
   return [...messages].map((message) => ({ code: 'NotConnected', message }));
 }
 
+/** `stay` is also the word for the default of many VMs, but only the explicit one holds a VM in a drain. */
+function* boundByStay(state: ClusterState, spec: VmSpec, before?: VmSpec): Generator<Note> {
+  const { failover, placement, source } = spec;
+  if (failover !== 'stay' || before?.failover === 'stay' || state.hostCount < 2) return;
+  const isBoundAnyway =
+    placement.host !== undefined || placement.strategy === 'manual' || (source.kind === 'flake' && !spec.disposable);
+  if (isBoundAnyway) return;
+  const wayOut = inForce(state, 7) ? ': --failover off lets them move it, and still waits for a lost host' : '';
+  yield {
+    code: 'DrainsSkip',
+    message: `with --failover stay, drains and evacuations leave the VM on its host${wayOut}`,
+  };
+}
+
 /** The limits of a VM with this spec. `before` is its spec so far. */
 export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): Note[] {
   const { source } = spec;
@@ -102,7 +117,7 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
     const message = 'with --failover restart, a VM runs under a lease: it is frozen while the cluster has no quorum';
     notes.push({ code: 'RunsUnderLease', message });
   }
-  notes.push(...maxLossNotes(state, spec));
+  notes.push(...boundByStay(state, spec, before), ...maxLossNotes(state, spec));
   if ((spec.hostLossGraceSeconds ?? 0) > 0 && !isFenced(spec)) {
     const message = '--host-loss-grace has no effect, because the VM stays with its host: it needs --failover restart';
     notes.push({ code: 'GraceUnused', message });

@@ -13,6 +13,7 @@ import { keysText } from '../model/ssh-key.ts';
 import { bootOf, type Vm, type VmSpec, type Volume, vmFailover, vmVolumes } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/vm-set.ts';
 import { endedProtections } from './protections.ts';
+import { replacedVmLists } from './replaced-lists.ts';
 import { startOrderNotes } from './start-order.ts';
 
 /** Most fields that the note of a restart names. */
@@ -83,15 +84,17 @@ function replacedDevices(name: string, before: VmSpec, after: VmSpec): Note[] {
   const has = usedDevices(after);
   const lost = had.filter((one) => !has.includes(one));
   if (lost.length === 0 || has.every((one) => had.includes(one))) return [];
-  const message = `${name} loses ${lost.join(', ')}: repeat --device and --share for each one that it should have`;
+  const message = `${name} loses ${lost.join(', ')}: --device and --share replace their lists, while --add-device and --add-share keep the others`;
   return [{ code: 'DevicesReplaced', message }];
 }
 
 /** The new settings have another default, but the spec now names the previous one. */
-function keptFailover(before: Vm | VmSet, { failover, ...others }: VmSpec): Note[] {
+function keptFailover(before: Vm | VmSet, spec: VmSpec): Note[] {
+  const { failover, ...others } = spec;
   const old = specOf(before);
   if (before.kind === 'vm' && before.assignment === null) return [];
-  if (old.failover !== undefined || failover !== vmFailover(old) || failover === vmFailover(others)) return [];
+  const kept = vmFailover(spec);
+  if (old.failover !== undefined || kept !== vmFailover(old) || kept === vmFailover(others)) return [];
   const message = `${before.name} keeps --failover ${failover}, which cannot change while it has a host`;
   return [{ code: 'FailoverKept', message }];
 }
@@ -121,6 +124,7 @@ export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm |
     ...ofOwnSystem(state, after, old, next),
     ...protectionNotes(state, before, after),
     ...replacedDevices(after.name, old, next),
+    ...replacedVmLists(after.name, old, next),
     ...keptFailover(before, next),
     ...failedBefore(before, next),
     ...startOrderNotes(state, after.name, next, old),

@@ -12,8 +12,7 @@ import type { Cluster } from '@n3x/core/model/cluster';
 import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm';
 import { memberName, memberSpec } from '@n3x/core/model/vm-set';
-import { newVmNotes } from '@n3x/core/notes/new-vm';
-import { emptyMemberNotes } from '@n3x/core/notes/successors';
+import { newMemberNotes, newVmNotes } from '@n3x/core/notes/new-vm';
 import { type MemberPlacement, placeTogether } from '@n3x/core/scheduler/set-placement';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
@@ -86,7 +85,7 @@ async function planSet(call: Call<'planSet'>): Promise<View> {
   }));
   const notes = noteFields([
     ...newVmNotes(state, name, template),
-    ...emptyMemberNotes(state, { name, template, replicas }),
+    ...newMemberNotes(state, { name, template, replicas }),
     ...doubts,
   ]);
   return { name, replicas, members: [...members, ...rest], ...notes, index: state.index, stale: false };

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
 import { noteFields } from '@n3x/core/model/note';
-import { newVmNotes } from '@n3x/core/notes/new-vm';
+import { newMemberNotes, newVmNotes } from '@n3x/core/notes/new-vm';
 import { specNotes } from '@n3x/core/notes/spec';
 import { emptyMemberNotes } from '@n3x/core/notes/successors';
 import { rollbackNotes, specOf } from '@n3x/core/notes/vm-change';
@@ -56,7 +56,7 @@ async function createSet(call: Call<'createSet'>): Promise<RouteResult<'createSe
   const answer = await change(call, asked.name, { type: 'vmSetCreate', uid: randomUUID(), ...asked, ...stopped });
   const state = call.stateNow();
   const notes = answer.changed
-    ? [...newVmNotes(state, asked.name, asked.template), ...emptyMemberNotes(state, asked)]
+    ? [...newVmNotes(state, asked.name, asked.template), ...newMemberNotes(state, asked)]
     : specNotes(state, asked.template);
   return { ...answer, ...noteFields([...notes, ...doubts]) };
 }

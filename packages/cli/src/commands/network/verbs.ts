@@ -6,6 +6,7 @@ import { type NetworkFlags, networkChanges, networkRequest } from '../../sdk/req
 import { readingVerbs } from '../../verbs/listing.ts';
 import type { WaitFlag } from '../../wait/hosts-wait.ts';
 import { setNetwork, waitForNetwork } from './change.ts';
+import { type ListEditFlags, wholeLists } from './list-edits.ts';
 
 type Flags = NetworkFlags & WaitFlag;
 
@@ -30,8 +31,13 @@ export async function create(context: Context, [name = '']: readonly string[], f
 }
 
 /** `network set NAME [--gateway IP] [--dns IP] [--exclude RANGE] [--hold DURATION]`. */
-export async function set(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
+export async function set(
+  context: Context,
+  [name = '']: readonly string[],
+  given: Flags & ListEditFlags,
+): Promise<void> {
   context.refuseStale();
+  const flags = { ...given, ...(await wholeLists(context, name, given)) };
   const answer = await setNetwork(context, name, await networkChanges(name, flags), flags);
   const acl = flags.allow === undefined ? '' : `; it is ${defaultText(answer.network.spec)}`;
   const text = () => `network ${name}: ${answer.changed ? 'set' : 'unchanged'}${acl}\n`;

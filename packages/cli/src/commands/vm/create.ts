@@ -14,14 +14,14 @@ import { filesText, guestText, keepsAllFiles } from '../../sdk/texts/guest-text.
 import { findEither, showSet } from '../../verbs/vm-or-set.ts';
 import { volumeRef } from '../../verbs/volume-reference.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
-import { parseReplicas } from './sets.ts';
+import { parseCount } from './sets.ts';
 import { nameTaken } from './taken-name.ts';
 
 /** Flags of `vm create`. */
 export interface VmCreateOptions extends VmCreateFlags, SetFlags {
   readonly wait?: boolean;
   readonly dryRun?: true;
-  readonly replicas?: string;
+  readonly count?: string;
   readonly like?: string;
   readonly ready?: string;
 }
@@ -52,14 +52,14 @@ export async function create(context: Context, args: readonly string[], options:
   const hasMachine = image?.machine !== undefined && options.like === undefined;
   const request = hasMachine ? await requestFor(withMachine(flags, image)) : plain;
   images?.fitDisk(request, options, image);
-  await namingFlags(request, () => send(context, request, { ...(options.replicas && limits), ...options }));
+  await namingFlags(request, () => send(context, request, { ...(options.count && limits), ...options }));
 }
 
 async function send(context: Context, request: VmCreateRequest, options: VmCreateOptions): Promise<void> {
   const { name } = request;
-  if (options.replicas !== undefined) return await createSet(context, request, options.replicas, options);
+  if (options.count !== undefined) return await createSet(context, request, options.count, options);
   if (Object.keys(setLimits(options)).length > 0) {
-    throw new UsageError('--max-unavailable and --on-failure are for sets: give --replicas too');
+    throw new UsageError('--max-unavailable and --on-failure are for sets: give --count too');
   }
   if (options.dryRun === true) {
     const placement = await context.call('planVm', { body: request });
@@ -134,18 +134,18 @@ async function asked<T>(
   }
 }
 
-/** `vm create NAME --replicas N`: a set, and VMs of it. */
+/** `vm create NAME --count N`: a set, and VMs of it. */
 async function createSet(
   context: Context,
   request: VmCreateRequest,
-  replicas: string,
+  count: string,
   options: VmCreateOptions,
 ): Promise<void> {
   const { name, power } = request;
   const body = (template: VmCreateRequest['spec']) => ({
     name,
     template,
-    replicas: parseReplicas(replicas),
+    replicas: parseCount(count),
     power,
     ...setLimits(options),
   });

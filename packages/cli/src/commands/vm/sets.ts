@@ -13,9 +13,9 @@ import { disksOf } from './delete.ts';
 /** Most VMs of one set. */
 const REPLICAS_MAX = 256;
 
-/** Reads a number of replicas. Throws `UsageError`. */
-export function parseReplicas(text: string): number {
-  return parseWholeNumber('--replicas', text, 0, REPLICAS_MAX);
+/** Reads a number of VMs. Throws `UsageError`. */
+export function parseCount(text: string): number {
+  return parseWholeNumber('--count', text, 0, REPLICAS_MAX);
 }
 
 /** `vm sets list`. */
@@ -31,14 +31,14 @@ function lossOf(set: SetView, replicas: number): string | undefined {
   return names.length === 0 || disks === undefined ? undefined : `${firstFew(names, 8)}, with ${disks}`;
 }
 
-/** `vm scale NAME --replicas N`. Like `vm delete`, it asks only on a terminal. */
+/** `vm scale NAME --count N`. Like `vm delete`, it asks only on a terminal. */
 export async function scale(
   context: Context,
   [name = '']: readonly string[],
-  options: { readonly replicas: string; readonly yes?: true; readonly wait?: boolean },
+  options: { readonly count: string; readonly yes?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const replicas = parseReplicas(options.replicas);
+  const replicas = parseCount(options.count);
   const asks = context.terminal.stdin.isTTY === true && options.yes !== true;
   const before = asks ? await context.call('getSet', { params: { name }, query: context.consistency }) : undefined;
   const loss = before && lossOf(before, replicas);

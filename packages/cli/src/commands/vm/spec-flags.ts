@@ -1,10 +1,23 @@
 /** Gives a verb the flags of a VM. */
 import { type Command, Option } from 'commander';
+import { EDITABLE_LISTS, type EditableList } from '../../sdk/requests/list-edits.ts';
 import { VM_FLAG_GROUPS, VM_FLAGS } from '../../sdk/requests/vm-flags.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';
 import { repeated } from '../../verbs/verb.ts';
 
 const INLINE = VM_FLAGS.filter(({ inline }) => inline).map(({ name }) => name);
+
+/** Help shows the pairs of the common lists, and names the others in a sentence. */
+function addListEdits(command: Command, { flag, noun, row }: EditableList): void {
+  const isShown = row.path[0] !== 'placement' && flag !== 'module';
+  const value = row.usage.slice(row.long.length);
+  for (const option of [
+    repeated(`--add-${flag}${value}`, `add to its ${noun}, written like --${flag}`),
+    repeated(`--remove-${flag} <name>`, `remove one of its ${noun}`),
+  ]) {
+    command.addOption(option.helpGroup('Single items of a list:').hideHelp(!isShown));
+  }
+}
 
 /** Adds the flags. For an update, flags with fixed choices also take the word that removes their setting. */
 export function withVmFlags(command: Command, use: 'create' | 'update'): Command {
@@ -16,5 +29,6 @@ export function withVmFlags(command: Command, use: 'create' | 'update'): Command
       command.addOption(option.long === '--flake' ? option.conflicts(INLINE) : option);
     }
   }
+  if (use === 'update') for (const list of EDITABLE_LISTS) addListEdits(command, list);
   return acceptFlag(command, '--publish <ports>', 'forward');
 }

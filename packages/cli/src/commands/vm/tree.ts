@@ -43,10 +43,10 @@ export function addVms(program: Command, terminal: Terminal): void {
 }
 
 function addDaily(add: AddVerb): void {
-  withVmFlags(
+  const create = withVmFlags(
     add({
       name: 'create',
-      description: 'create a VM, or a set of VMs with --replicas',
+      description: 'create a VM, or a set of VMs with --count',
       work: { until: 'the guest has booted' },
       examples: [
         'n3xctl vm create web --wait',
@@ -54,7 +54,7 @@ function addDaily(add: AddVerb): void {
         'n3xctl vm create site --flake github:me/vms#site --wait',
         'n3xctl vm create deb --image debian/13 --disk 20G --wait',
         'n3xctl vm create win --iso win11 --os windows --disk 80G',
-        'n3xctl vm create web --replicas 3 --apart app=web --label app=web',
+        'n3xctl vm create web --count 3 --apart app=web --label app=web',
       ],
       notes: `A VM without --flake gets user networking and a login for your ssh keys.
 Repeating the command changes nothing. "n3xctl vm update" changes a VM.
@@ -67,8 +67,9 @@ A path given as a flake must exist at the same place on the host that builds the
     .option('--no-start', 'create the VM, but do not start it')
     .addOption(new Option('--dry-run', 'show the host that the VM would get, and change nothing').conflicts('wait'))
     .addOption(
-      new Option('--replicas <n>', 'create a set of n VMs: NAME-0, NAME-1 and so on').helpGroup('Sets of VMs:'),
+      new Option('--count <n>', 'create a set of n separate VMs: NAME-0, NAME-1 and so on').helpGroup('Sets of VMs:'),
     );
+  acceptFlag(create, '--replicas <n>', 'count');
   add({
     name: 'list',
     description: 'list the VMs of the project',
@@ -171,14 +172,14 @@ function addChanges(add: AddVerb): void {
       work: READY,
       examples: [
         'n3xctl vm update web --memory 2G --wait',
-        'n3xctl vm update web --label env=test --label old-',
         'n3xctl vm update app --after db --after dns',
+        'n3xctl vm update web --add-label env=test --remove-label old --add-forward 443',
         'n3xctl vm update web --host any --forward none',
         'n3xctl vm update site --rebuild --wait',
       ],
       notes: `What you leave out stays as it is. If a new build does not get ready, the VM rolls back to the last one.
-An option replaces the whole setting: --label app=web leaves that label only. To remove a setting:
-  --label KEY-, --require KEY-        remove one label and keep the others
+A repeatable option replaces its whole list: --label app=web leaves that label only. --add-label and --remove-label keep
+the other labels. Such a pair also exists for --module and for each repeatable option of placement. To remove a setting:
   --host any, --zone any, --system any
   --forward none                      also for every other option that is repeatable
   --max-loss none, --disk-rate none, --disk-iops none
@@ -399,19 +400,20 @@ function addSets(add: AddVerb, addToSets: AddVerb): void {
     examples: ['n3xctl vm sets list'],
     load: async () => (await import('./sets.ts')).sets,
   });
-  add({
+  const scale = add({
     name: 'scale',
     description: 'change the number of VMs in a set',
     destructive: true,
     work: { until: 'all VMs are ready' },
-    examples: ['n3xctl vm scale web --replicas 5 --wait'],
+    examples: ['n3xctl vm scale web --count 5 --wait'],
     notes: `With fewer VMs, the VMs with the highest numbers are deleted with their volumes.
 On a terminal it asks before volumes are deleted.`,
     load: async () => (await import('./sets.ts')).scale,
   })
     .argument('<set>', 'name of the set')
-    .requiredOption('--replicas <n>', 'number of VMs, 0 to 256')
+    .requiredOption('--count <n>', 'number of VMs, 0 to 256')
     .option(...YES);
+  acceptFlag(scale, '--replicas <n>', 'count');
 }
 
 function addAdoption(add: AddVerb): void {

@@ -103,7 +103,7 @@ t.test('the verbs take sets where there is no such VM', async (t) => {
     `set web: update requested ${line}`,
   );
   t.match(api.requests.at(-1)?.body, { template: { vcpu: 2 }, maxUnavailable: 2, ifGeneration: 4 });
-  t.equal((await run('scale', 'web', '--replicas', '5')).stdout, `set web: scale requested ${line}`);
+  t.equal((await run('scale', 'web', '--count', '5')).stdout, `set web: scale requested ${line}`);
   t.match(api.requests.at(-1)?.body, { replicas: 5 });
   await run('rollback', 'web', '--to', '1');
   t.match(api.requests.at(-1)?.body, { to: 1 });
@@ -114,7 +114,7 @@ t.test('the verbs take sets where there is no such VM', async (t) => {
   t.match(await run('show', 'web', '--stale'), { code: 0, stdout: /State: +working/, stderr: /^stale: as of index 9/ });
   t.match((await run('sets')).stdout, /web +working +1\/2 +1\/2 +2/);
   t.match((await run('history', 'web')).stdout, /1 +\S+ +ready +inline \(qemu\)(?:.|\n)*2 \(current\) +\S+ +pending/);
-  await run('create', 'web', '--memory', '1G', '--replicas', '2', '--on-failure', 'pause');
+  await run('create', 'web', '--memory', '1G', '--count', '2', '--on-failure', 'pause');
   t.match(api.requests.at(-1)?.body, {
     name: 'web',
     replicas: 2,
@@ -122,11 +122,11 @@ t.test('the verbs take sets where there is no such VM', async (t) => {
     onFailure: 'pause',
     template: { memoryMib: 1024 },
   });
-  await run('create', 'web', '--memory', '1G', '--replicas', '2', '--no-start');
+  await run('create', 'web', '--memory', '1G', '--count', '2', '--no-start');
   t.match(api.requests.at(-1)?.body, { power: 'stopped' });
   t.match(await run('create', 'web', '--memory', '1G', '--max-unavailable', '2'), {
     code: 2,
-    stderr: /give --replicas too/,
+    stderr: /give --count too/,
   });
 });
 
@@ -206,10 +206,15 @@ t.test('a VM keeps its failover when the settings change that it came from', asy
     const body = api.requests.at(-1)?.body as { readonly spec: typeof vm.spec } | undefined;
     return body?.spec.failover;
   };
-  t.equal(await update(bound, '--host', 'any'), 'stay');
+  t.equal(await update(bound, '--host', 'any'), 'off');
   t.equal(await update(makeVm({ spec: { source: { kind: 'inline' } } }), '--host', 'n1'), 'restart');
   t.equal(await update({ ...bound, assignment: null, hostName: null }, '--host', 'any'), undefined);
   t.equal(await update(bound, '--host', 'any', '--failover', 'restart'), 'restart', 'the user may choose');
+  api.on('updateVm', ({ body }) => {
+    if (JSON.stringify(body).includes('"off"')) throw apiError(ERROR_CODES.version, 'that needs command format 7');
+    return { vm: bound, changed: true, index: 12 };
+  });
+  t.equal(await update(bound, '--host', 'any'), 'stay', 'an older cluster has no other word for it');
 });
 
 t.test('--disk changes only the size of the volume at /, and --volume leaves that one alone', async (t) => {

@@ -8,7 +8,7 @@ import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
 import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
-import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
+import { changedSpec, keptFailover, sendKeeping } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
@@ -61,15 +61,17 @@ async function send(context: Context, { name, rebuild, flags, make }: Change, de
   const made = await checkedSpec(await make(present));
   const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, made) : made;
   const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
-  const spec = { ...asked, ...kept };
   // An n3xd without this dry run refuses the request.
   const request = { deadline, params: { name }, dryRun: flags.dryRun };
-  if ('set' in found) {
-    const body = { template: spec, rebuild, ...limits, ifGeneration: found.set.generation };
-    return await context.call('updateSet', { ...request, body });
-  }
-  if (Object.keys(limits).length > 0) throw notASet(name);
-  return await context.call('updateVm', { ...request, body: { spec, rebuild, ifGeneration: found.vm.generation } });
+  const ask = async (spec: VmView['spec']) => {
+    if ('set' in found) {
+      const body = { template: spec, rebuild, ...limits, ifGeneration: found.set.generation };
+      return await context.call('updateSet', { ...request, body });
+    }
+    if (Object.keys(limits).length > 0) throw notASet(name);
+    return await context.call('updateVm', { ...request, body: { spec, rebuild, ifGeneration: found.vm.generation } });
+  };
+  return await sendKeeping(asked, kept, ask);
 }
 
 /** Makes a change, again when somebody else has changed the VM or set meanwhile. */

@@ -12,7 +12,7 @@ import { parseDuration } from '../../sdk/requests/duration.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { type RolloutFlags, rolloutRequest } from '../../sdk/requests/rollout-request.ts';
 import { setLimits } from '../../sdk/requests/set-limits.ts';
-import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
+import { changedSpec, keptFailover, sendKeeping } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec } from '../../sdk/requests/vm-request.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 import { notASet, type VmUpdateOptions } from '../vm/update.ts';
@@ -140,8 +140,10 @@ export async function vm(context: Context, args: readonly string[], flags: Flags
   // Without --no-ssh, its option is true.
   const isBare = Object.entries(changes).every(([flag, value]) => flag === 'ssh' && value === true);
   const rebuild = changes.rebuild === true || isBare;
-  const question = { type: 'updates', name, spec: { ...asked, ...kept }, rebuild, limits: ofSet } as const;
-  await show(context, `${name} updates`, await ask(context, question, limits), check);
+  const answer = await sendKeeping(asked, kept, (spec) =>
+    ask(context, { type: 'updates', name, spec, rebuild, limits: ofSet }, limits),
+  );
+  await show(context, `${name} updates`, answer, check);
 }
 
 /** `whatif rollout [FILE] [with HOST lost]`. */

@@ -30,7 +30,7 @@ export const STRATEGIES = ['most-available', 'least-available', 'round-robin', '
 /** When a VM whose process ended is started again. */
 export const RESTART_POLICIES = ['always', 'on-failure', 'never'] as const;
 /** What becomes of a VM whose host is lost. */
-export const FAILOVER_MODES = ['restart', 'stay'] as const;
+export const FAILOVER_MODES = ['restart', 'off', 'stay'] as const;
 /** What counts as one place for a rule of placement. */
 export const DOMAINS = ['host', 'zone'] as const;
 /** Systems that a host may be. */

@@ -1,5 +1,6 @@
 /** The flags of `vm update`, applied to an existing spec. */
 
+import { N3xError } from '@n3x/core/base/errors';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { otherKindText } from '@n3x/core/model/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
@@ -7,6 +8,7 @@ import { parseAnnotations } from './annotations.ts';
 import { changedDisks } from './boot.ts';
 import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
+import { listEditFlags, withListEdits } from './list-edits.ts';
 import { parseNetworkChoice, withKeptMacs } from './network.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
@@ -132,11 +134,11 @@ function changedVolumes(
 }
 
 /**
- * The spec with the changes that the flags name; the rest stays. A list is replaced as a whole. The result is still to be
- * checked. Throws `UsageError` that names the flag.
+ * The spec with the changes that the flags name; the rest stays. A list is replaced as a whole, except by `--add-NAME`
+ * and `--remove-NAME`. The result is still to be checked. Throws `UsageError` that names the flag.
  */
 export function changedSpec(spec: Spec, name: string, given: VmFlags, base: PathBase): unknown {
-  const guest = describesGuest(given);
+  const guest = [...describesGuest(given), ...listEditFlags(given)];
   if (spec.source.kind === 'flake' && given.flake === undefined && guest.length > 0) {
     throw new UsageError(`the guest of ${name} is defined by its flake: ${guest.join(', ')} cannot change it`);
   }
@@ -164,7 +166,7 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
     ...(isSet(restart) && { restart: { ...spec.restart, ...restart } }),
     placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement.requireLabels } },
   };
-  return paths.reduce<unknown>(without, changed);
+  return withListEdits(paths.reduce<unknown>(without, changed), spec, name, given, base);
 }
 
 /**
@@ -172,9 +174,23 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
  * VM keeps it when those change, and the user need not know about it. Returns the setting to add, if any.
  */
 export async function keptFailover(before: Spec, spec: Spec): Promise<Pick<Spec, 'failover'>> {
-  const { vmFailover } = await import('@n3x/core/model/vm');
-  const kept = vmFailover(before);
-  return before.failover !== undefined || spec.failover !== undefined || vmFailover(spec) === kept
+  const { failoverWord, vmFailover } = await import('@n3x/core/model/vm');
+  return before.failover !== undefined || spec.failover !== undefined || vmFailover(spec) === vmFailover(before)
     ? {}
-    : { failover: kept };
+    : { failover: failoverWord(before) };
+}
+
+/** Sends `asked` with the setting from {@link keptFailover}. A cluster before command format 7 has only `stay` for `off`. */
+export async function sendKeeping<T>(
+  asked: Spec,
+  kept: Pick<Spec, 'failover'>,
+  send: (spec: Spec) => Promise<T>,
+): Promise<T> {
+  try {
+    return await send({ ...asked, ...kept });
+  } catch (error) {
+    const mayBeOld = error instanceof N3xError && (error.code === 'N3X_VERSION' || error.code === 'N3X_INVALID');
+    if (kept.failover !== 'off' || !mayBeOld) throw error;
+    return await send({ ...asked, failover: 'stay' });
+  }
 }

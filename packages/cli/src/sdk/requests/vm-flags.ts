@@ -243,7 +243,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .removedBy('false'),
     flag(
       '--failover <mode>',
-      'high availability: after its host fails, restart elsewhere or stay (default: restart; stay for VMs with volumes, their own flake or --host)',
+      'high availability: after its host fails, restart elsewhere, or wait for it with off. stay is off, and drains skip the VM too (default: restart; off for VMs with volumes, their own flake or --host)',
     )
       .sets('spec', 'failover', oneOf(FAILOVER_MODES))
       .removedBy('default'),
@@ -308,7 +308,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .removedBy('default'),
     flag('--restart-unhealthy <duration>', 'restart a VM that has been unhealthy this long (default: never)')
       .sets('restart', 'unhealthySeconds', SECONDS)
-      .removedBy('default'),
+      .removedBy('default', 'never'),
     flag(
       '--stop-timeout <duration>',
       'time limit for a shutdown; then the VM is killed (default: 1m; image-based VM: 8m)',

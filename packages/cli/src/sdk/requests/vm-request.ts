@@ -98,8 +98,10 @@ export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = n
       throw new UsageError('--forward needs a network interface, and --net none removes it');
   }
   if (spec.maxLossSeconds !== undefined) {
-    if (spec.failover === 'stay') {
-      throw new UsageError('--max-loss lets a VM fail over automatically, so it cannot go with --failover stay');
+    if ((spec.failover ?? 'restart') !== 'restart') {
+      throw new UsageError(
+        `--max-loss lets a VM fail over automatically, so it cannot go with --failover ${spec.failover}`,
+      );
     }
     spec.failover = 'restart';
   }

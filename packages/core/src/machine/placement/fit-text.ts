@@ -119,7 +119,7 @@ export function remedy(misfit: Misfit, host: string): string {
     case 'taken':
       return `adopt the microVM ${misfit.name} of ${host}, or clean it up there`;
     case 'fence':
-      return `repair the fencing watchdog of ${host}, or create the VM with --failover stay`;
+      return `repair the fencing watchdog of ${host}, or create the VM with --failover off`;
     case 'labels':
       return `give ${host} the label${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
     case 'system':

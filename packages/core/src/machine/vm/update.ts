@@ -5,7 +5,7 @@ import { hostZone } from '../../model/host.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
-import { isFenced, type PastRevision, type Vm, type VmSpec, vmFailover, vmResources } from '../../model/vm.ts';
+import { failoverWord, isFenced, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
 import { aboutVm } from '../about.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';
@@ -91,7 +91,7 @@ function leaseRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | unde
     const wayOut = `stop it first, \`n3xctl vm stop ${name} --wait\``;
     return refused(
       vm,
-      `${name} was started under failover ${vmFailover(vm.spec)}, which cannot change while it may run: ${wayOut}`,
+      `${name} was started under failover ${failoverWord(vm.spec)}, which cannot change while it may run: ${wayOut}`,
     );
   }
   const host = state.host(assignment.hostId);

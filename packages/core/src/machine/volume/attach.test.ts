@@ -409,7 +409,7 @@ t.test('the last volume that leaves a VM lets it fail over, where its host can f
   t.match(
     lab.detach(uid),
     refusal(
-      'without a volume VM db would fail over, and on n1 no VM may run that does (no systemd): let it stay first, `n3xctl vm update db --failover stay`',
+      'without a volume VM db would fail over, and on n1 no VM may run that does (no systemd): first run `n3xctl vm update db --failover off`',
     ),
   );
   lab.describe(1);

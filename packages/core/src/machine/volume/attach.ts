@@ -350,7 +350,7 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
 /**
  * Why the VM could not start without the volume: with no volumes left it needs a lease, which its host may not support.
  */
-function fenceRefusal(host: Host | undefined, before: Vm, after: Vm): Verdict | undefined {
+function fenceRefusal(state: ClusterState, host: Host | undefined, before: Vm, after: Vm): Verdict | undefined {
   if (host === undefined || isFenced(before.spec) || !isFenced(after.spec) || host.facts?.fence?.works === true) {
     return undefined;
   }
@@ -358,7 +358,7 @@ function fenceRefusal(host: Host | undefined, before: Vm, after: Vm): Verdict | 
   const { name } = before;
   return refused(
     before,
-    `without a volume VM ${name} would fail over, and on ${host.name} no VM may run that does (${why}): let it stay first, \`n3xctl vm update ${name} --failover stay\``,
+    `without a volume VM ${name} would fail over, and on ${host.name} no VM may run that does (${why}): first run \`n3xctl vm update ${name} --failover ${inForce(state, 7) ? 'off' : 'stay'}\``,
   );
 }
 
@@ -378,7 +378,8 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   if (volume === undefined) return unchanged();
   const without = <T>(list: readonly T[]): T[] => list.filter((_, at) => at !== position);
   const next = withList(tx, vm, without(volumeSpecs(vm.spec)), without(vmVolumes(vm)));
-  const against = bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state.host(vm.assignment?.hostId ?? 0), vm, next);
+  const against =
+    bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId ?? 0), vm, next);
   if (against !== undefined) return against;
   put(tx, next);
   letGo(tx, next, volume, true);

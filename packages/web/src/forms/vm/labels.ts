@@ -52,7 +52,10 @@ const WORDS: Readonly<Record<string, readonly [label: string, hint?: string]>> =
   costWeight: ['Weight of host costs'],
   priority: ['Priority'],
   disposable: ['Its disks are disposable'],
-  failover: ['If its host fails', 'restart on another host, or stay and wait. By default, a VM with disks stays'],
+  failover: [
+    'If its host fails',
+    'restart it elsewhere, or wait with off, the default with disks. With stay, drains skip it too',
+  ],
   hostLossGrace: ['Wait before a failover'],
   maxLoss: ['Most data that a failover may lose'],
   ready: ['Boot check'],

@@ -1,0 +1,60 @@
+/** A repeatable flag replaces its whole list, where its user may have meant to add to it. */
+import { firstFew } from '../base/first-few.ts';
+import type { Network } from '../model/network.ts';
+import { ruleText } from '../model/network-rule.ts';
+import type { Note } from '../model/note.ts';
+import { labelPairs } from '../model/placement.ts';
+import type { VmSpec } from '../model/vm.ts';
+import { VM_LISTS } from '../model/vm-lists.ts';
+
+/** Most items that a note names. */
+const NAMED = 4;
+/** These have their own note. */
+const TOLD_ELSEWHERE = ['device', 'share'];
+
+/** The items that are gone, as text. Whoever has repeated an item, or has emptied the list, knows what the flag does. */
+function lostText(before: readonly string[], after: readonly string[]): string | undefined {
+  if (before.length === 0 || after.length === 0 || after.some((one) => before.includes(one))) return undefined;
+  return firstFew(before, NAMED);
+}
+
+/** A label that gets another value is not repeated, and not lost. */
+function lostLabels(before: VmSpec['labels'], after: VmSpec['labels']): string | undefined {
+  if (lostText(labelPairs(before), labelPairs(after)) === undefined) return undefined;
+  const lost = Object.entries(before).filter(([key]) => !Object.hasOwn(after, key));
+  return lost.length === 0 ? undefined : firstFew(labelPairs(Object.fromEntries(lost)), NAMED);
+}
+
+/** For a changed VM or set. */
+export function replacedVmLists(name: string, before: VmSpec, after: VmSpec): Note[] {
+  return VM_LISTS.flatMap(({ flag, noun, names }) => {
+    const lost =
+      flag === 'label'
+        ? lostLabels(before.labels, after.labels)
+        : flag === 'require'
+          ? lostLabels(before.placement.requireLabels, after.placement.requireLabels)
+          : lostText(names(before), names(after));
+    if (lost === undefined || TOLD_ELSEWHERE.includes(flag)) return [];
+    const message = `${name} loses its ${noun} (${lost}): --${flag} replaces the list, while --add-${flag} keeps the others`;
+    return { code: 'ListReplaced', message };
+  });
+}
+
+/** For a changed network. */
+export function replacedNetworkLists({ spec: before }: Network, { name, spec: after }: Network): Note[] {
+  const ranges = ({ ipv4, ipv6 }: Network['spec']) => [...(ipv4?.exclude ?? []), ...(ipv6?.exclude ?? [])];
+  const rules = ({ rules = [] }: Network['spec']) => rules.map(ruleText);
+  const lists = [
+    ['name servers', '--add-dns keeps the others', lostText(before.dns ?? [], after.dns ?? [])],
+    ['excluded addresses', '--add-exclude keeps the others', lostText(ranges(before), ranges(after))],
+    ['rules', '`n3xctl network acl allow` adds one', lostText(rules(before), rules(after))],
+  ];
+  return lists.flatMap(([noun, wayOut, lost]) =>
+    lost === undefined
+      ? []
+      : {
+          code: 'ListReplaced',
+          message: `network ${name} loses its ${noun} (${lost}), because a new list replaces them: ${wayOut}`,
+        },
+  );
+}
