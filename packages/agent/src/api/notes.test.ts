@@ -115,12 +115,13 @@ t.test('the other kinds', async (t) => {
     force: true,
   });
   const settings = { repository: '/none/nas', keyFile: '/none/key' };
-  await agree(
-    'KeepBackupKey',
-    { kind: 'backuptarget', name: 'nas', ...settings },
-    'PUT backup-targets/nas?dryRun=true',
-    settings,
-  );
+  for (const code of ['KeepBackupKey', 'TargetOnOwnDisk'] as const)
+    await agree(
+      code,
+      { kind: 'backuptarget', name: 'nas', ...settings },
+      'PUT backup-targets/nas?dryRun=true',
+      settings,
+    );
   must({ type: 'backupTargetAdd', name: 'nas', settings });
   const schedule = { target: 'nas', select: {}, at: ['2:30'], timeZone: 'UTC', keep: { days: 7 } };
   const declared = { kind: 'backupschedule', name: 'nightly', ...schedule };

@@ -92,6 +92,7 @@ export const NOTE_LEVELS = {
   KeepBackupKey: 'hint',
   SecretsInBackups: 'hint',
   SharedPathNeeded: 'hint',
+  TargetOnOwnDisk: 'warning',
   NoVmSelected: 'hint',
   OldImageGoes: 'warning',
   BackupLacks: 'warning',

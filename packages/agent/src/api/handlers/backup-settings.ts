@@ -10,6 +10,7 @@ import { projectOf } from '@n3x/core/model/vm-name';
 import { targetSecretsNotes } from '@n3x/core/notes/backups';
 import { notesOn } from '@n3x/core/notes/notes';
 import { secretsKeyOf } from '../../backups/cluster-state.ts';
+import { checkRepositoryPlace } from '../../backups/repository-place.ts';
 import type { Target } from '../../backups/restic-error.ts';
 import { scheduleView } from '../../views/backup-view.ts';
 import type { Call } from '../calls/call.ts';
@@ -47,13 +48,14 @@ async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResu
     const message = `backup target ${target.name} exists, and opens the secrets: change that with \`n3xctl backup target set\``;
     throw new N3xError('N3X_CONFLICT', message);
   }
+  const ofPlace = known === undefined ? await checkRepositoryPlace(target, call.backend.local().name) : [];
   const opens = known === undefined && !call.dryRun;
   const isNewRepository = opens && (await withRepository(call, target, (restic) => restic.openOrCreate()));
   const draft = opens && secrets ? { recipient: await recipientOf(call, target) } : {};
   const { changed, index } = await call.command({ type: 'backupTargetAdd', ...target, draft });
   const state = await call.stateAt(index);
   const notes = changed ? notesOn(state, undefined, knownObject(state, 'backuptarget', target.name)) : [];
-  return { changed, index, isNewRepository, ...noteFields(notes) };
+  return { changed, index, isNewRepository, ...noteFields([...notes, ...ofPlace]) };
 }
 
 /** `POST /v1/backup-targets/:name/settings` */

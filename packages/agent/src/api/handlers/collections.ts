@@ -17,6 +17,7 @@ import { isFirstKind } from '@n3x/core/model/collection';
 import type { Note } from '@n3x/core/model/note';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
 import { USER_NETWORKING } from '@n3x/core/model/role';
+import { checkRepositoryPlace } from '../../backups/repository-place.ts';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 import type { Call } from '../calls/call.ts';
 import { checkCatalogue } from '../calls/catalogue.ts';
@@ -51,6 +52,8 @@ async function checkEarly(
   if (declared.kind === 'backupschedule') checkZone(declared.timeZone);
   if (before !== undefined) return [];
   if (declared.kind === 'image' && declared.source.type === 'catalogue') checkCatalogue(declared.source.entry);
+  if (declared.kind === 'backuptarget' && call.caller.allows({ action: 'backuptarget.add', name: declared.name }))
+    return await checkRepositoryPlace({ name: declared.name, settings: declared }, call.backend.local().name);
   if (declared.kind === 'network' && call.caller.allows({ action: 'network.create', name: declared.name })) {
     await refuseLargePackets(call, declared);
   }

@@ -1,0 +1,60 @@
+/** Where a repository with a path really lies. Without its NAS, restic would create it in the empty mount point. */
+import { dirname, join, relative, resolve } from 'node:path';
+import { N3xError } from '@n3x/core/base/errors';
+import type { Note } from '@n3x/core/model/note';
+import { realpath } from '../base/disk.ts';
+import { readIfThere, unlessMissing } from '../base/files.ts';
+import { withDeadline } from '../base/waiting.ts';
+import type { Target } from './restic-error.ts';
+
+/** The files with what should be mounted, and with what is. Both have the format of fstab(5). */
+const TABLES = { wanted: '/etc/fstab', mounted: '/proc/self/mounts' };
+/** A link may lead to a NAS that hangs. */
+const LINKS_MS = 5_000;
+
+async function mountPoints(table: string): Promise<string[]> {
+  return ((await readIfThere(table)) ?? '').split('\n').flatMap((line) => {
+    const [device = '', point = ''] = line.trim().split(/\s+/);
+    if (device.startsWith('#') || !point.startsWith('/')) return [];
+    return resolve(point.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))));
+  });
+}
+
+/** The mount points above a path, other than the root. */
+function above(path: string, points: readonly string[]): string[] {
+  return points.filter((point) => `${path}/`.startsWith(`${point}/`));
+}
+
+/** The path without symbolic links, as far as it exists. */
+async function withoutLinks(path: string): Promise<string> {
+  for (let part = path; part !== '/'; part = dirname(part)) {
+    const real = await unlessMissing(realpath(part), 'ENOTDIR', 'ELOOP', 'EACCES');
+    if (real !== undefined) return join(real, relative(part, path));
+  }
+  return path;
+}
+
+/**
+ * Checks a new target on this host. Throws `N3X_REFUSED` if the fstab has a file system for its path that is not mounted.
+ * Returns a note if it is on the root file system, as it is when a NAS without such a line is not mounted.
+ */
+export async function checkRepositoryPlace({ name, settings }: Target, host: string, tables = TABLES): Promise<Note[]> {
+  const { repository } = settings;
+  if (!repository.startsWith('/')) return [];
+  const mounted = await mountPoints(tables.mounted);
+  const given = resolve(repository);
+  // A path on a mounted file system is not touched here, because that may hang.
+  const path =
+    above(given, mounted).length > 0
+      ? given
+      : await withDeadline(withoutLinks(given), LINKS_MS, `reading ${repository} on host ${host}`, () => undefined);
+  const missing = above(path, await mountPoints(tables.wanted)).find((point) => !mounted.includes(point));
+  if (missing !== undefined) {
+    const message = `${missing} is not mounted on host ${host}, so backups to ${repository} would fill the disk beneath it: mount it there, and repeat this`;
+    throw new N3xError('N3X_REFUSED', message);
+  }
+  if (above(path, mounted).length > 0) return [];
+  const wayOut = `If a NAS or a disk belongs there, run \`n3xctl backup target delete ${name}\`, mount it, and create the target again`;
+  const message = `${repository} is on the root file system of ${host}, so its backups are lost with that host. ${wayOut}`;
+  return [{ code: 'TargetOnOwnDisk', message }];
+}
