@@ -115,7 +115,7 @@ async function tellKeys(context: Context, { name, spec }: VmView, { identity }: 
   if (keys === undefined || identity !== undefined || context.quiet) return;
   const own = (await callerKeys(context.terminal.env)).map(sshKeyIdentity);
   if (keys.some((key) => own.includes(sshKeyIdentity(key)))) return;
-  const update = `, or name all keys that it should accept: n3xctl vm update ${name} --ssh-key FILE`;
+  const update = `, or add yours: n3xctl vm update ${name} --add-ssh-key FILE`;
   context.note(`hint: vm ${name} accepts ${keysText(keys)}: log in with that key (-i FILE)${update}`);
 }
 

@@ -214,7 +214,7 @@ t.test('a guest that does not know the key', async (t) => {
     code: 255,
     stdout: '',
     stderr:
-      'hint: vm web accepts other: log in with that key (-i FILE), or name all keys that it should accept: n3xctl vm update web --ssh-key FILE\n',
+      'hint: vm web accepts other: log in with that key (-i FILE), or add yours: n3xctl vm update web --add-ssh-key FILE\n',
   });
   t.equal((await ssh('-i', 'key')).stderr, '', 'whoever names a key knows');
 });

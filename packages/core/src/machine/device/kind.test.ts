@@ -117,7 +117,7 @@ t.test('wrong mappings, grants and specs are refused', async (t) => {
     [lab.map('films', card('n2')), 'has the type folder'],
     [lab.map('gpu', card('n1', 2)), 'add --replace'],
     [lab.map('gpu', card('n1', 2), true), 'vm stop a'],
-    [lab.apply({ type: 'deviceDelete', name: 'gpu' }), 'vm update a --device none'],
+    [lab.apply({ type: 'deviceDelete', name: 'gpu' }), 'vm update a --remove-device gpu'],
     [lab.apply({ type: 'deviceGrant', name: 'gpu', add: [], remove: ['default'] }), 'in use by a'],
     [lab.create('shop.b', using()), 'not granted to project shop'],
     [lab.create('b', using({ devices: ['films'] })), 'use --share films:'],

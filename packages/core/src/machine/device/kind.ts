@@ -31,9 +31,9 @@ function whyInUse(state: ClusterState, before: Device, next: Settings): string |
     const keeps = next.mappings.length > 0 && next.projects.includes(projectOf(usedBy));
     if (same(old, wanted) && (keeps || use === 'leaves')) continue;
     if (use === 'leaves') return `${inUse}: wait until that host has released it`;
-    const flag = deviceType(before) === 'folder' ? '--share' : '--device';
+    const flag = deviceType(before) === 'folder' ? '--remove-share' : '--remove-device';
     if (!keeps || wanted === undefined)
-      return `${inUse}: first take it away, as with \`n3xctl vm update ${usedBy} ${flag} none\``;
+      return `${inUse}: first take it away, as with \`n3xctl vm update ${usedBy} ${flag} ${before.name}\``;
     const vm = state.vm(usedBy);
     if (vm !== undefined && notStoppedRefusal(state, vm, '') !== undefined)
       return `${inUse}: first run \`n3xctl vm stop ${usedBy} --wait\``;

@@ -156,7 +156,7 @@ class Draft {
       const how = `VM ${released.vm} had it, and it is held for ${network.spec.holdSeconds} s`;
       return refuse(
         'conflict',
-        `${how}. Wait, ask for another, or shorten the hold with \`n3xctl network set ${network.name} --hold\``,
+        `${how}. Wait, ask for another, or shorten the hold with \`n3xctl network set ${network.name} --hold DURATION\``,
       );
     }
     return this.#take(text);

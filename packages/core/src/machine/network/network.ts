@@ -335,7 +335,7 @@ export function applyNetworkDelete(tx: Transaction, { name }: NetworkCommand<'ne
   const held = heldCount(network);
   const facts = { kind: 'network', name, uses, held };
   if (uses > 0) {
-    const message = `network ${name} is in use by ${uses} ${uses === 1 ? 'interface' : 'interfaces'} of VMs: delete those, or take them off it with \`n3xctl vm update VM --net\` and let them restart or stop; \`n3xctl network show ${name}\` names them`;
+    const message = `network ${name} is in use by ${uses} ${uses === 1 ? 'interface' : 'interfaces'} of VMs: delete those, or take them off it with \`n3xctl vm update VM --remove-net ${name}\` and let them restart or stop; \`n3xctl network show ${name}\` names them`;
     return no(ERROR_CODES.refused, message, facts);
   }
   if (held > 0) {

@@ -169,6 +169,6 @@ export function remedy(misfit: Misfit, host: string): string {
     case 'claim':
       return misfit.isLeaving
         ? `wait until ${host} has released the device ${misfit.device}`
-        : `take the device ${misfit.device} from its VM on ${host}, as with vm update --device none`;
+        : `take the device ${misfit.device} from its VM on ${host}, as with vm update --remove-device`;
   }
 }

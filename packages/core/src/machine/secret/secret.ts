@@ -109,7 +109,7 @@ export function applySecretDelete(tx: Transaction, { name, draft }: SecretComman
   const set = [...state.table('vmset').all()].find((one) => secretsOfSet(one).includes(name));
   const user = (set ?? secretUses(state).get(name)?.[0])?.name;
   if (user !== undefined) {
-    const message = `${set === undefined ? 'VM' : 'set'} ${user} uses secret ${name}: first delete it, or change its secrets with \`n3xctl vm update ${user} --secret\``;
+    const message = `${set === undefined ? 'VM' : 'set'} ${user} uses secret ${name}: first delete it, or run \`n3xctl vm update ${user} --remove-secret ${name}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   const refusal = bmcSecretRefusal(state, name);

@@ -173,7 +173,7 @@ t.test('nothing changes while something of the VM may write', (t) => {
   lab.report('db', 'failed');
   t.match(
     lab.detach(uid),
-    refusal('VM db is failed and shall run: stop it before its volumes are changed, `n3xctl vm stop db`'),
+    refusal('VM db is failed and shall run: stop it before its volumes are changed, `n3xctl vm stop db --wait`'),
   );
   lab.apply({ type: 'vmSetPower', name: 'db', power: 'stopped' });
   t.match(
@@ -270,7 +270,7 @@ t.test('sets, flakes of users and disposable VMs have their volumes otherwise', 
   t.match(
     lab.attach(uid, 'cheap', { as: 'old' }),
     refusal(
-      `VM cheap is disposable, so a move or a failover may delete its volumes: volume ${uid} has data. Change that first, \`n3xctl vm edit cheap\``,
+      `VM cheap is disposable, so a move or a failover may delete its volumes: volume ${uid} has data. Change that first, \`n3xctl vm update cheap --no-disposable\``,
     ),
   );
   const set = { name: 'pack', uid: 'set-1' };

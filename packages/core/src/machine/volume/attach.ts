@@ -303,7 +303,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
 
 function disposableRefusal(vm: Vm, uid: string): Verdict | undefined {
   if (vm.spec.disposable !== true) return undefined;
-  const message = `VM ${vm.name} is disposable, so a move or a failover may delete its volumes: volume ${uid} has data. Change that first, \`n3xctl vm edit ${vm.name}\``;
+  const message = `VM ${vm.name} is disposable, so a move or a failover may delete its volumes: volume ${uid} has data. Change that first, \`n3xctl vm update ${vm.memberOf?.set ?? vm.name} --no-disposable\``;
   return refused(vm, message);
 }
 

@@ -34,7 +34,8 @@ function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | u
   if (!MAY_WRITE.has(vm.status.phase) && host?.reachable === true) return undefined;
   const how =
     host?.reachable === true ? `is ${vm.status.phase}` : `may run, as ${host?.name ?? 'its host'} is not heard from`;
-  return no(ERROR_CODES.refused, `VM ${name} ${how}: stop it before its volumes are ${deed}`, { name });
+  const wayOut = host?.reachable === true ? `, \`n3xctl vm stop ${name} --wait\`` : '';
+  return no(ERROR_CODES.refused, `VM ${name} ${how}: stop it before its volumes are ${deed}${wayOut}`, { name });
 }
 
 /**
@@ -48,7 +49,7 @@ export function notStoppedRefusal(state: ClusterState, vm: Vm, deed: string): Ve
   if (refusal !== undefined || vm.assignment === null) return refusal;
   const { name, power, status } = vm;
   if (power === 'running') {
-    const message = `VM ${name} is ${status.phase} and shall run: stop it before its volumes are ${deed}, \`n3xctl vm stop ${name}\``;
+    const message = `VM ${name} is ${status.phase} and shall run: stop it before its volumes are ${deed}, \`n3xctl vm stop ${name} --wait\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   if (hasConfirmedStop(vm)) return undefined;

@@ -60,7 +60,7 @@ t.test('for a port that the user chose it says what to do', async (t) => {
   socket.close();
   if (found?.ok !== false) throw new Error('it was not refused');
   t.match(found.message, new RegExp(`^host port ${udp}/udp is in use by .* \\(pid ${ME}\\): stop that program, or `));
-  t.match(found.message, '`n3xctl vm update web --forward PORT:53/udp`');
+  t.match(found.message, /`n3xctl vm update web --remove-forward \d+:53\/udp --add-forward PORT:53\/udp`/);
   t.equal(found.ports?.[0], udp);
 });
 

@@ -27,7 +27,7 @@ function allocated({ name, spec: { source }, allocation }: DriverVm): Needed[] {
     const port = allocation.hostPorts[at];
     if (port === undefined) return [];
     const suffix = protocol === 'udp' ? '/udp' : '';
-    const wayOut = `: stop that program, or choose another port with \`n3xctl vm update ${name} --forward PORT:${guestPort}${suffix}\``;
+    const wayOut = `: stop that program, or choose another port with \`n3xctl vm update ${name} --remove-forward ${port}:${guestPort}${suffix} --add-forward PORT:${guestPort}${suffix}\``;
     return addresses.map((address) => ({ protocol, address, port, wayOut: hostPort === undefined ? '' : wayOut }));
   });
 }
