@@ -38,6 +38,7 @@ export const VM_LISTS: readonly VmList[] = [
   { flag: 'net', noun: 'networks', names: ofGuest(({ interfaces }) => interfaces.map(interfaceName)) },
   { flag: 'ssh-key', noun: 'ssh keys', names: ofGuest(({ sshKeys }) => sshKeys?.map((key) => keysText([key]))) },
   { flag: 'secret', noun: 'secrets', names: ({ secrets = [] }) => secrets },
+  { flag: 'after', noun: 'predecessors', names: ({ after = [] }) => after },
   { flag: 'device', noun: 'devices', names: ofGuest(({ devices }) => devices) },
   { flag: 'share', noun: 'shares', names: ofGuest(({ shares }) => shares?.map(({ name }) => name)) },
   {

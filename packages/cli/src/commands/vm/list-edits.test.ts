@@ -71,6 +71,11 @@ t.test('ports, networks, keys and rules of placement change one by one', async (
   await must('vm update web --remove-ssh-key', key('bob'));
   t.equal(guest()?.sshKeys, undefined);
 
+  for (const name of ['db', 'dns', 'kv']) await must(`vm create ${name} --no-ssh --no-start`);
+  await must('vm update web --after dns --after kv');
+  await must('vm update web --add-after db --remove-after kv');
+  t.same(spec()?.after, ['db', 'dns']);
+
   await must('vm update web --add-apart app=db --add-require rack=a --add-prefer disk=ssd');
   await must('vm update web --add-apart app=kv --remove-require rack --remove-prefer disk=ssd');
   t.strictSame(spec()?.placement, { requireLabels: {}, apart: ['app=db', 'app=kv'] });

@@ -19,6 +19,9 @@ export const EDITABLE_LISTS: readonly EditableList[] = VM_LISTS.map((list) => {
   return { ...list, row };
 });
 
+/** The order of these lists has no meaning, so a spec has them sorted. */
+const SORTED = ['secret', 'after'];
+
 function editTexts(flags: object, verb: 'add' | 'remove', { row: { name } }: EditableList): string[] {
   return textsOf(flags, `${verb}${name.charAt(0).toUpperCase()}${name.slice(1)}`);
 }
@@ -139,7 +142,7 @@ export function withListEdits(changed: unknown, before: VmSpec, vm: string, flag
     const isRecord = old !== undefined && !Array.isArray(old);
     const next = isRecord
       ? Object.fromEntries(items.filter(Array.isArray))
-      : flag === 'secret'
+      : SORTED.includes(flag)
         ? items.toSorted()
         : items;
     spec = withValue(spec, row.path, items.length === 0 ? undefined : next);
