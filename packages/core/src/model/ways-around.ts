@@ -22,7 +22,7 @@ export function otherKindText(vm: string, volumes: readonly { readonly name: str
 
 /** The way to a set with other settings. `flags` name them. */
 export function otherSetAdvice(set: string, flags: string): string {
-  const create = commandsText(`vm create NEW --like ${set} --replicas N ${flags}`);
+  const create = commandsText(`vm create NEW --like ${set} --count N ${flags}`);
   const remove = commandsText(`vm delete ${set} --keep-volumes --wait`);
   return `create another set with ${create}. Then ${remove} keeps the old disks, and ${commandsText('volume attach VOLUME NEW-0')} gives one to a stopped VM`;
 }
