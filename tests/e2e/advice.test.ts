@@ -55,7 +55,7 @@ await t.test('vm show', async (t) => {
   await follow(t, await shown('web', 'Protected'));
   t.equal(await shown('web', 'Protected'), '');
 
-  await all(`vm create plain ${SMALL} --ready process --wait`);
+  await all('vm create plain --memory 128M --no-ssh --stop-timeout 1s --ready-timeout 400s --wait');
   await follow(t, await shown('plain', 'Files'), { SIZE: '256M' });
   t.match(await shown('plain', 'Files'), 'keeps all its files');
 
