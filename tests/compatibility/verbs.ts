@@ -77,6 +77,8 @@ export async function runsOf(build: Build, lines: readonly string[]): Promise<Re
   try {
     for (const line of lines) {
       const code = await build.run(words(line), terminal(cwd, env));
+      // These verbs read the start order of several VMs first, and go on without it if that is refused.
+      if (/^vm (start|stop|delete) /.test(line) && requests[0] === 'GET /v1/vms') requests.shift();
       runs[line] = requests.splice(0).sort()[0] ?? `exit ${code}`;
     }
     return runs;
