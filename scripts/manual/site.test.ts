@@ -103,7 +103,7 @@ t.test("a question in a Proxmox user's words finds its guide among the first thr
     'ZFS replication to another node': 'replication',
     'add a node to the cluster': 'cluster',
     'put a node into maintenance mode': 'migration',
-    'VLAN aware bridge': 'networks',
+    'VLAN aware bridge': 'home-network',
     'firewall rules for a VM': 'networks',
     'run docker or LXC containers': 'containers',
     'two node cluster qdevice': 'cluster',
