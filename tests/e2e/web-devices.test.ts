@@ -74,7 +74,8 @@ await t.test('a clone is renamed, and gets a shared folder', { timeout }, async 
   await me.press('Remove device zigbee');
   await me.submit('remove-device', /removes zigbee/);
   await me.press('Add device');
-  await me.submit('add-device', /adds zigbee/);
+  t.match(await me.dryRun(), /would fail.*zigbee.*plug it in/);
+  await me.press('Cancel', 'dialog');
   await show(me.page, '/vms');
   await me.sees('td.address', '10.9.0.');
   await me.look('addresses');

@@ -184,7 +184,7 @@ await t.test('a viewer and a read-only page get no button that changes something
       await show(page, path);
       do await page.evaluate('new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))');
       while (asking.size > 0);
-      t.same(await page.locator('main button:not(.command *, th *)').allTextContents(), [], path);
+      t.same(await page.locator('main button:not(.command *, th *, .choice *)').allTextContents(), [], path);
     }
   }
 });

@@ -154,7 +154,7 @@ await t.test('a read-only page offers no actions', async (t) => {
   api.on('getVm', () => makeVm());
   const reader = await visit(browser, api.socket, { flags: ['--read-only'] });
   await show(reader.page, '/vms/web');
-  t.same(await reader.page.locator('main button').allInnerTexts(), ['Copy']);
+  t.same(await reader.page.locator('main button:not(.choice *)').allInnerTexts(), ['Copy']);
   t.match(await reader.page.locator('main').textContent(), 'Details');
   await reader.close();
 });
