@@ -284,6 +284,42 @@ await t.test('the host names what keeps a VLAN from its bridge', { timeout }, as
   await sh('ip -n h1 link delete br0.20');
 });
 
+await t.test('a router starts although one VLAN of its trunk is blocked', { timeout }, async (t) => {
+  await tag('h2', 40, '10.0.40.12/24', 'bond0');
+  t.same(await h2.keep({ uplink: [firewall] }), []);
+  t.match(h2.facts.blockedNetworks, [{ network: 'uplink', why: 'bond0.40 takes VLAN 40' }]);
+  t.ok(await hears('f', '10.0.20.1', 'eth0.20'));
+  t.match(await h2.keep(undefined, { uplink: { trunk: [40] } }), [/^uplink: its link bond0.40/], 'but not if all are');
+  await sh('ip -n h2 link delete bond0.40');
+});
+
+await t.test("the NIC's flags decide which VLAN has no tag", { timeout }, async (t) => {
+  const defaultPvid = (vlan: number) => sh(`ip -n h2 link set br0 type bridge vlan_default_pvid ${vlan}`);
+  const blocked = () => h2.facts.blockedNetworks?.map(({ network, why }) => `${network}: ${why}`);
+  await sh('bridge -n h2 vlan add dev bond0 vid 10 pvid untagged');
+  const leaked = await count('router', `ether saddr ${e.mac}`);
+  t.match(await h2.keep({ ten: [e], uplink: [firewall] }, { ten: { vlan: 10 } }), [/^ten: .* VLAN 10 without a tag/]);
+  t.match(blocked(), [/^uplink: the untagged network of br0 is VLAN 1, which does not pass its port bond0/, /^ten/]);
+  t.same([await hears('e', '10.0.1.1'), await leaked()], [false, 0], 'its guest stays off the native LAN');
+
+  await defaultPvid(10);
+  t.same([await h2.keep({ home: [e], uplink: [firewall] }), blocked()], [[], undefined], 'the advice works');
+  t.same([await hears('e', '10.0.1.1'), await hears('f', '10.0.1.1')], [true, true]);
+
+  await defaultPvid(0);
+  await sh('bridge -n h2 vlan delete dev bond0 vid 10 || true');
+  t.same([await h2.keep(), blocked()], [[], ['uplink: br0 filters VLANs, and has no untagged network']]);
+  await sh('bridge -n h2 vlan add dev bond0 vid 10 pvid untagged');
+  t.same([await h2.keep(), blocked()], [[], undefined]);
+  t.same(
+    [await hears('e', '10.0.1.1'), await hears('f', '10.0.1.1'), await hears('f', '10.0.20.1', 'eth0.20')],
+    [true, true, true],
+    'without a default PVID, untagged guests are on that of the NIC',
+  );
+  await sh('bridge -n h2 vlan delete dev bond0 vid 10');
+  await defaultPvid(1);
+});
+
 await t.test("the VLANs outlast the owner's changes to the bridge", { timeout }, async (t) => {
   await sh('ip -n h1 link set br0 type bridge vlan_filtering 1; bridge -n h1 vlan add dev eth0 vid 20');
   t.ok(await hears('a', '10.0.20.1'), 'it filters now, and n3xd has not looked yet');

@@ -9,5 +9,5 @@ export function bridgeText(bridge: string, { vlan, trunk, untagged }: BridgeVlan
 
 /** One line about a blocked network, for its host. */
 export function blockedText({ network, why, wayOut }: BlockedNetwork): string {
-  return `network ${network} does not work on it, because ${why}: ${wayOut}`;
+  return `network ${network} does not fully work on it, because ${why}: ${wayOut}`;
 }

@@ -45,6 +45,38 @@ function uplinksOf(found: FoundLinks, bridge: string): Link[] {
   return cards.length > 0 ? cards : ports;
 }
 
+/** The flags of a port's VLAN: it gets the frames that arrive without a tag, and its own leave without one. */
+export const PVID = 'PVID';
+/** See {@link PVID}. */
+export const UNTAGGED = 'Egress Untagged';
+
+/** Whether a bridge filters VLANs. */
+export function filters(bridge: Link): boolean {
+  return bridge.linkinfo?.info_data?.vlan_filtering === 1;
+}
+
+/** Undefined if the port lacks the VLAN. */
+function flagsOf(vlans: PortVlans, { ifname = '' }: Link, vlan: number): readonly string[] | undefined {
+  const range = vlans.get(ifname)?.find((one) => one.vlan <= vlan && vlan <= (one.vlanEnd ?? one.vlan));
+  return range && (range.flags ?? []);
+}
+
+/** The VLAN of a bridge's untagged network: its default PVID, or without one the VLAN that an uplink carries untagged. */
+export function nativeVlan(found: FoundLinks, vlans: PortVlans, bridge: Link): number | undefined {
+  const ranges = uplinksOf(found, bridge.ifname ?? '').flatMap(({ ifname = '' }) => vlans.get(ifname) ?? []);
+  const ofUplink = ranges.find(({ flags = [] }) => flags.includes(PVID) && flags.includes(UNTAGGED));
+  return bridge.linkinfo?.info_data?.vlan_default_pvid || ofUplink?.vlan;
+}
+
+/** Whether the bridge would put the frames of a VLAN on an untagged network, which is another LAN. */
+export function losesTag(found: FoundLinks, vlans: PortVlans, bridge: Link, vlan: number): boolean {
+  if (!filters(bridge)) return false;
+  const all = uplinksOf(found, bridge.ifname ?? '').flatMap(
+    (port) => flagsOf(vlans, port, vlan)?.includes(UNTAGGED) ?? [],
+  );
+  return vlan === nativeVlan(found, vlans, bridge) || (all.length > 0 && !all.includes(false));
+}
+
 /** Linux gives a tagged frame to the link for its VLAN on a port, or on a member of that bond, before the bridge sees it. */
 function takerOf(found: FoundLinks, port: string, vlan: number): Link | undefined {
   return [...found.links.values()].find(({ link, linkinfo }) => {
@@ -70,8 +102,16 @@ function portProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, port: Li
       command: `ip -details link show ${taker}`,
     };
   }
-  if (bridge.linkinfo?.info_data?.vlan_filtering !== 1) return undefined;
-  if (vlans.get(name)?.some((one) => one.vlan <= vlan && vlan <= (one.vlanEnd ?? one.vlan))) return undefined;
+  if (!filters(bridge)) return undefined;
+  const flags = flagsOf(vlans, port, vlan);
+  if (flags?.includes(UNTAGGED)) {
+    return {
+      why: `the port ${name} of ${bridge.ifname} sends VLAN ${vlan} without a tag`,
+      wayOut: `tag it on that port and your switch, or leave it out and make it the default PVID of ${bridge.ifname}`,
+      command: `bridge vlan show dev ${name}`,
+    };
+  }
+  if (flags !== undefined) return undefined;
   const command = `bridge vlan add dev ${name} vid ${vlan}`;
   return {
     why: `${bridge.ifname} filters VLANs, and its port ${name} lacks VLAN ${vlan}`,
@@ -80,20 +120,54 @@ function portProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, port: Li
   };
 }
 
-/** Undefined if each VLAN of the network passes through some uplink, or if the bridge has none. */
-export function vlanProblem(found: FoundLinks, vlans: PortVlans, lan: HostLan): VlanProblem | undefined {
+/** Why a VLAN passes through no uplink with its tag. */
+function taggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, vlan: number): VlanProblem | undefined {
+  const { ifname = '' } = bridge;
+  const command = `ip -details link show ${ifname}`;
+  if (filters(bridge) && bridge.linkinfo?.info_data?.vlan_protocol === '802.1ad')
+    return { why: `${ifname} filters by the tags of 802.1ad`, wayOut: 'use a bridge for 802.1Q', command };
+  if (filters(bridge) && vlan === nativeVlan(found, vlans, bridge))
+    return { why: `VLAN ${vlan} is the untagged network of ${ifname}`, wayOut: 'leave that VLAN out', command };
+  const problems = uplinksOf(found, ifname).map((port) => portProblem(found, vlans, bridge, port, vlan));
+  return problems.includes(undefined) ? undefined : problems[0];
+}
+
+/** Why the untagged network of a bridge passes through no uplink. */
+function untaggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link): VlanProblem | undefined {
+  if (!filters(bridge)) return undefined;
+  const { ifname = '' } = bridge;
+  const native = nativeVlan(found, vlans, bridge);
+  const command = 'bridge vlan show';
+  if (native === undefined) {
+    const wayOut = `give ${ifname} a default PVID, or leave "untagged" out of the trunk`;
+    return { why: `${ifname} filters VLANs, and has no untagged network`, wayOut, command };
+  }
+  const uplinks = uplinksOf(found, ifname);
+  const passes = (port: Link) => {
+    const flags = flagsOf(vlans, port, native);
+    return flags !== undefined && (flags.includes(PVID) || !flags.includes(UNTAGGED));
+  };
+  if (uplinks.length === 0 || uplinks.some(passes)) return undefined;
+  return {
+    why: `the untagged network of ${ifname} is VLAN ${native}, which does not pass its port ${uplinks[0]?.ifname}`,
+    wayOut: `make a VLAN of that port the default PVID of ${ifname}, or leave "untagged" out of the trunk`,
+    command,
+  };
+}
+
+/**
+ * The first problem of the network's VLANs. `isPartial`: others of them get through. Undefined if each passes through some
+ * uplink, or if the bridge has none.
+ */
+export function vlanProblem(
+  found: FoundLinks,
+  vlans: PortVlans,
+  lan: HostLan,
+): (VlanProblem & { readonly isPartial: boolean }) | undefined {
   const bridge = found.links.get(lan.bridge);
   if (bridge === undefined) return undefined;
-  const { vlan_filtering, vlan_protocol, vlan_default_pvid } = bridge.linkinfo?.info_data ?? {};
-  const uplinks = uplinksOf(found, lan.bridge);
-  const command = `ip -details link show ${lan.bridge}`;
-  for (const vlan of vlansOf(lan)) {
-    if (vlan_filtering === 1 && vlan_protocol === '802.1ad')
-      return { why: `${lan.bridge} filters by the tags of 802.1ad`, wayOut: 'use a bridge for 802.1Q', command };
-    if (vlan_filtering === 1 && vlan === vlan_default_pvid)
-      return { why: `VLAN ${vlan} is the untagged network of ${lan.bridge}`, wayOut: 'leave that VLAN out', command };
-    const problems = uplinks.map((port) => portProblem(found, vlans, bridge, port, vlan));
-    if (problems.length > 0 && !problems.includes(undefined)) return problems[0];
-  }
-  return undefined;
+  const problems = vlansOf(lan).map((vlan) => taggedProblem(found, vlans, bridge, vlan));
+  if (lan.untagged) problems.push(untaggedProblem(found, vlans, bridge));
+  const first = problems.find((one) => one !== undefined);
+  return first && { ...first, isPartial: problems.includes(undefined) };
 }

@@ -4,7 +4,7 @@ import type { BlockedNetwork } from '@n3x/core/model/bridge';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { GuestLink, HostLan } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
-import { readPortVlans, vlanProblem } from './bridge-vlans.ts';
+import { filters, nativeVlan, readPortVlans, vlanProblem } from './bridge-vlans.ts';
 import { type Announcement, announce, bridgeOf, looseGuests, portCommands } from './lan-links.ts';
 import { type FoundLinks, isTap, type Link, type Maker } from './links.ts';
 import { batch } from './programs.ts';
@@ -21,6 +21,9 @@ export interface ConnectorOptions {
   /** Runs commands of `ip` or `bridge` for taps, which may be gone by then. Never rejects. */
   readonly changeTaps: (commands: readonly string[], program: 'ip' | 'bridge') => Promise<void>;
 }
+
+/** A router still serves the other VLANs of a trunk that is blocked in part, so it must start. */
+type Blocked = BlockedNetwork & { readonly isPartial?: boolean };
 
 /** Switches learn a MAC for each VLAN on its own. */
 function announcementsOf(lan: HostLan, bridge: Link, { mac }: GuestLink): Announcement[] {
@@ -42,13 +45,13 @@ export class LanConnector {
   /** Changes what differs, and notes the problems of single networks. Returns those whose VLANs do not get through. */
   async connect(found: FoundLinks, lans: readonly HostLan[], problems: Map<string, string>): Promise<BlockedNetwork[]> {
     const news: Announcement[] = [];
-    const blocked: BlockedNetwork[] = [];
+    const blocked: Blocked[] = [];
     const usable = new Map<Link, HostLan[]>();
     for (const lan of lans) {
       const bridge = bridgeOf(found, lan);
       if (typeof bridge === 'string') problems.set(lan.name, bridge);
       else if (isTagged(lan)) usable.set(bridge, [...(usable.get(bridge) ?? []), lan]);
-      else news.push(...(await this.#plug(found, lan, bridge)));
+      else news.push(...(await this.#connectUntagged(found, lan, bridge)));
     }
     for (const [bridge, tagged] of usable) {
       try {
@@ -59,11 +62,12 @@ export class LanConnector {
         blocked.push(...tagged.map(({ name }) => ({ network: name, why, wayOut })));
       }
     }
-    for (const { network, why, wayOut } of blocked) problems.set(network, `${why}: ${wayOut}`);
+    for (const { network, why, wayOut, isPartial } of blocked)
+      if (!isPartial) problems.set(network, `${why}: ${wayOut}`);
     const onTrunks = lans.flatMap(({ trunk, guests }) => (trunk ? guests : []));
     this.#awaited = new Set(onTrunks.filter(({ isIncoming }) => isIncoming).map(({ tap }) => tap));
     await this.#announce(news);
-    return blocked;
+    return blocked.map(({ network, why, wayOut }) => ({ network, why, wayOut }));
   }
 
   /** Makes the taps of a network ports of `bridge`. Returns what switches must hear. */
@@ -80,18 +84,35 @@ export class LanConnector {
       .flatMap((guest) => announcementsOf(lan, bridge, guest));
   }
 
+  /** A bridge that filters without a default PVID puts a new port on no VLAN. A tap keeps those that the bridge's owner gives it. */
+  async #connectUntagged(found: FoundLinks, lan: HostLan, bridge: Link): Promise<Announcement[]> {
+    const { exec, maker, changeTaps } = this.#options;
+    const news = await this.#plug(found, lan, bridge);
+    const taps = lan.guests.map(({ tap }) => tap).filter((tap) => isTap(found.links.get(tap), maker));
+    if (taps.length === 0 || !filters(bridge) || bridge.linkinfo?.info_data?.vlan_default_pvid !== 0) return news;
+    const vlans = await readPortVlans(exec);
+    const vlan = nativeVlan(found, vlans, bridge);
+    if (vlan === undefined) return news;
+    const bare = taps.filter((tap) => !vlans.get(tap)?.length);
+    await changeTaps(
+      bare.flatMap((tap) => vlanCommands(tap, [], { untagged: vlan, tagged: [] })),
+      'bridge',
+    );
+    return news.map((one) => ({ ...one, vlan }));
+  }
+
   /** Guests also get their VLANs if the bridge does not carry them, since they still reach each other. */
   async #connectVlans(
     found: FoundLinks,
     bridge: Link,
     lans: readonly HostLan[],
     news: Announcement[],
-  ): Promise<BlockedNetwork[]> {
+  ): Promise<Blocked[]> {
     const { exec, maker, changeTaps } = this.#options;
     await batch(exec, ['ip'], switchCommands(found, bridge, maker));
     for (const lan of lans) news.push(...(await this.#plug(found, lan, { ifname: masterOf(lan), mtu: bridge.mtu })));
     const vlans = await readPortVlans(exec);
-    const ofVeth = [...vethMemberships(bridge, lans)].flatMap(([port, wanted]) =>
+    const ofVeth = [...vethMemberships(found, vlans, bridge, lans)].flatMap(([port, wanted]) =>
       vlanCommands(port, vlans.get(port) ?? [], wanted),
     );
     const ofTaps = lans.flatMap((lan) =>
@@ -103,7 +124,7 @@ export class LanConnector {
     await batch(exec, ['bridge'], ofVeth);
     return lans.flatMap((lan) => {
       const problem = vlanProblem(found, vlans, lan);
-      return problem === undefined ? [] : { network: lan.name, why: problem.why, wayOut: problem.wayOut };
+      return problem === undefined ? [] : { ...problem, network: lan.name };
     });
   }
 

@@ -77,7 +77,7 @@ export function leftoverCommands(found: FoundLinks, { lans = [] }: HostNetworks,
   });
 }
 
-/** The MAC of a guest, and the bridge with its tap. `vlan` is set if that bridge is a switch. */
+/** The MAC of a guest, and the bridge with its tap. `vlan` is set if a new port of that bridge is on no VLAN. */
 export interface Announcement {
   readonly bridge: Link;
   readonly mac: string;

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { vlansOf } from '@n3x/core/model/bridge';
 import { UNTAGGED_VLAN } from '@n3x/core/model/network-limits';
 import type { HostLan } from '@n3x/core/ports/networks';
-import type { VlanRange } from './bridge-vlans.ts';
+import { losesTag, nativeVlan, type PortVlans, PVID, UNTAGGED, type VlanRange } from './bridge-vlans.ts';
 import { type FoundLinks, isUp, LINK_PREFIX, type Link, type Maker, PORT_MAC, WITHOUT_ADDRESS } from './links.ts';
 
 /** The names of the switch and of its veth. The outer end is a port of the host's bridge. */
@@ -94,10 +94,15 @@ export function tapMembership({ vlan, trunk = [], untagged }: HostLan): Membersh
 }
 
 /** The VLANs of both ends of the veth, for the networks of one bridge. The outer end keeps the bridge's untagged network. */
-export function vethMemberships(bridge: Link, lans: readonly HostLan[]): Map<string, Membership> {
+export function vethMemberships(
+  found: FoundLinks,
+  vlans: PortVlans,
+  bridge: Link,
+  lans: readonly HostLan[],
+): Map<string, Membership> {
   const { inner, outer } = switchNames(bridge.ifname ?? '');
-  const tagged = [...new Set(lans.flatMap(vlansOf))];
-  const native = bridge.linkinfo?.info_data?.vlan_default_pvid || undefined;
+  const tagged = [...new Set(lans.flatMap(vlansOf))].filter((vlan) => !losesTag(found, vlans, bridge, vlan));
+  const native = nativeVlan(found, vlans, bridge);
   return new Map([
     [inner, { untagged: lans.some(({ untagged }) => untagged) ? UNTAGGED_VLAN : undefined, tagged }],
     // Also on a bridge that does not filter, so that its owner can turn that on.
@@ -111,7 +116,7 @@ export function vlanCommands(port: string, has: readonly VlanRange[], { untagged
   if (untagged !== undefined) wanted.set(untagged, ' pvid untagged');
   const removals: string[] = [];
   for (const { vlan: first, vlanEnd = first, flags = [] } of has) {
-    const words = `${flags.includes('PVID') ? ' pvid' : ''}${flags.includes('Egress Untagged') ? ' untagged' : ''}`;
+    const words = `${flags.includes(PVID) ? ' pvid' : ''}${flags.includes(UNTAGGED) ? ' untagged' : ''}`;
     for (let vlan = first; vlan <= vlanEnd; vlan++) {
       if (wanted.get(vlan) === words) wanted.delete(vlan);
       else removals.push(`vlan delete dev ${port} vid ${vlan}`);
