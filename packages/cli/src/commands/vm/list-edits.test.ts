@@ -103,6 +103,23 @@ t.test('a wrong edit of a list gets one line, and changes nothing', async (t) =>
   t.equal(state.index, index);
 });
 
+t.test('a port never costs a VM its card, and only a VM without cards gets one unasked', async (t) => {
+  const { must, run, guest } = await setUp(t);
+  await must('vm create web --no-ssh --no-start --net none');
+  await must('vm update web --forward 80');
+  t.same(guest()?.interfaces, [{ type: 'user' }]);
+  for (const card of ['bridge:br0,mac=02:00:00:00:00:07', 'macvtap:eno1', 'tap']) {
+    for (const flag of ['--forward', '--add-forward']) {
+      await must(`vm update web --forward none --net ${card}`);
+      const before = guest();
+      const { code, stderr } = await run(`vm update web ${flag} 80`);
+      t.same([code, guest()], [2, before], `${card} ${flag}`);
+      await must(`vm update web ${flag} 80 ${/--net .*/.exec(stderr)?.[0]}`);
+      t.same(guest()?.interfaces, [before?.interfaces[0], { type: 'user' }]);
+    }
+  }
+});
+
 t.test('the lists of a network', async (t) => {
   const { must, run, state } = await setUp(t);
   const spec = () => state.table('network').get('lan')?.spec;

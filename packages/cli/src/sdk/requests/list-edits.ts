@@ -7,6 +7,7 @@ import { UsageError } from '../errors/usage-error.ts';
 import { printable } from '../texts/printable.ts';
 import type { Fields, VmFlag } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
+import { interfaceText } from './vm-flag-texts.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 
 /** A list with the flag that replaces it. */
@@ -107,14 +108,27 @@ function rivalOf({ flag, row }: EditableList, flags: object): string | undefined
   return row.inline && textsOf(flags, 'flake').length > 0 ? '--flake' : undefined;
 }
 
-/** Ports need a card that n3x can forward them to. */
-function withPortCard(spec: unknown): unknown {
+/** Ports need a card that n3x can forward them to. A VM that has cards gets no further one unasked. Throws `UsageError`. */
+function withPortCard(spec: unknown, before: VmSpec, vm: string, flags: object): unknown {
+  const flag = textsOf(flags, 'addForward').length > 0 ? '--add-forward' : '--forward';
+  const isAsked = flag === '--add-forward' || textsOf(flags, 'forward').some((text) => text !== 'none');
+  if (!isAsked || before.source.kind !== 'inline' || textsOf(flags, 'flake').length > 0) return spec;
   const path = ['source', 'interfaces'];
   const cards = itemsOf(valueAt(spec, path));
+  if (cards.length === 0) return withValue(spec, path, [{ type: 'user' }]);
   const takesPorts = (card: unknown) =>
     valueAt(card, ['type']) === 'user' ||
-    (valueAt(card, ['type']) === 'tap' && valueAt(card, ['network']) !== undefined);
-  return cards.some(takesPorts) ? spec : withValue(spec, path, [...cards, { type: 'user' }]);
+    (valueAt(card, ['type']) === 'tap' && valueAt(card, ['network']) !== undefined && !valueAt(card, ['routed']));
+  // The schema refuses cards that the same command names.
+  if (cards.some(takesPorts) || ['net', 'addNet', 'removeNet'].some((name) => textsOf(flags, name).length > 0))
+    return spec;
+  const more = before.source.hypervisor === 'qemu' ? 'user' : 'NETWORK';
+  const all = [...before.source.interfaces.map(interfaceText), more].join(' --net ');
+  throw new UsageError(
+    printable(
+      `${flag}: no network card of ${vm} takes forwarded ports: use the guest's own address, or add a card for them, as with --net ${all}`,
+    ),
+  );
 }
 
 /**
@@ -147,5 +161,5 @@ export function withListEdits(changed: unknown, before: VmSpec, vm: string, flag
         : items;
     spec = withValue(spec, row.path, items.length === 0 ? undefined : next);
   }
-  return textsOf(flags, 'addForward').length > 0 ? withPortCard(spec) : spec;
+  return withPortCard(spec, before, vm, flags);
 }

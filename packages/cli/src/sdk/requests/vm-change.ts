@@ -86,13 +86,11 @@ function changedSource(
     throw new UsageError(`--network is for a VM with a flake; for ${name} use --net network=NAME`);
   }
   if (source.kind === 'flake' || (describesGuest(flags).length === 0 && flags.volume === undefined)) return source;
-  const { interfaces, volumes, ...named } = set;
-  // Ports need an interface for them, and the VM may have one already.
-  const has = source.interfaces.some((one) => one.type === 'user' || (one.type === 'tap' && one.network !== undefined));
-  const all = flags.net ? withKeptMacs(source.interfaces, flags.net) : has ? source.interfaces : interfaces;
+  const { volumes, ...named } = set;
+  const interfaces = flags.net ? withKeptMacs(source.interfaces, flags.net) : source.interfaces;
   const { sshKeys, ...kept } = source;
   const login = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
-  const changed = { ...kept, ...login, ...named, interfaces: all ?? source.interfaces };
+  const changed = { ...kept, ...login, ...named, interfaces };
   if (source.boot !== undefined)
     return {
       ...changed,
