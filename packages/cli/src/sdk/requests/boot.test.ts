@@ -1,8 +1,10 @@
+import { bootOf } from '@n3x/core/model/vm';
 import t from 'tap';
 import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { withKeptMacs } from './network.ts';
 import { changedSpec } from './vm-change.ts';
 import { asBefore } from './vm-defaults.ts';
+import { driveTexts } from './vm-flag-texts.ts';
 import { checkedSpec, vmRequest } from './vm-request.ts';
 
 const BASE = { cwd: '/', home: '/' };
@@ -33,6 +35,15 @@ t.test('an update changes only what it names', async (t) => {
   t.same(await changed({ volume: ['none'] }), await specOf({ image: 'own', iso: ['a', 'b'] }));
   t.same(await changed({ iso: ['none'], disk: '20G' }), await specOf({ ...flags, disk: '20G' }));
   t.same(await changed({ image: 'other' }), await specOf({ ...flags, image: 'other', iso: ['a', 'b'] }));
+});
+
+t.test('an empty drive keeps its position', async (t) => {
+  const spec = await specOf({ iso: ['a', 'b'] });
+  const drives = async (...images: (string | null)[]) =>
+    bootOf((await checkedSpec(changedSpec(spec, 'a', { iso: driveTexts(images) }, BASE))).source)?.cdroms;
+  t.same(await drives(null, 'b'), [null, 'b']);
+  t.same(await drives('a', null), ['a']);
+  t.same(driveTexts([null, null]), []);
 });
 
 t.test('a whole system has minutes to boot and to shut down, and an existing one keeps its timeouts', async (t) => {

@@ -29,7 +29,8 @@ function splitRemovals(given: VmFlags): { flags: VmFlags; paths: (readonly strin
   for (const { name, long, path, removes } of VM_FLAGS) {
     const texts = textsOf(given, name);
     const word = removes.find((one) => texts.includes(one));
-    if (word === undefined) continue;
+    // Beside an image, that word stands for an empty drive.
+    if (word === undefined || (name === 'iso' && texts.length > 1)) continue;
     if (texts.length > 1) throw new UsageError(`${long}: "${word}" cannot go with other values`);
     // It names only the further disks, so the disk of `--disk` or `--image` stays.
     if (name === 'volume') flags.volume = [];

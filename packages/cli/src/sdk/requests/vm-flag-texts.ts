@@ -42,6 +42,11 @@ export function volumeText({ name, sizeMib, mountPoint, fsType, pool, bus, keep 
   );
 }
 
+/** The values of `--iso`. An empty drive needs one only before a drive with an image. */
+export function driveTexts(drives: readonly (string | null)[]): string[] {
+  return drives.slice(0, drives.findLastIndex(Boolean) + 1).map((image) => image ?? 'none');
+}
+
 function probeText(probe: Probe): string {
   if (probe.type === 'console') return `console:${probe.pattern}`;
   if (probe.type === 'tcp') return `tcp:${probe.port}`;
@@ -71,7 +76,7 @@ const WRITERS: Readonly<Record<string, Writer>> = {
   share: (spec) => inline(spec)?.shares?.map(({ name, mountPoint }) => `${name}:${mountPoint}`),
   module: (spec) =>
     inline(spec)?.modules.map((one) => (one.kind === 'flake' ? `${one.ref}#${one.attribute}` : one.name)),
-  iso: (spec) => inline(spec)?.boot?.cdroms.filter((image) => image !== null),
+  iso: (spec) => driveTexts(inline(spec)?.boot?.cdroms ?? []),
   boot: (spec) => [inline(spec)?.boot?.order.join() ?? []].flat(),
   cloudInit: (spec) => [inline(spec)?.boot ?? []].flat().map(({ cloudInit }) => (cloudInit ? 'on' : 'off')),
   label: ({ labels }) => pairs(labels),

@@ -115,7 +115,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
   'An image-based VM (it boots from a disk image, an ISO or the network):': [
     flag('--image <image>', 'what its disk begins as: an image, an entry of the catalogue like debian/13, or a file'),
     flag('--iso <image>', 'CD-ROM: an image or a file; an update changes it while the VM runs')
-      .sets('boot', 'cdroms', each(plain))
+      .sets('boot', 'cdroms', all(parseDrives))
       .removedBy('none'),
     flag('--boot <devices>', 'boot order of disk, cdrom and net; net alone means disk,net (default: disk,cdrom)')
       .sets('boot', 'order', one(parseBootOrder))
@@ -331,4 +331,9 @@ export const VM_FLAGS = Object.values(VM_FLAG_GROUPS).flat();
 /** The texts that a flag was given. A flag without a value gives `true`, and its negation `false`. */
 export function textsOf(flags: object, name: string): string[] {
   return [Reflect.get(flags, name) ?? []].flat().map(String);
+}
+
+/** Among several values, `none` keeps its drive empty. */
+function parseDrives(_flag: string, texts: readonly string[]): (string | null)[] {
+  return texts.map((text) => (text === 'none' && texts.length > 1 ? null : text));
 }

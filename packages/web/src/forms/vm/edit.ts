@@ -1,6 +1,6 @@
 /** The forms that change settings of a VM. Each field shows the present value, and only a changed one becomes a flag. */
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
-import { presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { driveTexts, presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
 import { type BOOT_NAMES, bootOrderText, FIRMWARE_NAMES } from '@n3x/cli/sdk/texts/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -134,7 +134,7 @@ export async function changeCdroms(vm: VmView): Promise<Form> {
     steps: async (values) => {
       const present = await subjectOf(vm);
       if (!same(drivesOf(opened), drivesOf(present))) throw changedMeanwhile('the CD-ROMs');
-      const images = fields.flatMap(({ name }) => values[name] ?? []);
+      const images = driveTexts(fields.map(({ name }) => values[name] || null));
       const isChanged = !same(values, valuesOf(fields, {}));
       return [updateStep(present, isChanged ? { iso: images.length > 0 ? images : ['none'] } : {})];
     },
