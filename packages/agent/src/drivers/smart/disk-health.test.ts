@@ -110,6 +110,43 @@ t.test('a warning outlasts a restart and the sleep of its disk, and ends when th
   t.same(second.facts, {});
 });
 
+t.test('a warning stays when its disk answers less, and ends when that answer is good', async (t) => {
+  const cases: (AtaDisk & Required<Pick<AtaDisk, 'failsAt'>>)[] = [
+    { raw: { 197: 40, 5: 8 }, failsAt: 'SMART READ ATTRIBUTE VALUES' },
+    { tests: ['failed'], failsAt: 'SMART READ LOG' },
+    { failsCheck: true, failsAt: 'SMART STATUS CHECK' },
+  ];
+  for (const worse of cases) {
+    const { failsAt, ...sda } = worse;
+    const disks: Record<string, AtaDisk> = { sda };
+    const health = (await hostWith(t, disks)).health();
+    const after = async (disk: AtaDisk) => {
+      disks['sda'] = disk;
+      await health.survey(RUN_MS);
+      return told(health);
+    };
+    const first = await after(sda);
+    t.match(first, [/^failing/], failsAt);
+    t.same(await after(worse), first, failsAt);
+    t.same(await after({}), [], failsAt);
+  }
+});
+
+t.test('a warning stays when its disk loses its size and its id, also through a restart', async (t) => {
+  const host = await hostWith(t, { sda: { raw: { 197: 40 } }, sdb: {} });
+  await host.put('sys/block/sda/wwid', 'naa.1');
+  const first = host.health();
+  await first.survey(RUN_MS);
+  while (!(await exists(host.kept.path))) await sleep(10);
+  for (const file of ['sda/size', 'sdb/size', 'sda/wwid']) await host.put(`sys/block/${file}`);
+  const second = host.health();
+  await second.load();
+  for (const health of [first, second]) {
+    t.same(await reportsOf(health), [{ type: 'unreadable', reason: 'its size is 0' }]);
+    t.match(told(health), [/^failing: disk sda .* 40 pending sectors/]);
+  }
+});
+
 t.test('it warns although its file is damaged, or cannot be written', async (t) => {
   const host = await hostWith(t, { sda: { failsCheck: true } });
   await host.put('disks.json', '{');
@@ -129,7 +166,11 @@ t.test('it warns although its file is damaged, or cannot be written', async (t) 
 
 t.test('damage warns for a week after it has grown, whatever the clock does', async (t) => {
   const DAY_MS = 86_400_000;
-  const healthWith = (count: number) => ({ serial: 'S', model: '', failing: [], degraded: [], counts: { bad: count } });
+  const healthWith = (count: number) => ({
+    serial: 'S',
+    model: '',
+    sections: { defects: { failing: [], degraded: [], counts: { bad: count } } },
+  });
   const first = nextRecord(undefined, healthWith(8), 100 * DAY_MS);
   const warns = (count: number, day: number) =>
     troubleOf('sda', nextRecord(first, healthWith(count), day * DAY_MS)) !== undefined;
@@ -138,6 +179,10 @@ t.test('damage warns for a week after it has grown, whatever the clock does', as
 
 t.test('the longest texts of a disk fit the facts of its host', async (t) => {
   const long = 'x'.repeat(64);
-  const record = { serial: long, model: long, failing: Array(9).fill(long), degraded: [], counts: {} };
+  const record = {
+    serial: long,
+    model: long,
+    sections: { status: { failing: Array(9).fill(long), degraded: [], counts: {} } },
+  };
   t.ok(diskTroubleSchema.safeParse(troubleOf('nvme100n100', record)).success);
 });

@@ -62,13 +62,13 @@ export class DiskHealth {
 
   /** Reads the records of the last n3xd, so that a restart ends no warning. Asks no disk, and never rejects. */
   async load(): Promise<void> {
-    const { kept, root } = this.#options;
+    const { kept } = this.#options;
     if (kept === undefined) return;
     try {
       const records = (await readJsonFile(kept.path, z.record(z.string(), recordSchema))) ?? {};
       for (const [key, record] of Object.entries(records)) this.#records.set(key, record);
       this.#saved = JSON.stringify(records);
-      if (this.#records.size > 0) this.#disks = await listDisks(root);
+      if (this.#records.size > 0) this.#disks = await this.#list();
     } catch (error) {
       kept.journal.log('warn', 'disks.notLoaded', { path: kept.path, message: describeError(error) });
     }
@@ -107,7 +107,7 @@ export class DiskHealth {
   /** Asks the disks, and waits up to `limitMs` for them. A later answer still counts for the facts. */
   async survey(limitMs: number, isWanted: (disk: Disk) => boolean = () => true): Promise<DiskSurvey> {
     const { exec, root } = this.#options;
-    const disks = await listDisks(root);
+    const disks = await this.#list();
     this.#disks = disks;
     for (const map of [this.#records, this.#asked])
       for (const key of map.keys()) if (!disks.some((disk) => disk.key === key)) map.delete(key);
@@ -122,6 +122,19 @@ export class DiskHealth {
       return { name: disk.name, report, record: this.#records.get(disk.key) };
     });
     return { disks: await Promise.all(states) };
+  }
+
+  /** The kernel still lists a dead disk, but may have lost its size and its id. Its trouble stays until it is gone. */
+  async #list(): Promise<Disk[]> {
+    const all = await listDisks(this.#options.root);
+    return all.flatMap((disk) => {
+      const lost = [...this.#records].find(
+        ([key, { name }]) => name === disk.name && !all.some((one) => one.key === key),
+      );
+      const key = (disk.key === disk.name ? lost?.[0] : undefined) ?? disk.key;
+      const record = this.#records.get(key);
+      return disk.isEmpty && !(record && troubleOf(disk.name, record)) ? [] : { ...disk, key };
+    });
   }
 
   #isResting({ key, activity }: Disk): boolean {
@@ -141,7 +154,7 @@ export class DiskHealth {
       this.#running.delete(key);
       if (report.type === 'health') {
         this.#asked.set(key, { atMs: performance.now(), activity });
-        this.#records.set(key, nextRecord(this.#records.get(key), report.health, Date.now()));
+        this.#records.set(key, { ...nextRecord(this.#records.get(key), report.health, Date.now()), name: disk.name });
         this.#changed();
       }
       resolve(report);

@@ -1,7 +1,7 @@
 /** What a host remembers about a disk, and when that needs a person. */
 import type { DiskTrouble } from '@n3x/core/model/disk-trouble';
 import { z } from 'zod';
-import type { Health } from './report.ts';
+import { type Findings, type Health, SECTIONS } from './report.ts';
 
 /** Time in ms for which a count warns after it has risen. It never falls, so its warning could not end otherwise. */
 const NEWS_MS = 7 * 86_400_000;
@@ -10,33 +10,60 @@ const NEWS_MS = 7 * 86_400_000;
 export const recordSchema = z.object({
   serial: z.string().max(64),
   model: z.string().max(64),
-  failing: z.array(z.string()).readonly(),
-  degraded: z.array(z.string()).readonly(),
-  counts: z.record(z.string(), z.number()).readonly(),
+  sections: z.partialRecord(
+    z.enum(SECTIONS),
+    z.object({
+      failing: z.array(z.string()).readonly(),
+      degraded: z.array(z.string()).readonly(),
+      counts: z.record(z.string(), z.number()).readonly(),
+    }),
+  ),
+  /** The kernel's name for it at its last report. */
+  name: z.string().optional(),
   /** The wall clock when a count was last seen to rise. Absent once that is old news. */
   roseAtMs: z.number().optional(),
 });
 /** The last health of a disk. */
 export type DiskRecord = z.infer<typeof recordSchema>;
 
-/** The record after a new report. A clock that has jumped in either direction ends the news, at worst. */
+/** The findings of all sections together. */
+function findingsOf({ sections }: Health): Findings {
+  const all = SECTIONS.flatMap((name) => sections[name] ?? []);
+  return {
+    failing: all.flatMap(({ failing }) => failing),
+    degraded: all.flatMap(({ degraded }) => degraded),
+    counts: Object.fromEntries(all.flatMap(({ counts }) => Object.entries(counts))),
+  };
+}
+
+/**
+ * The record after a new report. A disk that gets worse answers less, so what the report lacks stays. A clock that has jumped
+ * in either direction ends the news, at worst.
+ */
 export function nextRecord(kept: DiskRecord | undefined, health: Health, wallMs: number): DiskRecord {
-  const before = kept?.serial === health.serial ? kept : undefined;
-  const hasRisen = Object.entries(health.counts).some(([name, count]) => count > (before?.counts[name] ?? 0));
+  const before = health.serial === '' || kept?.serial === health.serial ? kept : undefined;
+  const next = {
+    serial: health.serial || (before?.serial ?? ''),
+    model: health.model || (before?.model ?? ''),
+    sections: { ...before?.sections, ...health.sections },
+  };
+  const known = before === undefined ? {} : findingsOf(before).counts;
+  const hasRisen = Object.entries(findingsOf(next).counts).some(([name, count]) => count > (known[name] ?? 0));
   const roseAtMs = hasRisen ? wallMs : before?.roseAtMs;
-  return roseAtMs !== undefined && Math.abs(wallMs - roseAtMs) < NEWS_MS ? { ...health, roseAtMs } : health;
+  return roseAtMs !== undefined && Math.abs(wallMs - roseAtMs) < NEWS_MS ? { ...next, roseAtMs } : next;
 }
 
 /** The counts of a disk, such as `reallocated sectors: 8`. */
-export function countsText({ counts }: DiskRecord): string {
-  return Object.entries(counts)
+export function countsText(record: DiskRecord): string {
+  return Object.entries(findingsOf(record).counts)
     .map(([name, count]) => `${name}: ${count}`)
     .join(', ');
 }
 
 /** The problem of the disk with this kernel name. Undefined if it needs nobody. */
 export function troubleOf(name: string, record: DiskRecord): DiskTrouble | undefined {
-  const { serial, model, failing, degraded, roseAtMs } = record;
+  const { serial, model, roseAtMs } = record;
+  const { failing, degraded } = findingsOf(record);
   const counts = roseAtMs === undefined ? '' : countsText(record);
   const problems = [...failing, ...degraded, ...(counts === '' ? [] : [`shows new damage (${counts})`])];
   if (problems.length === 0) return undefined;

@@ -6,13 +6,24 @@ import { hardwareWord } from '../host/disks.ts';
 export const EXIT = { asleep: 3, sleepUnknown: 5 } as const;
 /** The bit of the exit code for a wrong command line, or for an unknown type of device. */
 const UNKNOWN_TYPE_BIT = 1;
+/** The bit for a command that the disk has not answered. */
+const FAILED_COMMAND_BIT = 4;
 /** An SSD is degraded from this share of its rated writes on, in percent. */
 const WORN_PERCENT = 90;
 
-/** What a disk says about itself. The texts continue its name. */
+/** The parts of a report. Each comes from its own command to the disk, which may fail alone. */
+export const SECTIONS = ['status', 'attributes', 'defects', 'wear', 'tests'] as const;
+
+/** What a disk says about itself. */
 export interface Health {
   readonly serial: string;
   readonly model: string;
+  /** Only those that the disk has answered. */
+  readonly sections: Partial<Record<(typeof SECTIONS)[number], Findings>>;
+}
+
+/** What one section tells. The texts continue the name of the disk. */
+export interface Findings {
   /** Why it loses data, or expects to. */
   readonly failing: readonly string[];
   /** Wear and heat. */
@@ -66,7 +77,7 @@ const outputSchema = z.looseObject({
     }),
   ),
   nvme_self_test_log: maybe(
-    z.object({ table: z.array(z.object({ self_test_code: coded, self_test_result: coded }).nullable()) }),
+    z.object({ table: z.array(z.object({ self_test_code: coded, self_test_result: coded }).nullable()).optional() }),
   ),
   scsi_grown_defect_list: number,
   scsi_percentage_used_endurance_indicator: number,
@@ -108,36 +119,65 @@ function hasFailedTest(output: Output): boolean {
   return all > outdated || [...nvme, ...scsi].find((test) => test.hasFailed || test.clears)?.hasFailed === true;
 }
 
-function healthOf(output: Output): Health {
-  const nvme = output.nvme_smart_health_information_log;
-  const lacksSpare = (nvme?.available_spare ?? 100) < (nvme?.available_spare_threshold ?? 0);
-  const bits = (nvme?.critical_warning ?? 0) | (lacksSpare ? SPARE_BIT : 0);
-  const pending = attribute(output, 197, /Pending_Sector/);
-  const used = nvme?.percentage_used ?? output.scsi_percentage_used_endurance_indicator ?? 0;
-  const belowLimit = output.ata_smart_attributes?.table.filter((one) => one.when_failed === 'now') ?? [];
-  const failing = [
-    // For NVMe, the verdict of smartctl only repeats the bits, and heat is among them.
-    nvme === undefined && output.smart_status?.passed === false && 'fails its own health check',
-    ...CRITICAL.map(([bit, text]) => (bits & bit) !== 0 && text),
-    pending > 0 && `cannot read ${pending} pending sector${pending === 1 ? '' : 's'}`,
-    hasFailedTest(output) && 'has failed a self-test',
-  ];
-  const degraded = [
-    (bits & TEMPERATURE_BIT) !== 0 && 'is too hot or too cold',
-    used >= WORN_PERCENT && `has used ${used} % of its rated writes`,
-    ...belowLimit.slice(0, 2).map(({ name }) => `has reached the limit of ${hardwareWord(name).slice(0, 32)}`),
-  ];
-  const counts = {
-    'reallocated sectors': attribute(output, 5, /Realloc|Retired|Bad_Bl/) + (output.scsi_grown_defect_list ?? 0),
-    'uncorrectable sectors': attribute(output, 198, /^Offline_Unc/),
-    'media errors': nvme?.media_errors ?? 0,
-  };
+/** Leaves out the texts that do not apply, and the counts of 0. */
+function findings(
+  failing: (string | false)[],
+  degraded: (string | false)[] = [],
+  counts: Findings['counts'] = {},
+): Findings {
   return {
-    serial: hardwareWord(output.serial_number ?? '').slice(0, 64),
-    model: hardwareWord(output.model_name ?? output.scsi_model_name ?? '').slice(0, 64),
     failing: failing.filter((text) => text !== false),
     degraded: degraded.filter((text) => text !== false),
     counts: Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0)),
+  };
+}
+
+function wear(used = 0): string | false {
+  return used >= WORN_PERCENT && `has used ${used} % of its rated writes`;
+}
+
+function nvmeFindings(log: NonNullable<Output['nvme_smart_health_information_log']>): Findings {
+  const lacksSpare = (log.available_spare ?? 100) < (log.available_spare_threshold ?? 0);
+  const bits = log.critical_warning | (lacksSpare ? SPARE_BIT : 0);
+  return findings(
+    CRITICAL.map(([bit, text]) => (bits & bit) !== 0 && text),
+    [(bits & TEMPERATURE_BIT) !== 0 && 'is too hot or too cold', wear(log.percentage_used)],
+    { 'media errors': log.media_errors ?? 0 },
+  );
+}
+
+function attributeFindings(output: Output): Findings {
+  const pending = attribute(output, 197, /Pending_Sector/);
+  const belowLimit = output.ata_smart_attributes?.table.filter((one) => one.when_failed === 'now') ?? [];
+  return findings(
+    [pending > 0 && `cannot read ${pending} pending sector${pending === 1 ? '' : 's'}`],
+    belowLimit.slice(0, 2).map(({ name }) => `has reached the limit of ${hardwareWord(name).slice(0, 32)}`),
+    {
+      'reallocated sectors': attribute(output, 5, /Realloc|Retired|Bad_Bl/),
+      'uncorrectable sectors': attribute(output, 198, /^Offline_Unc/),
+    },
+  );
+}
+
+function healthOf(output: Output): Health {
+  const { nvme_smart_health_information_log: nvme, smart_status: status } = output;
+  const { scsi_grown_defect_list: defects, scsi_percentage_used_endurance_indicator: used } = output;
+  const tests = output.ata_smart_self_test_log ?? output.nvme_self_test_log ?? output['scsi_self_test_0'];
+  // If the disk does not answer its health check, smartctl lets it pass by its attributes.
+  const isGuess = status?.passed === true && (output.smartctl.exit_status & FAILED_COMMAND_BIT) !== 0;
+  const sections: Health['sections'] = {};
+  // For NVMe, the verdict of smartctl only repeats the bits, and heat is among them.
+  if (nvme !== undefined) sections.status = nvmeFindings(nvme);
+  else if (status !== undefined && !isGuess)
+    sections.status = findings([!status.passed && 'fails its own health check']);
+  if (output.ata_smart_attributes !== undefined) sections.attributes = attributeFindings(output);
+  if (defects !== undefined) sections.defects = findings([], [], { 'reallocated sectors': defects });
+  if (used !== undefined) sections.wear = findings([], [wear(used)]);
+  if (tests !== undefined) sections.tests = findings([hasFailedTest(output) && 'has failed a self-test']);
+  return {
+    serial: hardwareWord(output.serial_number ?? '').slice(0, 64),
+    model: hardwareWord(output.model_name ?? output.scsi_model_name ?? '').slice(0, 64),
+    sections,
   };
 }
 

@@ -19,6 +19,8 @@ export interface Disk {
   readonly name: string;
   /** Its world-wide id, or else its name. */
   readonly key: string;
+  /** Whether its size is 0: an empty card reader, or a disk that has died. */
+  readonly isEmpty: boolean;
   readonly isAta: boolean;
   readonly isUsb: boolean;
   /** Whether the kernel has powered it down. Opening it would power it up. */
@@ -35,12 +37,13 @@ export async function listDisks(root: string): Promise<Disk[]> {
     const place = join(root, 'sys/block', name);
     // Each kind of disk lacks some of these files, or fails to read them.
     const read = async (file: string) => (await readFile(join(place, file), 'utf8').catch(() => '')).trim();
-    // A card reader may be empty, and a container lists the disks of its machine.
-    if (Number(await read('size')) === 0 || !(await exists(join(root, 'dev', name)))) continue;
+    // A container lists the disks of its machine.
+    if (!(await exists(join(root, 'dev', name)))) continue;
     const [reads, , , , writes] = (await read('stat')).split(/\s+/);
     disks.push({
       name,
       key: (await read('wwid')) || (await read('device/wwid')) || name,
+      isEmpty: Number(await read('size')) === 0,
       isAta: (await read('device/vendor')) === 'ATA',
       isUsb: /\/usb\d+\//.test(await realpath(place).catch(() => '')),
       isSuspended: name.startsWith('sd') && (await read('device/power/runtime_status')).startsWith('suspend'),
@@ -98,6 +101,7 @@ export interface Smartctl {
 
 /** Asks a disk. Never rejects, but a program that waits for a dead disk may never end. */
 export async function askDisk({ exec, program, hasUnit, signal }: Smartctl, disk: Disk): Promise<Report> {
+  if (disk.isEmpty) return { type: 'unreadable', reason: 'its size is 0' };
   if (disk.isSuspended) return { type: 'asleep' };
   const device = `/dev/${disk.name}`;
   // smartctl would ask a disk that cannot say whether it sleeps. That does no harm without platters.

@@ -12,6 +12,8 @@ export interface AtaDisk {
   readonly raw?: Readonly<Record<number, number>>;
   /** The id of an attribute whose value is below its threshold. */
   readonly belowLimit?: number;
+  /** The command that ends with an I/O error. */
+  readonly failsAt?: 'SMART READ ATTRIBUTE VALUES' | 'SMART READ LOG' | 'SMART STATUS CHECK';
   /** Its self-tests, the oldest first. */
   readonly tests?: readonly ('short' | 'long' | 'failed')[];
 }
@@ -66,7 +68,7 @@ function testLog({ tests = [] }: AtaDisk): Buffer {
   });
 }
 
-function answer(command: string, data?: Buffer, { result = 0, parameter = '' } = {}): string {
+function answer(command: string, data?: Buffer, { result = '0', parameter = '' } = {}): string {
   const head = `REPORT-IOCTL: Device=- Command=${command}`;
   const lines = [head + (parameter && ` InputParameter=${parameter}`), `${head} returned ${result}`];
   if (data !== undefined) lines.push(`===== [${command}] DATA START (BASE-16) =====`);
@@ -83,12 +85,16 @@ export function ataAnswers(disk: AtaDisk): string {
   const thresholds = sector((bytes) => {
     for (const [at, id] of IDS.entries()) bytes.set([id, 10], 2 + 12 * at);
   });
+  const smart: typeof answer = (command, data, options) =>
+    command === disk.failsAt
+      ? answer(command, undefined, { ...options, result: '-1 errno=5 [Input/output error]' })
+      : answer(command, data, options);
   return [
     answer('CHECK POWER MODE'),
     answer('IDENTIFY DEVICE', identity(disk)),
-    answer('SMART READ ATTRIBUTE VALUES', attributes(disk)),
+    smart('SMART READ ATTRIBUTE VALUES', attributes(disk)),
     answer('SMART READ ATTRIBUTE THRESHOLDS', thresholds),
-    answer('SMART STATUS CHECK', undefined, { result: disk.failsCheck ? 1 : 0 }),
-    answer('SMART READ LOG', testLog(disk), { parameter: '6' }),
+    smart('SMART STATUS CHECK', undefined, { result: disk.failsCheck ? '1' : '0' }),
+    smart('SMART READ LOG', testLog(disk), { parameter: '6' }),
   ].join('');
 }

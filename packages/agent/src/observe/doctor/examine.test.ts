@@ -103,7 +103,11 @@ t.test('data in memory is found, also before its directory exists', async (t) =>
 t.test('a failing disk is found, and so is a missing smartctl', async (t) => {
   const disk = { 'dev/nvme0n1': '', 'sys/block/nvme0n1/size': '2048', 'proc/self/status': '' };
   t.same(await CHECKS['disk-health'](new Survey(await hostOf(t))), [], 'a host without such disks');
-  t.match(await finding(await hostOf(t, disk), 'disk-health'), /^unknown: smartctl is missing/);
+  t.match(await finding(await hostOf(t, disk), 'disk-health'), /^unknown: smartctl is missing.*apt-get/);
+  t.match(
+    await finding(await hostOf(t, { ...disk, 'etc/static/os-release': '' }), 'disk-health'),
+    /smartmontools.*nixos-rebuild/,
+  );
   const found = async (bits: number) => {
     const output = { smartctl: { exit_status: 0 }, nvme_smart_health_information_log: { critical_warning: bits } };
     return await finding(await hostOf(t, { ...disk, 'usr/sbin/smartctl': '' }, JSON.stringify(output)), 'disk-health');

@@ -30,10 +30,15 @@ function summaryOf(disks: readonly DiskState[]): string {
     .join('; ');
 }
 
-const diskHealth: Check = async ({ subject }) => {
+const diskHealth: Check = async (survey) => {
+  const { subject } = survey;
   const found = await (subject.running?.disks ?? new DiskHealth(subject)).survey(WAIT_MS);
-  if ('lacksSmartctl' in found)
-    return [unknown('smartctl is missing, so n3x cannot warn of a failing disk', 'apt-get install smartmontools')];
+  if ('lacksSmartctl' in found) {
+    const remedy = survey.change('/etc/os-release', 'apt-get install smartmontools');
+    return [
+      unknown('smartctl is missing, so n3x cannot warn of a failing disk: add smartmontools to the host', remedy),
+    ];
+  }
   return found.disks.length === 0 ? [] : [ok(summaryOf(found.disks)), ...found.disks.flatMap(problemsOf)];
 };
 
