@@ -121,7 +121,8 @@ await t.test('a set gets another image, and another failover with its old disk',
   await ok(host, `vm create api ${FIRST} --replicas 1 --wait`);
   const { uid = '' } = (await volumeOf('api-0', 'root')) ?? {};
   const { stderr } = await ctl(host, 'vm update api --image second');
-  await run(stderr.slice(0, stderr.indexOf('Then')), { NEW: 'other', N: '1', '...': '--image second --wait' });
+  await run(stderr.slice(0, stderr.indexOf('Then')), { NEW: 'other', N: '1', '...': '--image second' });
+  await ok(host, 'vm start other --wait');
   t.equal(await contentOf(await volumeOf('other-0', 'root')), 'second');
   await follow('vm update api --failover restart', { NEW: 'safe', N: '1', VOLUME: uid });
   t.equal((await volumeOf('safe-0', 'root'))?.uid, uid);

@@ -20,11 +20,25 @@ export function otherKindText(vm: string, volumes: readonly { readonly name: str
   return `${why} with --no-start. To give it a disk, run ${lines}`;
 }
 
-/** The way to a set with other settings. `flags` name them. */
+/** The way to a set with other settings, if its VMs can take the old disks. `flags` name the settings. */
 export function otherSetAdvice(set: string, flags: string): string {
-  const create = commandsText(`vm create NEW --like ${set} --count N ${flags}`);
+  const create = commandsText(`vm create NEW --like ${set} --count N ${flags} --no-start`);
   const remove = commandsText(`vm delete ${set} --keep-volumes --wait`);
-  return `create another set with ${create}. Then ${remove} keeps the old disks, and ${commandsText('volume attach VOLUME NEW-0')} gives one to a stopped VM`;
+  const attach = commandsText('volume attach VOLUME NEW-0');
+  return `create another set with ${create}. Then ${remove} keeps the old disks, ${attach} gives one to a new VM, and ${commandsText('vm start NEW')} starts the set`;
+}
+
+/** The same for larger disks. The VM of a set takes no disk that is smaller than its own. */
+export function largerSetAdvice(set: string, sizes: readonly (readonly [volume: string, size: string])[]): string {
+  const grow = commandsText(...sizes.map(([volume, size]) => `volume grow ${set}-0/${volume} ${size}`));
+  return `run ${grow}, and the same for its other VMs. If future VMs need that size too, afterwards ${otherSetAdvice(set, '...')}`;
+}
+
+/** The same if the old disks do not fit, so that their data must be copied while the old set exists. */
+export function copiedSetAdvice(set: string): string {
+  const create = commandsText(`vm create NEW --like ${set} --count N ...`);
+  const remove = commandsText(`vm delete ${set} --keep-volumes --wait`);
+  return `create another set with ${create}, and copy the data between the guests, since the old disks do not fit it. Only then run ${remove}`;
 }
 
 /** The way to a network with another subnet or link. */

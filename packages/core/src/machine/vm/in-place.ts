@@ -4,7 +4,13 @@ import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { isFenced, type Vm, type VmSpec, type Volume, vmFailover } from '../../model/vm.ts';
 import { DEFAULT_POOL } from '../../model/volume.ts';
-import { commandsText, otherSetAdvice, whileStoppedText } from '../../model/ways-around.ts';
+import {
+  commandsText,
+  copiedSetAdvice,
+  largerSetAdvice,
+  otherSetAdvice,
+  whileStoppedText,
+} from '../../model/ways-around.ts';
 import { inForce } from '../in-force.ts';
 import { unknownNetworkHint } from '../network/address-allocation.ts';
 import { assignedAddresses } from '../network/bridged.ts';
@@ -26,7 +32,7 @@ export function inPlaceRefusal(
   // The volumes of a set's VMs do not change one by one.
   const ofDisks = (problem: string | undefined) =>
     isSet && problem !== undefined
-      ? `the disks of the set ${vm.name} cannot change: ${otherSetAdvice(vm.name, '...')}`
+      ? `the disks of the set ${vm.name} cannot change: ${setAdvice(vm.name, vm.spec, spec, '...')}`
       : problem;
   const problem =
     ofDisks(bootProblem(vm, spec) ?? volumeListProblem(state, vm, spec, isRollback)) ??
@@ -34,6 +40,24 @@ export function inPlaceRefusal(
     networkProblem(state, vm, spec) ??
     ofDisks(volumeFieldProblem(state, vm, spec, isRollback));
   return problem === undefined ? undefined : no(ERROR_CODES.refused, problem, { name: vm.name });
+}
+
+/** The way to a set with `spec`. It must agree with what `volume attach` lets the VM of a set take. */
+function setAdvice(set: string, before: VmSpec, spec: VmSpec, flags: string): string {
+  const pairs = volumeSpecs(spec).flatMap((next) =>
+    volumeSpecs(before).flatMap((old) => (old.name === next.name ? { old, next } : [])),
+  );
+  const needsCopy = pairs.some(
+    ({ old, next }) =>
+      next.sizeMib < old.sizeMib ||
+      next.fsType !== old.fsType ||
+      (next.pool ?? DEFAULT_POOL) !== (old.pool ?? DEFAULT_POOL),
+  );
+  if (needsCopy) return copiedSetAdvice(set);
+  const sizes = pairs
+    .filter(({ old, next }) => next.sizeMib > old.sizeMib)
+    .map(({ next }) => [next.name, formatSizeMib(next.sizeMib)] as const);
+  return sizes.length > 0 ? largerSetAdvice(set, sizes) : otherSetAdvice(set, flags);
 }
 
 function bootProblem({ name, spec: before }: Existing, spec: VmSpec): string | undefined {
@@ -98,7 +122,7 @@ function failoverProblem(
 ): string | undefined {
   if (assignment === null || isFenced(before) === isFenced(spec)) return undefined;
   const now = vmFailover(before);
-  const wayOut = isSet ? otherSetAdvice(name, `--failover ${vmFailover(spec)} --no-start`) : 'upgrade all hosts';
+  const wayOut = isSet ? setAdvice(name, before, spec, `--failover ${vmFailover(spec)}`) : 'upgrade all hosts';
   return `${name} was started under failover ${now}, which cannot change while it has a host: say --failover ${now}, or ${wayOut}`;
 }
 
