@@ -135,7 +135,8 @@ await t.test('the VMs of a network get another subnet, or the same one with othe
   await ok(host, `vm create app ${FIRST} --net lan --no-start`);
   const { uid } = (await volumeOf('app', 'root')) ?? {};
   const address = async () => (await host.vm('app')).allocation.addresses?.[0];
-  await follow('network set lan --mtu 1300', { VM: 'app', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
+  const same = { SPARE: 'spare', SUBNET: '10.99.0.0/24', ADDRESS: '10.7.0.5' };
+  await follow('network set lan --mtu 1300', { ...same, VM: 'app', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
   t.has(await address(), { network: 'lan', mtu: 1300 });
   await follow('network set lan --ipv4 10.8.0.0/24', { VM: 'app', NEW: 'wide', '...': '--ipv4 10.8.0.0/24' });
   t.match((await address())?.ipv4?.address, /^10\.8\./);

@@ -41,20 +41,30 @@ export function copiedSetAdvice(set: string): string {
   return `create another set with ${create}, and copy the data between the guests, since the old disks do not fit it. Only then run ${remove}`;
 }
 
+/** The command that puts one card of a VM on another network. Its other cards stay. */
+export function otherCardCommand(vm: string, from: string, to: string): string {
+  return `vm update ${vm} --remove-net ${from} --add-net ${to}`;
+}
+
 /** The way to a network with another subnet or link. */
-export function otherNetworkAdvice(): string {
-  const lines = commandsText('network create NEW ...', 'vm update VM --net NEW --wait');
+export function otherNetworkAdvice(network: string): string {
+  const lines = commandsText('network create NEW ...', `${otherCardCommand('VM', network, 'NEW')} --wait`);
   return `give its VMs another network with ${lines}. They keep their disks`;
 }
 
-/** The same if the new network needs the subnet or the VLAN of the old one. `flags` are those that must differ. */
+/**
+ * The same if the new network needs the subnet or the VLAN of the old one. `flags` are those that must differ. A spare network
+ * keeps the place and the ports of each card. It lacks the rules of the old one, so no guest runs on it.
+ */
 export function sameNetworkAdvice(network: string, flags: string): string {
-  const lines = commandsText(
-    'vm update VM --net user --wait',
+  const lines = whileStoppedText(
+    'VM',
+    'network create SPARE --ipv4 SUBNET --vxlan auto',
+    otherCardCommand('VM', network, 'SPARE'),
     `network set ${network} --hold 0`,
     `network delete ${network} --wait`,
     `network create ${network} ... ${flags}`,
-    `vm update VM --net ${network}`,
+    otherCardCommand('VM', 'SPARE', `${network},address=ADDRESS`),
   );
-  return `create the network again with its settings and rules, while its VMs keep their disks: ${lines}`;
+  return `create the network again with its settings and rules. Note the ADDRESS of each VM, and run ${lines}`;
 }

@@ -6,7 +6,7 @@ import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { contains, FAMILIES, parseRange } from '@n3x/core/model/ip';
 import { isExcluded, type Network } from '@n3x/core/model/network';
 import { MTU_RANGE } from '@n3x/core/model/network-limits';
-import { sameNetworkAdvice } from '@n3x/core/model/ways-around';
+import { commandsText, otherCardCommand, sameNetworkAdvice } from '@n3x/core/model/ways-around';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
@@ -35,7 +35,7 @@ function judged(
   const problems = duplicates.map(({ address, mac, vm }) => {
     const has = `machine ${mac} also has the address ${address}`;
     if (vm !== undefined)
-      return `${has} of VM ${vm}: change that machine, or give the VM a free address with \`n3xctl vm update ${vm} --net ${name},address=ADDRESS\`, and run ${exclude(address)}`;
+      return `${has} of VM ${vm}: change that machine, or give the VM a free address with ${commandsText(otherCardCommand(vm, name, `${name},address=ADDRESS`))}, and run ${exclude(address)}`;
     if (address === nameServer?.ipv4)
       return `${has} of the name server, so VMs do not reach that machine: ${sameNetworkAdvice(name, `--exclude ${address}`)}`;
     if (address === spec.ipv4?.gateway)

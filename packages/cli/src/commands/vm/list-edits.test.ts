@@ -120,6 +120,30 @@ t.test('a port never costs a VM its card, and only a VM without cards gets one u
   }
 });
 
+t.test('the advice for a network keeps the cards, addresses and ports of its VMs', async (t) => {
+  const { must, run, guest, state } = await setUp(t);
+  const follow = async (refused: string, values: Readonly<Record<string, string>>) => {
+    for (const [, line = ''] of (await run(refused)).stderr.matchAll(/`n3xctl ([^`]+)`/g)) {
+      // No host acts here, so nothing can be waited for.
+      await must(line.replace(' --wait', '').replaceAll(/\b[A-Z]+\b|\.\.\./g, (word) => values[word] ?? word));
+    }
+  };
+  await must('network create lan --ipv4 10.7.0.0/24 --vxlan auto');
+  const mac = '02:00:00:00:00:07';
+  await must(`vm create web --no-ssh --no-start --forward 80 --net lan,address=10.7.0.5,mac=${mac} --net bridge:br0`);
+  const before = guest();
+  const same = { SPARE: 'spare', SUBNET: '10.99.0.0/24', ADDRESS: '10.7.0.5' };
+  await follow('network set lan --mtu 1300', { ...same, VM: 'web', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
+  t.same(guest(), before);
+  t.has(state.vm('web')?.allocation.addresses, [{ network: 'lan', mtu: 1300 }]);
+  await follow('network set lan --ipv4 10.8.0.0/24', {
+    VM: 'web',
+    NEW: 'wide',
+    '...': '--ipv4 10.8.0.0/24 --vxlan auto',
+  });
+  t.same(guest()?.interfaces, [{ type: 'tap', network: 'wide', mac }, before?.interfaces[1]]);
+});
+
 t.test('the lists of a network', async (t) => {
   const { must, run, state } = await setUp(t);
   const spec = () => state.table('network').get('lan')?.spec;

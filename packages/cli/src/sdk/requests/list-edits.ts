@@ -7,6 +7,7 @@ import { UsageError } from '../errors/usage-error.ts';
 import { printable } from '../texts/printable.ts';
 import type { Fields, VmFlag } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
+import { namesMac } from './network.ts';
 import { interfaceText } from './vm-flag-texts.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 
@@ -99,6 +100,11 @@ function itemsToAdd(list: EditableList, text: string, base: PathBase): unknown[]
   return parsedItems(list, text, base);
 }
 
+/** A guest knows its cards by their order and their MACs. So an added card takes the place of a removed one, and its chosen MAC. */
+function inPlaceOf(removed: unknown, card: unknown, text: string): unknown {
+  return namesMac(text) ? card : withValue(card, ['mac'], valueAt(removed, ['mac']));
+}
+
 /** Another given flag that writes the same list. */
 function rivalOf({ flag, row }: EditableList, flags: object): string | undefined {
   if (textsOf(flags, row.name).length > 0) return row.long;
@@ -147,12 +153,15 @@ export function withListEdits(changed: unknown, before: VmSpec, vm: string, flag
       throw new UsageError(`--${added.length > 0 ? 'add' : 'remove'}-${flag} cannot go with ${rival}: leave one out`);
     const gone = removed.flatMap((text) => positionsOf(list, before, vm, text, base));
     const old = valueAt(before, row.path);
-    const items = added
+    const rest = [...added];
+    const kept = itemsOf(old).flatMap((item, at) => {
+      if (!gone.includes(at)) return [item];
+      const text = flag === 'net' ? rest.shift() : undefined;
+      return text === undefined ? [] : itemsToAdd(list, text, base).map((card) => inPlaceOf(item, card, text));
+    });
+    const items = rest
       .flatMap((text) => itemsToAdd(list, text, base))
-      .reduce<unknown[]>(
-        (all, item) => withItem(list, all, item),
-        itemsOf(old).filter((_, at) => !gone.includes(at)),
-      );
+      .reduce<unknown[]>((all, item) => withItem(list, all, item), kept);
     const isRecord = old !== undefined && !Array.isArray(old);
     const next = isRecord
       ? Object.fromEntries(items.filter(Array.isArray))

@@ -200,7 +200,7 @@ export async function networkChanges(name: string, flags: NetworkFlags): Promise
   }
   const lasting = (['ipv4', 'ipv6', 'vxlan', 'bridge'] as const).find((flag) => flags[flag] !== undefined);
   if (lasting !== undefined)
-    throw new UsageError(`--${lasting}: that of ${name} cannot change: ${otherNetworkAdvice()}`);
+    throw new UsageError(`--${lasting}: that of ${name} cannot change: ${otherNetworkAdvice(name)}`);
   const gateways = replacement('--gateway', flags.gateway);
   const dns = replacement('--dns', flags.dns);
   const exclude = replacement('--exclude', flags.exclude);

@@ -16,7 +16,8 @@ const BLOCKING_FIELDS = VM_FIELDS.filter(({ mayBlockLiveMove }) => mayBlockLiveM
 const OBSTACLE_TEXTS: Readonly<Record<Exclude<SpecObstacle, 'hypervisor'>, string>> = {
   architecture: 'it is a guest for aarch64, and only guests for x86_64 migrate live',
   device: 'it has a device or folder of its host: remove that, or use a file server',
-  userNetwork: 'it has user networking, which ends with its process: put it on a network with --net network=NAME',
+  userNetwork:
+    'it has user networking, which ends with its process: put it on a network with --remove-net user --add-net NAME',
   routedTap: 'only its host routes to its tap: use a network with a VXLAN, a VLAN or a bridge',
 };
 

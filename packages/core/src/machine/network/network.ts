@@ -141,7 +141,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
       .slice(0, 4)
       .map(({ path, old, new: next }) => `${path} is ${shown(old)}, asked for ${shown(next)}`);
     const wayOut = found.some(({ path }) => isLasting(existing.spec, path))
-      ? `That cannot change: ${otherNetworkAdvice()}`
+      ? `That cannot change: ${otherNetworkAdvice(name)}`
       : 'Change it with `n3xctl network set`, or choose another name';
     return no(ERROR_CODES.conflict, `network ${name} exists with another spec: ${named.join('; ')}. ${wayOut}`, {
       kind: 'network',
@@ -283,7 +283,7 @@ function vlanRefusal(
   { vlan, trunk, untagged }: NetworkChanges,
 ): Verdict | undefined {
   const refuse = (why: string) =>
-    no(ERROR_CODES.refused, `network ${name} ${why}: ${otherNetworkAdvice()}`, { kind: 'network', name });
+    no(ERROR_CODES.refused, `network ${name} ${why}: ${otherNetworkAdvice(name)}`, { kind: 'network', name });
   if ((trunk !== undefined || untagged) && link?.trunk === undefined) return refuse('cannot become a trunk');
   if (vlan === undefined || link?.bridge !== undefined || (vlan ?? undefined) === link?.vlan) return undefined;
   return refuse('is not on a bridge, so its VLAN cannot change');
