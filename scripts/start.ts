@@ -5,9 +5,9 @@
 import { execFile } from 'node:child_process';
 import { join, relative, resolve } from 'node:path';
 import { parseArgs, promisify, stripVTControlCharacters } from 'node:util';
+import type { VmView } from '@n3x/core/api/schemas';
 import { DevCluster } from './dev-cluster/cluster.ts';
 import { type Place, StartError, takePlace } from './dev-cluster/place.ts';
-import { freePorts } from './dev-cluster/ports.ts';
 import { makeSshKey } from './dev-cluster/ssh-key.ts';
 
 const CLONE = resolve(import.meta.dirname, '..');
@@ -16,10 +16,10 @@ const GUEST_PORT = 80;
 /** The first host serves its metrics here, if the port is free. */
 const METRICS_PORT = 9420;
 const BOOT_TIMEOUT = '120s';
-/** `hostPort` must be free. The cluster's own choice could be in use by another cluster on this machine. */
-const hello = (hostPort: number, publicKey: string) => [
+/** The cluster chooses the host's port. So it can take another one after a failover, when the frozen guest still has the first. */
+const hello = (publicKey: string) => [
   ...['vm', 'create', 'hello', '--memory', '256M', '--ssh-key', publicKey],
-  ...['--forward', `${hostPort}:${GUEST_PORT}`, '--ready', `http:${GUEST_PORT}`],
+  ...['--forward', `${GUEST_PORT}`, '--ready', `http:${GUEST_PORT}`],
 ];
 
 const USAGE = `Usage: npm start [-- OPTIONS]
@@ -75,15 +75,15 @@ async function bringUp(cluster: DevCluster, place: Place, withImage: boolean): P
   await ctl(first.socket, ['host', 'list']);
 
   say('creating the microVM hello and waiting for its guest to boot');
-  const [port = 0] = await freePorts(1);
   // Not everyone has a key, and a key with a password would not work here.
   const key = relative(process.cwd(), await makeSshKey(place.root));
-  await ctl(first.socket, [...hello(port, `${key}.pub`), '--wait', '--timeout', BOOT_TIMEOUT]);
+  await ctl(first.socket, [...hello(`${key}.pub`), '--wait', '--timeout', BOOT_TIMEOUT]);
   await ctl(first.socket, ['vm', 'list']);
 
   say("the guest's answer");
   await ctl(first.socket, ['vm', 'logs', 'hello', '--lines', '20']);
-  const url = `http://127.0.0.1:${port}/`;
+  const { allocation } = (await control.json(first.socket, ['vm', 'show', 'hello'], ended.signal)) as VmView;
+  const url = `http://127.0.0.1:${allocation.hostPorts[0]}/`;
   const answer = await fetch(url, { signal: AbortSignal.any([ended.signal, AbortSignal.timeout(10_000)]) });
   if (!answer.ok) throw new StartError(`the guest answered ${answer.status} at ${url}`);
   console.log(`$ curl ${url}\n${(await answer.text()).trimEnd()}`);

@@ -52,7 +52,8 @@ export class Daemon {
   start(): void {
     const log = openSync(this.#file('n3xd.log'), 'a');
     const program = join(CLONE, 'packages', 'agent', 'bin', 'n3xd.mjs');
-    this.#child = spawn(process.execPath, [program, '--config', this.#file('n3xd.toml')], {
+    const [command = '', ...args] = [...confinement(), process.execPath, program, '--config', this.#file('n3xd.toml')];
+    this.#child = spawn(command, args, {
       // A separate session, so that Ctrl-C reaches only the script, which ends everything in order.
       detached: true,
       stdio: ['ignore', log, log],
@@ -102,6 +103,11 @@ export class Daemon {
       .map((line) => `  ${line}`)
       .join('\n');
   }
+}
+
+/** All daemons share the machine's network. As root, they would fight over its bridges and firewall, and leave them changed. */
+function confinement(): string[] {
+  return process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-net_admin', '--inh-caps=-net_admin'] : [];
 }
 
 /**

@@ -7,6 +7,7 @@ import { bootOf } from '@n3x/core/model/vm';
 import t from 'tap';
 import { ctl, items, keyFile, ok, SLOW_MS } from './backup-tools.ts';
 import { Cluster } from './cluster.ts';
+import { HostNetwork } from './lan.ts';
 
 const MIB = 1_048_576;
 const DISKS = { first: randomBytes(MIB), second: randomBytes(MIB) };
@@ -18,6 +19,8 @@ t.setTimeout(3 * SLOW_MS);
 const cluster = await Cluster.create(1);
 t.teardown(() => cluster.destroy());
 const host = cluster.host(0);
+// A VXLAN's bridge and firewall rules must not stay on this machine.
+host.prefix = (await HostNetwork.create(t)).prefix;
 const POOLS = { default: join(host.directory, 'slow'), fast: join(host.directory, 'fast') };
 for (const path of Object.values(POOLS)) await mkdir(path);
 const pools = Object.entries(POOLS).map(

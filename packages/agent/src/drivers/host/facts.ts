@@ -5,6 +5,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type HostFacts, NETWORKS, NIXOS } from '@n3x/core/model/host';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { PoolFacts } from '@n3x/core/model/pool';
+import { hasCapabilities } from '../../base/capabilities.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { isInMemory } from '../../base/in-memory.ts';
@@ -65,7 +66,8 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
   if ((await findBridgeHelper()) !== undefined) features.push('bridge-helper');
   if (await exists('/run/systemd/system')) features.push('systemd');
   if (input.nixos) features.push(NIXOS);
-  if (await hasPrograms(['ip', 'bridge', 'nft', 'dnsmasq'])) features.push(NETWORKS);
+  const hasTools = await hasPrograms(['ip', 'bridge', 'nft', 'dnsmasq']);
+  if (hasTools && (await hasCapabilities(['CAP_NET_ADMIN']))) features.push(NETWORKS);
   const pci = await readPci(input.root ?? '/');
   const gpus = pci
     .filter((one) => one.class.startsWith('03'))

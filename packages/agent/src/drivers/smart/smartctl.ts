@@ -1,5 +1,6 @@
 /** Finds the disks that may have SMART, and runs smartctl on one without waking it. */
 import { join } from 'node:path';
+import { hasCapabilities } from '../../base/capabilities.ts';
 import { readFile, realpath } from '../../base/disk.ts';
 import { type Exec, type RunResult, toolEnvironment } from '../../base/exec.ts';
 import { exists, namesIn } from '../../base/files.ts';
@@ -11,8 +12,6 @@ export const RUN_MS = 60_000;
 /** SATA, SAS and USB disks, and namespaces of NVMe. Disks of virtio, SD cards and eMMC have no SMART. */
 const NAMES = /^(sd[a-z]+|nvme\d+n\d+)$/;
 const DISKS_MAX = 256;
-/** CAP_SYS_RAWIO for commands to ATA and SCSI, and CAP_SYS_ADMIN for those to NVMe: capabilities(7). */
-const CAPABILITIES = (1 << 17) | (1 << 21);
 
 /** A disk, as the kernel knows it. Reading this does not touch the disk. */
 export interface Disk {
@@ -65,8 +64,7 @@ export async function findSmartctl(root: string): Promise<string | undefined> {
 export async function needsUnit(root: string): Promise<boolean> {
   if (!(await exists(join(root, 'run/systemd/system')))) return false;
   const status = await readFile(join(root, 'proc/self/status'), 'utf8');
-  const held = Number.parseInt(/^CapEff:\s*\w{8}(\w{8})$/m.exec(status)?.[1] ?? '0', 16);
-  return /^Uid:\s+0\s/m.test(status) && (held & CAPABILITIES) !== CAPABILITIES;
+  return /^Uid:\s+0\s/m.test(status) && !(await hasCapabilities(['CAP_SYS_RAWIO', 'CAP_SYS_ADMIN'], root));
 }
 
 function inUnit(command: readonly string[], device: string): Parameters<Exec>[0] {

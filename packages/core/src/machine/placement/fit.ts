@@ -150,8 +150,8 @@ function and(found: Found, misfit: Misfit): Misfit[] {
 }
 
 const NO_PROGRAMS: LinkProblem = {
-  why: 'it lacks ip, bridge, nft or dnsmasq',
-  wayOut: 'install iproute2, nftables and dnsmasq, and restart n3xd',
+  why: 'it lacks ip, bridge, nft or dnsmasq, or its n3xd may not create links',
+  wayOut: 'install iproute2, nftables and dnsmasq, and restart n3xd with CAP_NET_ADMIN',
 };
 
 /** The first network of the VM that a host cannot connect it to. */
