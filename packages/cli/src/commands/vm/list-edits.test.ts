@@ -44,7 +44,7 @@ t.test('--label replaces the labels and says so, and --add-label keeps them', as
 });
 
 t.test('ports, networks, keys and rules of placement change one by one', async (t) => {
-  const { must, spec, guest } = await setUp(t);
+  const { run, must, spec, guest } = await setUp(t);
   await must('vm create web --no-start --net none --ssh-key', key('ann'));
   await must('vm update web --add-forward 8080:80 --add-forward 53/udp');
   t.same(guest()?.interfaces, [{ type: 'user' }]);
@@ -63,6 +63,8 @@ t.test('ports, networks, keys and rules of placement change one by one', async (
   t.equal(guest()?.interfaces.length, 2);
   await must('vm update web --remove-net user');
   t.same(guest()?.interfaces, [{ type: 'tap', network: 'lan' }]);
+  await must('vm update web --net lan --net lan');
+  t.match(await run('vm update web --remove-net lan'), { code: 2, stderr: /web has 2 NICs on "lan"/ });
 
   await must('vm update web --add-ssh-key', key('bob'));
   t.same(guest()?.sshKeys, [key('ann'), key('bob')]);

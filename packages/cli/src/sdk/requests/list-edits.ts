@@ -80,6 +80,10 @@ function positionsOf(list: EditableList, spec: VmSpec, vm: string, text: string,
     // The text is a wrong name then, and the refusal below lists the right ones.
     if (!(error instanceof UsageError)) throw error;
   }
+  if (list.flag === 'net' && found.length > 1) {
+    const wayOut = 'name the NICs that stay with --net, each with ,mac= from `n3xctl vm show`';
+    throw new UsageError(printable(`--remove-net: ${vm} has ${found.length} NICs on "${text}": ${wayOut}`));
+  }
   if (found.length > 0) return found;
   const has = names.length === 0 ? `it has no ${list.noun}` : `its ${list.noun} are ${names.join(', ')}`;
   throw new UsageError(printable(`--remove-${list.flag}: ${vm} has no "${text}": ${has}`));
