@@ -13,6 +13,7 @@ import { keysText } from '@n3x/core/model/ssh-key';
 import type { AllocatedAddress } from '@n3x/core/model/vm-address';
 import { DEFAULT_PROJECT } from '../sdk/requests/project-name.ts';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { volumesWaitText } from '../sdk/texts/failover-text.ts';
 import { reportFields } from '../sdk/texts/guest-report-text.ts';
 import { filesText, sourceText } from '../sdk/texts/guest-text.ts';
 import { hardwareFields, machineFields } from '../sdk/texts/machine-text.ts';
@@ -245,9 +246,12 @@ function placementFields({ placement, priority, disposable }: VmView['spec']): [
 }
 
 /** What becomes of it once its host is lost. */
-function failoverText({ failover, spec }: VmView): string {
+function failoverText(vm: VmView): string {
+  const { failover, spec } = vm;
   if (spec.failover === 'stay') return 'stay: it waits for its host, and drains do not move it';
   if (failover === 'stay') return 'off: it waits for its host';
+  const waits = volumesWaitText(vm);
+  if (waits !== undefined) return waits;
   const grace = spec.hostLossGraceSeconds ?? 0;
   return grace === 0 ? 'restart elsewhere' : `restart elsewhere, ${formatSpan(grace * 1000)} after its lease`;
 }

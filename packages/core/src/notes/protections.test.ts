@@ -6,7 +6,7 @@ import { warningsOf } from '../machine/warning/warnings.ts';
 import { networkSpecSchema } from '../model/network.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { notesOn } from './notes.ts';
-import { rollbackNotes } from './vm-change.ts';
+import { effectNotes, rollbackNotes } from './vm-change.ts';
 
 const PROD = { tier: 'prod' };
 
@@ -114,4 +114,20 @@ t.test('a schedule names the VMs that it drops, and they get a warning for a wee
   const after = state.table('backupschedule').get('nightly');
   t.strictSame(after && notesOn(state, before, after)[0], { code: 'BackupsEnd', message: 'it no longer backs up db' });
   t.strictSame([warns(0), warns(8)], [true, false]);
+});
+
+t.test('volumes that end the failover of a running VM get one note, with the way out', async (t) => {
+  const cluster = new DataCluster({ disposable: true });
+  const before = cluster.db;
+  const spec = { ...before.spec, disposable: false, failover: 'restart' } as const;
+  const notes = notesOn(cluster.state, before, { ...before, spec }).filter(({ code }) => code.startsWith('Failover'));
+  t.match(notes, [{ code: 'FailoverEnds', message: /volumes are only there.*vm update db --max-loss 15m/ }]);
+  t.equal(notes.length, 1);
+});
+
+t.test('a dry run names the cause of a restart in the words of the manual', async (t) => {
+  const { db } = new DataCluster({ source: { kind: 'inline' } });
+  const forwards = [{ guestPort: 80 }];
+  const spec = sampleSpec({ ...db.spec, source: { kind: 'inline', interfaces: [{ type: 'user' }], forwards } });
+  t.match(effectNotes(db, { ...db, spec }), [{ message: /because of (networks, )?ports(, networks)?$/ }]);
 });

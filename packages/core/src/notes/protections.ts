@@ -107,8 +107,11 @@ function* endedFailover(state: ClusterState, name: string, before: Vm, after: Vm
     yield { code: 'DataDisposable', message: `${name} loses its data whenever it gets another host` };
   const failsOver = (vm: Vm) =>
     isFenced(vm.spec) && (vm.spec.maxLossSeconds !== undefined || needsNoReplica(state, vm));
-  if ((isFenced(before.spec) && !isFenced(after.spec)) || (failsOver(before) && !failsOver(after)))
-    yield { code: 'FailoverEnds', message: `${name} no longer starts on another host by itself when its host is lost` };
+  if (!(isFenced(before.spec) && !isFenced(after.spec)) && !(failsOver(before) && !failsOver(after))) return;
+  const ended = `${name} no longer starts on another host by itself when its host is lost`;
+  const wayOut = `because its volumes are only there. On a pool with snapshots, \`n3xctl vm update ${name} --max-loss 15m\` replicates them for a failover`;
+  const isForVolumes = needsNoReplica(state, before) && !needsNoReplica(state, after);
+  yield { code: 'FailoverEnds', message: isForVolumes ? `${ended}, ${wayOut}` : ended };
 }
 
 /** What `before` has, and `after` has not. The notes call the VM `name`, which for a member is its set. */

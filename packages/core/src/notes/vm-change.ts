@@ -18,6 +18,17 @@ import { startOrderNotes } from './start-order.ts';
 
 /** Most fields that the note of a restart names. */
 const CAUSES_NAMED = 4;
+/** The words for fields whose names users do not know from the flags. */
+const CAUSE_WORDS: Readonly<Record<string, string>> = {
+  forwards: 'ports',
+  interfaces: 'networks',
+  memoryMib: 'memory',
+};
+
+function causeText(path: string): string {
+  const field = path.replace(/^source\.(boot\.)?/, '');
+  return CAUSE_WORDS[field] ?? field;
+}
 
 /** The spec of a VM, or the current template of a set. */
 export function specOf(object: Vm | VmSet): VmSpec {
@@ -120,12 +131,14 @@ function protectionNotes(state: ClusterState, before: Vm | VmSet, after: Vm | Vm
 export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
   const old = specOf(before);
   const next = specOf(after);
+  const ended = protectionNotes(state, before, after);
   return [
     ...ofOwnSystem(state, after, old, next),
-    ...protectionNotes(state, before, after),
+    ...ended,
     ...replacedDevices(after.name, old, next),
     ...replacedVmLists(after.name, old, next),
-    ...keptFailover(before, next),
+    // Beside the end of its failover, the kept setting would read as the opposite.
+    ...(ended.some(({ code }) => code === 'FailoverEnds') ? [] : keptFailover(before, next)),
     ...failedBefore(before, next),
     ...startOrderNotes(state, after.name, next, old),
   ];
@@ -144,7 +157,8 @@ export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = fal
   if (!hasGuests || before.power === 'stopped' || after.power === 'stopped')
     return [{ code: 'AtNextStart', message: 'takes effect at the next start' }];
   const pace = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
-  const why = causes.length === 0 ? 'if the new build differs' : `because of ${firstFew(causes, CAUSES_NAMED)}`;
+  const why =
+    causes.length === 0 ? 'if the new build differs' : `because of ${firstFew(causes.map(causeText), CAUSES_NAMED)}`;
   return [{ code: 'GuestRestarts', message: `rebuilds and restarts${pace}, ${why}` }];
 }
 

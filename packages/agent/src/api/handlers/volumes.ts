@@ -199,8 +199,8 @@ async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'cr
 }
 
 /** What happens with a volume that a VM gets while it runs. */
-function lateNotes({ name: vm, spec, revisions, replication }: Vm, name: string): string[] {
-  const { source, failover } = spec;
+function lateNotes({ name: vm, spec, replication }: Vm, name: string): string[] {
+  const { source } = spec;
   if (source.kind !== 'inline') return [];
   const { mountPoint } = source.volumes.find((one) => one.name === name) ?? {};
   const serial = diskSerial(name);
@@ -213,8 +213,6 @@ function lateNotes({ name: vm, spec, revisions, replication }: Vm, name: string)
     problem === undefined &&
       mountPoint &&
       `cloud-init mounts it from the next start of the VM on. To mount it now, run in the guest: ${mount}`,
-    failover !== revisions?.at(-1)?.spec.failover &&
-      `${vm} keeps --failover ${failover}, which cannot change while it runs`,
     replication && `${vm} can fail over again once its next replica has the new volume`,
   ].filter((one) => typeof one === 'string');
 }
