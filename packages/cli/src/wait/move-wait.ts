@@ -48,7 +48,8 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
       case 'arrived':
         return vm;
       case 'moving':
-        if (vm.phase !== 'failed') return undefined;
+        // A failure on the old host does not end the move, and may be the reason for it.
+        if (vm.phase !== 'failed' || vm.assignment?.epoch === before.assignment?.epoch) return undefined;
         throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${stateText(vm)}`, {
           hint: `n3xctl vm logs ${name}`,
         });

@@ -43,6 +43,18 @@ t.test('a VM is moved, and waited for', async (t) => {
   });
 });
 
+t.test('a failure on the old host is no failure of the move', async (t) => {
+  const api = await ApiDouble.start(t);
+  const failed = makeVm({ phase: 'failed', status: { reason: 'NetworkFailed' }, moving: MOVING, movingTo: 'n2' });
+  const states = [failed, { ...failed, status: { ...failed.status, sinceMs: EPOCH_MS + 1 } }];
+  api.on('migrateVm', () => ({ vm: failed, changed: true, index: 8, together: [] }));
+  api.on('getVm', () => states.shift() ?? makeVm({ hostName: 'n2', assignment: { hostId: 2, epoch: 12 } }));
+  t.match(await runCli(['vm', 'migrate', 'web', '--wait', '--socket', api.socket]), {
+    code: 0,
+    stdout: 'vm web: moved (running on n2)\n',
+  });
+});
+
 t.test('a move is taken back', async (t) => {
   const api = await ApiDouble.start(t);
   const ctl = (...args: string[]) => runCli([...args, '--socket', api.socket]);
