@@ -122,7 +122,7 @@ function changedVolumes(
   if (disk === undefined) return all;
   if (root === undefined) {
     const size = disk === 'none' ? 'SIZE' : formatSizeMib(parseDisk(disk).sizeMib);
-    const wayOut = `stop it, and run \`n3xctl volume create ${name} root:${size}:/\``;
+    const wayOut = `run \`n3xctl volume create ${name} root:${size}:/\`, and restart it`;
     throw new UsageError(`--disk: ${name} has no disk, and an update adds no volume: ${wayOut}`);
   }
   if (disk === 'none') {

@@ -34,7 +34,7 @@ import { withSpec } from '../vm/revisions.ts';
 import { bootRefusal, unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { volumesDifferRefusal } from './differing.ts';
-import { keptRunning, liveRunner } from './live.ts';
+import { keptRunning, liveRunner, startingRefusal } from './live.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 import {
@@ -55,8 +55,8 @@ function refused(vm: Vm, message: string): Verdict {
   return no(ERROR_CODES.refused, message, { name: vm.name });
 }
 
-/** Why the volumes of a VM cannot change now, whatever the change is. */
-function changeRefusal(state: ClusterState, vm: Vm, mayRun = false): Verdict | undefined {
+/** Why the volumes of a VM cannot change now, whatever the change is. A VM may run while it gets an `added` one. */
+function changeRefusal(state: ClusterState, vm: Vm, added?: Volume): Verdict | undefined {
   const { name, memberOf, spec } = vm;
   if (memberOf !== undefined) {
     const { set } = memberOf;
@@ -68,8 +68,8 @@ function changeRefusal(state: ClusterState, vm: Vm, mayRun = false): Verdict | u
   if (spec.source.kind === 'flake') {
     return refused(vm, `VM ${name} is made from a flake of yours, which says what disks it has: change it there`);
   }
-  if (mayRun) return volumesDifferRefusal(vm, 'given a volume');
-  return notStoppedRefusal(state, vm, 'changed');
+  if (added && liveRunner(state, vm, added) !== undefined) return volumesDifferRefusal(vm, 'given a volume');
+  return (added && startingRefusal(state, vm, added)) ?? notStoppedRefusal(state, vm, 'changed');
 }
 
 /** Why a VM cannot have another volume with this name and mount point. */
@@ -331,7 +331,7 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
   const found = target(tx, command.name, command.ifModifiedIndex);
   if ('refusal' in found) return found.refusal;
   const runner = liveRunner(tx.state, found.vm, asked);
-  const refusal = changeRefusal(tx.state, found.vm, runner !== undefined) ?? listRefusal(found.vm, asked);
+  const refusal = changeRefusal(tx.state, found.vm, asked) ?? listRefusal(found.vm, asked);
   if (refusal !== undefined) return refusal;
   const { assignment } = found.vm;
   const host = assignment === null ? undefined : tx.state.host(assignment.hostId);

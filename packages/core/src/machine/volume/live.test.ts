@@ -36,7 +36,10 @@ t.test('a running VM keeps its process and its failover, and its history gets th
   t.match(lab.db.revision, { state: 'ready', runner: '/new' });
   lab.run({ type: 'vmUpdate', name: 'db', spec: { ...lab.db.spec, vcpu: 2 }, rebuild: false });
   t.equal(lab.db.revision?.live, undefined, 'an update restarts it');
-  t.match(said(lab.apply({ type: 'volumeCreate', name: 'db', volume })), 'stop it before');
+  const create = { type: 'volumeCreate', name: 'db', volume } as const;
+  t.match(said(lab.apply(create)), 'VM db is restarting: try again when the restart is over');
+  report(lab, '/old', { generation: lab.db.generation, outcome: 'ready', message: '' });
+  t.match(lab.apply(create), { ok: true, changed: true }, 'which then works');
 });
 
 t.test('a volume without a VM is created once, counts, and can be attached', async (t) => {

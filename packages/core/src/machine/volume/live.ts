@@ -1,25 +1,46 @@
 /** New volumes for a VM that runs. Its next build has them, and its process goes on. */
 
 import { assert } from '../../base/assert.ts';
+import { ERROR_CODES } from '../../base/errors.ts';
 import { lateVolumes } from '../../model/hot-plug.ts';
 import { isArriving } from '../../model/live.ts';
 import { poolEngine } from '../../model/mirror.ts';
-import { isRenaming, type Vm, type Volume, vmFailover, wishGeneration } from '../../model/vm.ts';
+import { isHalted, isRenaming, type Vm, type Volume, vmFailover, vmVolumes, wishGeneration } from '../../model/vm.ts';
 import { DEFAULT_POOL } from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
+import { no, type Verdict } from '../verdict.ts';
 
-/** The runner of a process that may go on when the VM gets this volume; undefined when the VM must be stopped for it. */
-export function liveRunner(state: ClusterState, vm: Vm, { pool = DEFAULT_POOL }: Volume): string | undefined {
-  const { status, revision } = vm;
+/** Whether the VM can get this volume without a stop, once its process runs. */
+function takesLive(state: ClusterState, vm: Vm, { pool = DEFAULT_POOL }: Volume): boolean {
   const host = state.host(vm.assignment?.hostId ?? 0);
-  if (!inForce(state, 6) || host?.reachable !== true || poolEngine(host, pool) !== undefined) return undefined;
-  if (vm.power !== 'running' || vm.deleting || vm.moving !== undefined || isArriving(vm) || isRenaming(vm))
-    return undefined;
+  if (!inForce(state, 6) || host?.reachable !== true || poolEngine(host, pool) !== undefined) return false;
+  return vm.power === 'running' && !vm.deleting && vm.moving === undefined && !isArriving(vm) && !isRenaming(vm);
+}
+
+function isRestarting({ status, revision, restarts }: Vm): boolean {
   // An update that has not proved itself must be able to go back, which it cannot with other volumes.
-  if (revision?.state === 'pending' && revision.live === undefined) return undefined;
-  const restarts = status.phase === 'stopping' || status.observedRestarts !== vm.restarts;
-  return status.pid === undefined || restarts ? undefined : status.bootedRunner;
+  if (revision?.state === 'pending' && revision.live === undefined) return true;
+  return status.phase === 'stopping' || status.observedRestarts !== restarts;
+}
+
+/** The runner of a process that may go on when the VM gets this volume; undefined when it cannot get it while it runs. */
+export function liveRunner(state: ClusterState, vm: Vm, volume: Volume): string | undefined {
+  const { pid, bootedRunner } = vm.status;
+  return takesLive(state, vm, volume) && !isRestarting(vm) && pid !== undefined ? bootedRunner : undefined;
+}
+
+/** For a VM without a {@link liveRunner}: the refusal if it only has to finish a start or a restart. */
+export function startingRefusal(state: ClusterState, vm: Vm, volume: Volume): Verdict | undefined {
+  const { name, status } = vm;
+  const isRestored = vmVolumes(vm).some(({ origin }) => origin?.type === 'outside');
+  if (!takesLive(state, vm, volume) || isRestored || status.phase === 'failed' || isHalted(vm)) return undefined;
+  if (!isRestarting(vm) && status.phase !== 'building' && status.phase !== 'starting') return undefined;
+  const wait =
+    status.pid !== undefined && isRestarting(vm)
+      ? 'is restarting: try again when the restart is over'
+      : 'is starting: try again when it runs';
+  return no(ERROR_CODES.refused, `VM ${name} ${wait}, or stop it first, \`n3xctl vm stop ${name} --wait\``, { name });
 }
 
 /** `after`, which has the new volume `uid`, in such a way that the process of `runner` goes on. */
