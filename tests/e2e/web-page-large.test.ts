@@ -95,6 +95,15 @@ await t.test('a warning keeps the focus when an earlier message goes', async (t)
     await press('Stop');
     await closers.nth(count).waitFor();
   }
+  const { width = 1280, height = 720 } = page.viewportSize() ?? {};
+  await page.setViewportSize({ width, height: 400 });
+  await page.waitForFunction(`(() => {
+    scrollTo(0, document.documentElement.scrollHeight);
+    const end = document.querySelector('main').lastElementChild.getBoundingClientRect().bottom;
+    return end <= document.querySelector('.toasts').getBoundingClientRect().top;
+  })()`);
+  t.pass('the end of the page scrolls above the warnings');
+  await page.setViewportSize({ width, height });
   await closers.last().focus();
   await closers.first().dispatchEvent('click');
   await closers.nth(1).waitFor({ state: 'detached' });

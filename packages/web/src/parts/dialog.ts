@@ -33,11 +33,22 @@ export function announce(tone: Tone, title: string, lines: readonly string[] = [
   if (tone !== 'bad' && tone !== 'warn') setTimeout(() => dismiss(toast), TOAST_MS);
 }
 
+/** Tells the styles how high the messages are, so that the end of the page can scroll above them. */
+function keepRoomFor(stack: HTMLElement | null): (() => void) | undefined {
+  if (stack === null) return undefined;
+  const { style } = document.documentElement;
+  const observer = new ResizeObserver(() => style.setProperty('--toasts', `${stack.offsetHeight}px`));
+  observer.observe(stack);
+  return () => observer.disconnect();
+}
+
 /** Draws the dialog and the messages. */
 export function Overlays(): View {
   const open = useCell(dialog);
   const ref = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => ref.current?.showModal(), [open]);
+  const stack = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => keepRoomFor(stack.current), []);
   // A click beside a form must not lose what the user has typed.
   const onClick = ({ target }: Event) =>
     target === ref.current && !ref.current?.querySelector('.form') && closeDialog();
@@ -50,7 +61,7 @@ export function Overlays(): View {
       ),
     h(
       'div',
-      { class: 'toasts', role: 'status' },
+      { ref: stack, class: 'toasts', role: 'status' },
       useCell(toasts).map((toast) =>
         h(
           'div',
