@@ -54,7 +54,7 @@ await t.test('a clone is renamed, and gets a shared folder', { timeout }, async 
   await me.look('devices');
   await show(me.page, '/vms/media?tab=hardware');
   await me.press('Remove folder films');
-  t.same((await me.submit('unshare', /removes films/)).lines, ['n3xctl vm update media --share none']);
+  t.same((await me.submit('unshare', /removes films/)).lines, ['n3xctl vm update media --remove-share films:/media']);
 
   const mappings = [{ type: 'usb', host: 'n1', id: '10c4:ea60', serial: 'unplugged' }];
   const source = { kind: 'inline', devices: ['zigbee'], interfaces: [{ type: 'tap', network: 'lan' }] };

@@ -151,7 +151,7 @@ await t.test('a member changes a whole set', { timeout }, async (t) => {
   await me.press('Add port');
   await me.fill({ 'Guest port': '443' });
   const { lines } = await me.submit('set-port', /restarts its VMs/);
-  t.same(lines, ['n3xctl vm update shop.api --forward 80 --forward 443']);
+  t.same(lines, ['n3xctl vm update shop.api --add-forward 443']);
   settle(lab.cluster);
   await me.sees('tr', '→ 443');
   t.equal(await me.page.getByRole('button', { name: /Add disk|Detach/ }).count(), 0);

@@ -9,9 +9,10 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { same } from '@n3x/core/machine/state/difference';
 import { pairInterfaces } from '@n3x/core/model/interface-pairs';
 import type { Interface } from '@n3x/core/model/vm';
+import { VM_LISTS } from '@n3x/core/model/vm-lists';
 import { call, LOCAL } from '../../api/client.ts';
 import { optionsOf } from '../common-fields.ts';
-import { type Field, type Form, NO_FILES, type Option, type Step, type Values } from '../form.ts';
+import { type Field, type Flags, type Form, NO_FILES, type Option, type Step, type Values } from '../form.ts';
 import { networkOptions } from './fields.ts';
 import { changedMeanwhile, type Subject, subjectName, subjectOf, updateStep } from './update.ts';
 
@@ -47,6 +48,23 @@ function checkRemovedCard(before: readonly string[], at: number): void {
     );
 }
 
+/** `--add-NAME` or `--remove-NAME`, for the lists that have them. */
+function editFlags(verb: 'add' | 'remove', list: List, text = ''): Flags | false {
+  return (
+    VM_LISTS.some(({ flag }) => flag === list) && { [`${verb}${list.charAt(0).toUpperCase()}${list.slice(1)}`]: [text] }
+  );
+}
+
+/** Undefined if the flags are wrong, which the dry run then says. */
+async function specWith({ spec, name }: Subject, flags: Flags): Promise<unknown> {
+  try {
+    return await checkedSpec(changedSpec(spec, name, flags, NO_FILES));
+  } catch (error) {
+    if (error instanceof UsageError) return undefined;
+    throw error;
+  }
+}
+
 /**
  * Replaces the item at a position of the list that the page has shown. Without a position it adds one, and without a text it
  * removes one. Rejects if somebody has changed that item, or if the flags would lose a setting of another one.
@@ -66,7 +84,11 @@ export async function itemStep(vm: VmView, list: List, position?: number, text?:
   if (list === 'net' && text === undefined) checkRemovedCard(before, at);
   const texts = before.toSpliced(at, 1, ...(text === undefined ? [] : [text]));
   const all = list === 'net' ? withOwnMacs(before, texts) : texts;
-  return updateStep(present, { [list]: all.length > 0 ? all : ['none'] });
+  const whole = { [list]: all.length > 0 ? all : ['none'] };
+  const edit = position === undefined ? editFlags('add', list, text) : !text && editFlags('remove', list, before[at]);
+  // `--add-NAME` skips an item that is like another one, and `--remove-NAME` takes all that match.
+  const isSame = edit && same(await specWith(present, edit), await specWith(present, whole));
+  return updateStep(present, isSame ? edit : whole);
 }
 
 async function itemForm(
