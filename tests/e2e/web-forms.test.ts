@@ -108,6 +108,8 @@ await t.test('a member changes the own project, on a phone', { timeout }, async 
   data.stop('shop.db');
   await me.follow('Hardware', '.tabs');
   await me.press('Grow disk data');
+  await me.fill({ 'New size': '+64' });
+  await me.sees('dialog [role=status]', /would fail.*64 needs a unit/);
   await me.fill({ 'New size': '+64M' });
   await me.submit('grow', /accept/);
   data.vm('shop.old');

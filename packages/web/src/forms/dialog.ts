@@ -8,6 +8,7 @@ import { command } from '../parts/command.ts';
 import { announce, closeDialog, openDialog } from '../parts/dialog.ts';
 import { badge, box, button, notice, type Tone, type View } from '../parts/elements.ts';
 import { prose } from '../parts/page.ts';
+import { checkDiskUnits } from './disk-units.ts';
 import { type Field, type Form, pause, type Running, type Step, type Values } from './form.ts';
 import { inputs, valuesOf } from './inputs.ts';
 
@@ -86,6 +87,7 @@ function FormDialog({ form }: { form: Form }): View {
       setLines(steps.map(({ line }) => line));
       if (missing.length > 0) return ['quiet', 'Not complete yet', `Fill in: ${missing.join(', ')}.`];
       await pause(tried ? DRY_RUN_MS : 0, signal);
+      checkDiskUnits(fields, values);
       return dryRun(steps, signal);
     };
     if (isBusy) addEventListener('beforeunload', (event) => event.preventDefault(), { signal });
@@ -114,6 +116,7 @@ function FormDialog({ form }: { form: Form }): View {
     setHeld(false);
     tell('Checking…');
     try {
+      checkDiskUnits(fields, values);
       const steps = await form.steps(values, file);
       if (form.disrupts && done.size === 0) {
         const verdict = await dryRun(steps, signal);

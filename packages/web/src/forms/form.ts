@@ -22,6 +22,8 @@ export interface Field {
   readonly placeholder?: string;
   readonly hint?: string;
   readonly required?: boolean;
+  /** Set if it has the size of a disk, or a disk on each line. Each size then needs a unit. */
+  readonly hasDiskSize?: boolean;
   /** Whether it shares its row with its neighbours. */
   readonly short?: true;
   /** The heading of the folded part that has it. */

@@ -62,7 +62,7 @@ function guestFields({ from = 'image', os, link, password }: Values, networks: O
   return [
     { name: 'vcpu', label: 'vCPUs', short: true, placeholder: isWindows ? '2' : '1' },
     { name: 'memory', label: 'Memory', short: true, placeholder: isWindows ? '4G' : '1G' },
-    { name: 'disk', label: 'Disk', short: true, ...disk },
+    { name: 'disk', label: 'Disk', short: true, hasDiskSize: true, ...disk },
     {
       name: 'link',
       label: 'Network',

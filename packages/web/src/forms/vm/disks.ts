@@ -66,7 +66,7 @@ export async function addDisk(vm: VmView): Promise<Form> {
     submit: 'Add',
     fields: ({ mount }) => [
       { ...NAME, initial: free },
-      { name: 'size', label: 'Size', required: true, short: true, placeholder: '20G' },
+      { name: 'size', label: 'Size', required: true, short: true, placeholder: '20G', hasDiskSize: true },
       pools.size > 1 && {
         name: 'pool',
         label: 'Pool',
@@ -177,6 +177,7 @@ export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; 
     {
       name: 'size',
       label: 'New size',
+      hasDiskSize: true,
       required: true,
       hint: `It has ${formatSizeMib(sizeMib)}, and cannot shrink again. +10G adds that much.`,
     },

@@ -47,6 +47,7 @@ export function flagField(flag: VmFlag, spec?: VmSpec): Field {
     initial,
     required: !mayBeEmpty,
     hint: hintOf(flag),
+    hasDiskSize: name === 'volume',
   };
 }
 
