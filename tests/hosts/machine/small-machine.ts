@@ -39,7 +39,11 @@ export class SmallMachine {
     const args = [...MACHINE.split(/\s+/), LINE];
     const qemu = spawn('qemu-system-x86_64', args, { cwd, stdio: ['pipe', 'pipe', 'inherit'], timeout });
     const ended = once(qemu, 'exit');
+    // With -icount, the clock of an idle guest advances only when QEMU's main loop wakes up, and QEMU 7.2 can miss that.
+    // The signal would end a QEMU that has not started yet, so it waits for the guest's first output.
+    const waking = setInterval(() => qemu.stdout.readableDidRead && qemu.kill('SIGIO'), 1_000);
     t.teardown(async () => {
+      clearInterval(waking);
       qemu.kill();
       await ended;
       await rm(cwd, { recursive: true });
