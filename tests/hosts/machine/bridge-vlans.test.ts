@@ -318,6 +318,7 @@ await t.test("the NIC's flags decide which VLAN has no tag", { timeout }, async 
   );
   await sh('bridge -n h2 vlan delete dev bond0 vid 10');
   await defaultPvid(1);
+  await sh('bridge -n h2 vlan add dev bond0 vid 1 pvid untagged');
 });
 
 await t.test("the VLANs outlast the owner's changes to the bridge", { timeout }, async (t) => {

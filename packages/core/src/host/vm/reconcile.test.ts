@@ -222,7 +222,8 @@ t.test('reports are made once', (t) => {
   host.run();
   host.settle();
   const told = { reports: [], removed: [], built: [], back: [], ports: [], sources: [], live: [] };
-  t.same(host.look(), { ...told, actions: [], thaw: [], unwanted: [] });
+  const order = { startWaits: [], restarting: [], stopWaits: [] };
+  t.same(host.look(), { ...told, ...order, actions: [], thaw: [], unwanted: [] });
   t.end();
 });
 

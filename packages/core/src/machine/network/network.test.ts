@@ -165,7 +165,7 @@ t.test('an address by request', (t) => {
   lab.delete('a');
   t.match(
     asked('10.0.0.2'),
-    /^N3X_CONFLICT: .*: VM a had it, and it is held for 600 s\. Wait, .* `n3xctl network set lan --hold`/,
+    /^N3X_CONFLICT: .*: VM a had it, and it is held for 600 s\. Wait, .* `n3xctl network set lan --hold DURATION`/,
   );
   lab.endHolds('lan');
   t.equal(asked('10.0.0.2'), 'it took effect');
