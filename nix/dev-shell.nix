@@ -23,6 +23,7 @@
   bubblewrap,
   dosfstools,
   mtools,
+  smartmontools,
   swtpm,
   util-linux,
   xorriso,
@@ -53,6 +54,7 @@ mkShell {
     bubblewrap
     dosfstools
     mtools
+    smartmontools
     swtpm
     util-linux
     xorriso

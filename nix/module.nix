@@ -100,6 +100,8 @@ let
         pkgs.iputils
         # Switches the power of other hosts.
         pkgs.ipmitool
+        # Reads the health of disks.
+        pkgs.smartmontools
         # Connects to guests over vsock.
         pkgs.socat
         # Backups. They also need setpriv from util-linux.

@@ -45,6 +45,7 @@ let
     "kmod"
     "nftables"
     "openssh"
+    "smartmontools"
     "socat"
     "util-linux"
     "thin-provisioning-tools"
