@@ -44,7 +44,10 @@ await t.test('a host whose bridge lacks a VLAN says so, and its advice works', {
     cluster.ctl(`network create ${name} --bridge br0 --vlan ${VLANS[name]} --dhcp external --wait`);
   await create('iot');
   await t.rejects(create('lab'), { message: /accepted, but not confirmed for network lab on n2 .*lacks VLAN 30/ });
-  const [, advice = ''] = await cluster.shows('host show n2', /network lab does not fully work.*lacks VLAN 30: run `(.*)`/);
+  const [, advice = ''] = await cluster.shows(
+    'host show n2',
+    /network lab does not fully work.*lacks VLAN 30: run `(.*)`/,
+  );
   t.match(
     await cluster.ctl(`vm create x --net lab --memory 128M --ssh-key ${cluster.key}.pub --dry-run -o wide`),
     /n2 .*lacks VLAN 30/,
