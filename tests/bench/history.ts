@@ -68,7 +68,7 @@ async function fill(cluster: Cluster, hasHistory: boolean): Promise<Host> {
 }
 
 /** n3xd, and the shell that reads the counters for it. */
-async function processesOf({ pid }: Host): Promise<number[]> {
+export async function processesOf({ pid }: Pick<Host, 'pid'>): Promise<number[]> {
   const children = (await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8')).split(' ').filter(Boolean);
   const commands = await Promise.all(
     children.map((child) => readFile(`/proc/${child}/cmdline`, 'utf8').catch(() => '')),
@@ -76,7 +76,8 @@ async function processesOf({ pid }: Host): Promise<number[]> {
   return [pid, ...children.filter((_, at) => commands[at]?.includes('n3x-usage')).map(Number)];
 }
 
-async function sumOf(pids: readonly number[], file: string, key: string): Promise<number> {
+/** The sum of a figure in a file of `/proc`, over processes. */
+export async function sumOf(pids: readonly number[], file: string, key: string): Promise<number> {
   const texts = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/${file}`, 'utf8')));
   return texts.reduce((sum, text) => sum + Number(new RegExp(`^${key}:\\s+(\\d+)`, 'm').exec(text)?.[1]), 0);
 }

@@ -35,6 +35,7 @@ import { FILES, LOAD_MAX, record } from './page.ts';
 import { benchPauses } from './pauses.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
+import { benchRecorder } from './recorder.ts';
 import { benchReplicas } from './replicas.ts';
 import { isPart, type Part, SECTIONS, type Section } from './sections.ts';
 import { benchSimulator } from './simulator.ts';
@@ -74,6 +75,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   forecasts: benchForecasts,
   guests: benchGuests,
   history: benchHistory,
+  recorder: benchRecorder,
   images: benchImages,
   live: benchLiveMoves,
   idle: benchIdle,

@@ -151,7 +151,12 @@ export const SECTIONS = {
   history: {
     title: 'Usage history',
     about:
-      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. Each row begins with their difference. The VMs are sleeping processes with a month of history.',
+      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. Each row begins with their difference. The VMs are sleeping processes with a month of history. Watching 100 VMs keeps each n3xd near the load at which it lets its heap grow, so the differences are far above the cost of the recorder in the next section.',
+  },
+  recorder: {
+    title: 'Recorder of the usage history',
+    about:
+      'The code that samples and saves, without the rest of n3xd: the samples of ten minutes and one save, for 100 sleeping processes with a month of history.',
   },
   traces: { title: 'Traces', about: 'Three clusters take turns at the same writes.', hidden: /per write|off: against/ },
   forecasts: {
