@@ -148,7 +148,7 @@ await t.test('the VMs of a network get another subnet, or the same one with othe
 
 await t.test('a restore that has left out a network names the way back', async (t) => {
   const file = join(host.directory, 'app.n3x');
-  await ok(host, 'vm update app --net wide,address=10.8.0.9 --net user');
+  await ok(host, 'vm update app --net wide,address=10.8.0.9 --net user --wait');
   await ok(host, 'vm start app --wait');
   const { macs } = (await host.vm('app')).allocation;
   await ok(host, `vm export app ${file}`);
