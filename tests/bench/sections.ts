@@ -151,7 +151,7 @@ export const SECTIONS = {
   history: {
     title: 'Usage history',
     about:
-      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. Each row begins with their difference. The VMs are sleeping processes with a month of history. Watching 100 VMs keeps each n3xd near the load at which it lets its heap grow, so the differences are far above the cost of the recorder in the next section.',
+      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. Each row begins with their difference. The VMs are sleeping processes with a month of history. Each n3xd runs near the load at which it lets its heap grow. That may be why the differences are far above the cost of the recorder in the next section, but no profile has shown it.',
   },
   recorder: {
     title: 'Recorder of the usage history',

@@ -73,7 +73,7 @@ function needsLog(moment: StopMoment): boolean {
   });
 }
 
-/** Whether the quorum may go with this host. Of several voters that go at once, only the log can tell which one is spare. */
+/** Whether the quorum may go with this host. Of several voters that go together, only the log can tell which one is spare. */
 function keepsQuorum({ state, hostId, waitedMs }: StopMoment): boolean {
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter').map(({ id }) => id);
   if (!voters.includes(hostId)) return false;

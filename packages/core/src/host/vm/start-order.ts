@@ -26,7 +26,7 @@ export interface StartWait {
   readonly sinceMs: number;
   /** Index of the first current state during the wait. */
   readonly index: number | undefined;
-  /** The VMs in front of this one that have been seen waiting for their own predecessors. */
+  /** The predecessors that have been seen waiting for other VMs. */
   readonly queue?: Queue;
   /** Set while the VM may start. A start that is not carried out is judged again, on a newer state. */
   readonly skipped?: readonly Skipped[];
@@ -34,7 +34,7 @@ export interface StartWait {
   readonly isUsed?: true;
 }
 
-/** By uid: whether the VM still waits. Once it has had its turn, a later wait of its own delays nobody. */
+/** By uid: whether the VM still waits. Once it has had its turn, its later waits delay nobody. */
 type Queue = ReadonlyMap<string, boolean>;
 
 /** The parts of a reconciliation that this needs. */

@@ -1,5 +1,5 @@
 /**
- * Keeps systemd from stopping a VM's unit while the host shuts down. systemd stops all units at once, unless they are ordered.
+ * Keeps systemd from stopping a VM's unit while the host shuts down. systemd stops all units in parallel, unless they are ordered.
  * A hold is a unit without a process, which is ordered between the VM's unit and n3xd's. So the VM stops only after n3xd has ended
  * the hold, or has ended itself. A hold affects no other stop.
  */
