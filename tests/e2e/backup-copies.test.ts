@@ -39,6 +39,10 @@ await t.test('a second target with another key gets the backups and the state', 
   await ok(host, 'vm stop db --wait');
   const at = timeOfDay(Date.now() - 3_600_000);
   await ok(host, `backup schedule create nightly --target vault --keep 1 --time-zone UTC --at ${at} --copy-to offsite`);
+  // A new schedule copies at once. If that job stored a newer state than the backup, the older one would not be copied.
+  await until('the first copy is over', SLOW_MS, async () =>
+    (await jobs()).some(({ type, endedAtMs }) => type === 'copy' && endedAtMs !== undefined),
+  );
   await night();
   t.same(
     (await backups('offsite')).map(({ original }) => original),
