@@ -56,7 +56,8 @@ async function checkLink(
 /** Boots a guest on the network. Rejects if it gets no address. */
 async function join({ guests, scope }: Trial, network: Network, host: HostView): Promise<Member> {
   const [pool] = plainPools(scope, host);
-  if (pool === undefined) throw new N3xError(ERROR_CODES.refused, 'the host has no working pool for a guest');
+  if (pool === undefined)
+    throw new N3xError(ERROR_CODES.refused, 'this check needs a working pool that is not mirrored');
   const guest = await guests.boot({ host: host.name, pool, network: network.name });
   try {
     const [given] = guest.vm.allocation.addresses ?? [];
