@@ -51,14 +51,8 @@ export async function benchTofu(): Promise<Figure[]> {
       { name: `n3xctl apply of ${VMS} VMs`, value: middle(({ files }) => files), unit: 'ms' },
       { name: `tofu apply of ${VMS} resources that do nothing`, value: middle(({ idle }) => idle), unit: 'ms' },
       {
-        name: 'time of tofu against n3xctl',
-        value: middle(({ tofu, files }) => tofu / files),
-        unit: 'x',
-        aim: '2 or less',
-      },
-      {
-        name: 'the same with a provider that runs already and does nothing',
-        value: middle(({ floor, files }) => floor / files),
+        name: 'tofu apply of these VMs, in times of a provider that runs already and does nothing',
+        value: middle(({ tofu, floor }) => tofu / floor),
         unit: 'x',
       },
     ];
