@@ -13,9 +13,9 @@ import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { type DecodedProposal, decodeProposal } from '@n3x/core/machine/proposal-codec';
 import type { StoredState } from '@n3x/core/ports/storage';
+import { IDLE_PORTS } from '@n3x/sim/fleet/idle-ports';
+import { timedSystem } from '@n3x/sim/fleet/timed-system';
 import { SharedCodec } from '@n3x/sim/world/shared-codec';
-import { IDLE_PORTS } from './idle-ports.ts';
-import { timedSystem } from './timed-system.ts';
 
 /** The first message from the parent. Each later one asks for an {@link AgentCounts}. */
 export interface FleetOrder {

@@ -14,6 +14,7 @@ import { benchAccess } from './access.ts';
 import { benchApply } from './apply.ts';
 import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
+import { benchCosts } from './costs.ts';
 import { benchCreate } from './create.ts';
 import { benchFailover } from './failover.ts';
 import { benchFaults } from './faults.ts';
@@ -68,6 +69,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   create: onCluster(benchCreate),
   commits: benchCommits,
   copying: benchCopying,
+  costs: benchCosts,
   failover: benchFailover,
   faults: benchFaults,
   files: benchSingleFiles,

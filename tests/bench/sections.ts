@@ -79,6 +79,11 @@ export const SECTIONS = {
     about:
       'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests. They share decoded commands, and make no full garbage collection, which would stop 500 hosts together.',
   },
+  costs: {
+    title: 'What agents cost a server',
+    about:
+      'Processor time of the real transport, for 100 agents and a server that has just started. [The simulator](../internals/decisions/overload.md) takes its costs from here.',
+  },
   rollout: {
     title: 'A rollout over a thousand hosts',
     about:

@@ -10,6 +10,7 @@ import manifest from '../package.json' with { type: 'json' };
 import { runExplain } from './commands/explain.ts';
 import { type ExploreFlags, runExplore, withExploreFlags } from './commands/explore.ts';
 import { caseOf, type GivenCase, type OneRunFlags, withOneRunFlags, withRunFlags } from './commands/flags.ts';
+import { type FleetFlags, runFleet, withFleetFlags } from './commands/fleet.ts';
 import { type ForecastFlags, runForecasts, withForecastFlags } from './commands/forecasts.ts';
 import { describeListing, listing } from './commands/list.ts';
 import { type MutantFlags, runMutants } from './commands/mutants.ts';
@@ -95,6 +96,11 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
     program.command('explore').description('explore everything that can happen to a small Raft group, within bounds'),
   ).action(async (flags: ExploreFlags) => {
     code = await runExplore(flags, args, output);
+  });
+  withFleetFlags(
+    program.command('fleet').description('overload a cluster of up to 1,000 hosts, whose work takes processor time'),
+  ).action(async (flags: FleetFlags) => {
+    code = await runFleet(flags, args, output);
   });
   program
     .command('whatif')

@@ -113,6 +113,7 @@ export class DaemonBackend implements ApiBackend {
       ...(member?.superseded === true ? { superseded: true } : {}),
       ...(member?.takenOut === true ? { takenOut: true } : {}),
       ...(member?.shell.runsAlone === true ? { runsAlone: true } : {}),
+      ...(status?.isOverloaded === true ? { overloaded: true } : {}),
       ...(relay === undefined ? {} : { relay }),
     };
   }

@@ -211,7 +211,7 @@ export class LoopShell implements ClientPort {
     const waiter = this.#commands.get(id);
     this.#commands.delete(id);
     if (waiter === undefined) return;
-    if (outcome.type === 'failure') waiter.reject(failureError(outcome.failure));
+    if (outcome.type === 'failure') waiter.reject(failureError(outcome.failure, this.status));
     else if (outcome.result.ok) waiter.resolve(outcome.result);
     else {
       const { code, message, details } = outcome.result.error;
@@ -224,7 +224,7 @@ export class LoopShell implements ClientPort {
     this.#reads.delete(id);
     if (waiter === undefined) return;
     if (outcome.type === 'ready') waiter.resolve(outcome.index);
-    else waiter.reject(failureError(outcome.failure));
+    else waiter.reject(failureError(outcome.failure, this.status));
   }
 
   changed(changes: readonly ObjectChange[]): void {
@@ -289,7 +289,7 @@ function deadline(timeoutMs: number): number {
 }
 
 /** The error for a request without an answer. */
-function failureError(failure: ClientFailure): N3xError {
+function failureError(failure: ClientFailure, { isOverloaded }: LoopStatus): N3xError {
   const after =
     failure.outcome === 'none'
       ? 'the request had no effect'
@@ -306,5 +306,6 @@ function failureError(failure: ClientFailure): N3xError {
         return [ERROR_CODES.unreachable, 'this n3xd is stopping'];
     }
   })();
-  return new N3xError(code, `${what}; ${after}`, { details: { outcome: failure.outcome } });
+  const cause = isOverloaded === true ? ', and n3xd gets too little processor time on this host' : '';
+  return new N3xError(code, `${what}${cause}; ${after}`, { details: { outcome: failure.outcome } });
 }

@@ -8,9 +8,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { Server, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket, Server as TlsServer } from 'node:tls';
-import type { Transport } from '@libp2p/interface';
+import type { SocketTaker } from './new-sockets.ts';
 
 const NAME_BYTES = 16;
 /** Bytes of a ticket: its name, then its key. */
@@ -42,19 +42,11 @@ export class DirectLinks {
   #server: TlsServer | undefined;
   #unknown = 0;
 
-  /** Creates transports whose listeners accept direct links too. Listeners of another kind stay as they are. */
-  sharing<Components>(make: (components: Components) => Transport): (components: Components) => Transport {
-    return (components) => {
-      const transport = make(components);
-      const createListener = transport.createListener.bind(transport);
-      transport.createListener = (options) => {
-        const listener = createListener(options);
-        if ('server' in listener && listener.server instanceof Server) this.#share(listener.server);
-        return listener;
-      };
-      return transport;
-    };
-  }
+  /** Keeps the sockets of direct links, and passes the others on. */
+  readonly take: SocketTaker = (socket, toLibp2p) => {
+    if (this.#tickets.size === 0 || this.#unknown >= UNKNOWN_MAX) toLibp2p(socket);
+    else void this.#sort(socket, toLibp2p);
+  };
 
   /** A new ticket. The caller must withdraw it. */
   async issue(): Promise<Ticket> {
@@ -84,18 +76,6 @@ export class DirectLinks {
     socket.on('error', () => undefined);
     if (ticket === undefined) socket.destroy();
     else ticket.arrived(socket);
-  }
-
-  #share(server: Server): void {
-    const usual = server.listeners('connection');
-    const toLibp2p = (socket: Socket): void => {
-      if (!server.listening) socket.destroy();
-      else for (const listener of usual) Reflect.apply(listener, server, [socket]);
-    };
-    server.removeAllListeners('connection').on('connection', (socket) => {
-      if (this.#tickets.size === 0 || this.#unknown >= UNKNOWN_MAX) toLibp2p(socket);
-      else void this.#sort(socket, toLibp2p);
-    });
   }
 
   async #sort(socket: Socket, toLibp2p: (socket: Socket) => void): Promise<void> {

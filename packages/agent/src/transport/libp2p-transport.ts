@@ -152,6 +152,13 @@ export class Libp2pTransport implements TransportPort {
     if (peers !== this.#stated || dialling === undefined) this.#connectTo(this.#keys.latest(peers));
     else for (const id of [...this.#links.keys(), ...dialling.only]) this.#link(id);
     this.#stated = peers;
+    this.#nameServers();
+  }
+
+  /** In a small cluster, these are all members. An agent also names its relays, and the leader the agents that it dials. */
+  #nameServers(): void {
+    const ids = [...(this.#dialling?.only ?? this.#byId.keys())];
+    this.#options.node.setServers(ids.flatMap((id) => this.peer(id)?.addresses ?? []));
   }
 
   #connectTo(peers: readonly PeerAddress[]): void {
@@ -270,6 +277,7 @@ export class Libp2pTransport implements TransportPort {
     if (peer === undefined || link === undefined) return;
     link.setAddresses(this.#addressesOf(peer));
     link.moved();
+    this.#nameServers();
   }
 
   /** An agent that has changed its own key or addresses is no part of a crowd, and must be back within its lease. */

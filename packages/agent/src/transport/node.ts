@@ -12,8 +12,10 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { createLibp2p } from 'libp2p';
 import { DirectLinks } from './direct-links.ts';
 import { asError, errorText } from './error-text.ts';
+import { Handshakes } from './handshakes.ts';
 import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
+import { takingSockets } from './new-sockets.ts';
 import { noiseEncrypter } from './noise.ts';
 import { racingDials } from './racing-dials.ts';
 import { yamuxMuxer } from './yamux.ts';
@@ -49,16 +51,12 @@ function newLibp2p(
 ): Promise<Libp2p> {
   // libp2p passes these options on to `net.connect`.
   const dialOpts = { noDelay: true, localAddress: options.dialFrom };
+  const paced = takingSockets(tcp({ dialOpts, listenOpts: { noDelay: true } }), filter.handshakes.take);
   return createLibp2p({
     start: false,
     privateKey: options.identity.privateKey,
     addresses: { listen },
-    transports: [
-      racingDials(
-        filter.directLinks.sharing(tcp({ dialOpts, listenOpts: { noDelay: true } })),
-        (peerId) => dialled.get(peerId) ?? [],
-      ),
-    ],
+    transports: [racingDials(takingSockets(paced, filter.directLinks.take), (peerId) => dialled.get(peerId) ?? [])],
     connectionEncrypters: [noiseEncrypter],
     streamMuxers: [yamuxMuxer],
     // Each peer link detects a dead connection itself, without opening a stream for each check.
@@ -246,6 +244,11 @@ export class PeerNode {
     }
   }
 
+  /** Names the multiaddrs of the hosts whose new connections never wait for those of others. */
+  setServers(addresses: readonly string[]): void {
+    this.#filter.handshakes.setServers(addresses);
+  }
+
   /** Clears the set of members, and closes their connections after all data has been sent. Resolves immediately. */
   dismissMembers(): void {
     const former = this.#filter.members;
@@ -359,6 +362,7 @@ class PeerFilter {
   allowsNonMembers = false;
   isExpected = (_peerId: string): boolean => false;
   readonly directLinks = new DirectLinks();
+  readonly handshakes = new Handshakes();
   readonly #nonMembers = new Map<Connection, NodeJS.Timeout>();
   readonly #maxNonMembers: number;
   readonly #nonMemberMs: number;
@@ -379,6 +383,7 @@ class PeerFilter {
   }
 
   opened(connection: Connection): void {
+    if (connection.direction === 'inbound') this.handshakes.opened(connection.remoteAddr.toString());
     const peerId = connection.remotePeer.toString();
     if (connection.direction === 'outbound' || this.members.has(peerId) || this.isExpected(peerId)) return;
     const timer = setTimeout(() => {

@@ -38,6 +38,7 @@ function nextText({ local, leader }: ClusterStatus): string | undefined {
   if (local.takenOut === true) {
     return 'this host was removed from the cluster: run "n3xctl cluster leave" on it, then it can join again';
   }
+  if (local.overloaded === true) return 'this host is overloaded: look for busy programs and for swapping on it';
   if (leader !== null) return undefined;
   return 'bring the missing voters back; if they are lost forever: "n3xd recover --help"';
 }

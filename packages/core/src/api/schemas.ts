@@ -213,6 +213,8 @@ export const localStatusSchema = z.object({
   takenOut: z.literal(true).optional(),
   /** Set while it runs its VMs without a quorum, because an operator has said that all other hosts are off. */
   runsAlone: z.literal(true).optional(),
+  /** Set while its n3xd gets too little processor time. */
+  overloaded: z.literal(true).optional(),
   /** On an agent of a large cluster: the server that it follows. */
   relay: z.string().optional(),
 });

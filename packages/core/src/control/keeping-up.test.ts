@@ -34,11 +34,43 @@ t.test('a host that returns is not blamed for the time that it was away', async 
   t.equal(hosts.judge(2, 30, 30, true, 60_400), true);
 });
 
-t.test('the cause is its disk if it has said so, and otherwise its link', async (t) => {
+t.test('the agent of a relay may lag for a minute while it advances, unless it blames its disk', async (t) => {
+  const firstVerdictMs = (matchAt: (nowMs: number) => number, said = {}) => {
+    const hosts = new KeepingUp();
+    hosts.received(2, said);
+    let nowMs = 0;
+    while (hosts.judge(2, matchAt(nowMs), 1_000_000, true, nowMs, { isRelayed: true }) !== false) nowMs += 1_000;
+    return nowMs;
+  };
+  t.equal(
+    firstVerdictMs((nowMs) => nowMs),
+    61_000,
+  );
+  t.equal(
+    firstVerdictMs((nowMs) => Math.min(nowMs, 10_000)),
+    19_000,
+  );
+  t.equal(
+    firstVerdictMs((nowMs) => nowMs, { isDiskSlow: true }),
+    5_000,
+  );
+});
+
+t.test('an overloaded leader does not blame the links of others for a minute', async (t) => {
+  const hosts = new KeepingUp();
+  const verdicts = [0, 60_000, 61_000].map((nowMs) =>
+    hosts.judge(2, 10, 11, true, nowMs, { isLeaderOverloaded: true }),
+  );
+  t.same(verdicts, [undefined, undefined, false]);
+});
+
+t.test('the cause is its disk or its load if it has said so, and otherwise its link', async (t) => {
   const hosts = new KeepingUp();
   t.equal(hosts.troubleOf(2), 'link');
-  hosts.received(2, true);
+  hosts.received(2, { isOverloaded: true });
+  t.equal(hosts.troubleOf(2), 'load');
+  hosts.received(2, { isDiskSlow: true });
   t.equal(hosts.troubleOf(2), 'disk');
-  hosts.received(2, false);
+  hosts.received(2, {});
   t.equal(hosts.troubleOf(2), 'link');
 });

@@ -1,6 +1,6 @@
 /**
  * Every entry goes to every host. In a large cluster, the leader must not decide faster than relays can pass its entries on.
- * Else the loss of some hosts would make all others fall behind, and lose their leases.
+ * Else the loss of some hosts would make all others fall far behind.
  */
 
 import type { Command } from '../machine/command.ts';

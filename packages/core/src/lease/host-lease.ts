@@ -1,7 +1,7 @@
 /**
  * The lease of one host, as the host counts it: short, from when it sent the renewal, on its own boot clock. The lease
- * is valid only once the dead-man's switch is armed for its end, and the host's state is as new as the leader's was
- * when it granted the lease. So the host knows about everything that was given to others before. The lease is lost with
+ * is valid only once the dead-man's switch is armed for its end, and the host's state has reached the index in
+ * the grant. So the host knows about everything that was given to others before. The lease is lost with
  * the process. The switch then still watches running VMs, and nothing starts before the next process has a lease of its
  * own.
  */
@@ -98,12 +98,12 @@ export class HostLease {
     return this.#failures >= BROKEN_AFTER && nowMs >= this.#armedMs;
   }
 
-  /** The next request, if it is due. It must be sent immediately. */
-  renew(nowMs: number): LeaseRenewMessage | undefined {
+  /** The next request, if it is due. It must be sent immediately. With `isPaced`, only {@link hurry} makes it due. */
+  renew(nowMs: number, isPaced = false): LeaseRenewMessage | undefined {
     // A grant need not be armed: a host without fenced VMs does not use the switch, and need not hurry.
     const heldMs = Math.max(this.#armedMs, this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY);
     const everyMs = nowMs < heldMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
-    if (this.#lastSentMs !== null && nowMs - this.#lastSentMs < everyMs) return undefined;
+    if (this.#lastSentMs !== null && (isPaced || nowMs - this.#lastSentMs < everyMs)) return undefined;
     this.#lastSentMs = nowMs;
     const sequence = ++this.#sequence;
     this.#sentAt.set(sequence, nowMs);

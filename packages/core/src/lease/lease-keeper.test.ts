@@ -217,3 +217,26 @@ t.test('the VMs of an awaited host do not crowd out the failovers of another', a
   t.notOk(keys(0).includes('failover/2/web'), 'they fill a pass');
   t.same(keys(1), ['failover/2/web']);
 });
+
+t.test('the agent of a relay needs new entries for a grant only if it may have lost a VM', async (t) => {
+  const { cluster, keeper } = lab();
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
+  /** The log ends at the index `nowMs`. */
+  const needed = (nowMs: number, bootId = 'b', isRelayed = true) => {
+    keeper.clock(nowMs);
+    keeper.plan(cluster.state, 1);
+    keeper.renewal(2, { ...renewal(nowMs), bootId }, isRelayed);
+    keeper.wantsProof(1);
+    return keeper.proved(cluster.state, 1, nowMs, NOTHING)[0]?.message.index;
+  };
+  t.same([needed(1_000), needed(2_000), needed(8_000)], [1_000, 1_000, 1_000]);
+  t.same([needed(15_000), needed(16_000)], [15_000, 15_000], 'its lease had ended');
+  t.same([needed(17_000, 'c'), needed(18_000, 'c')], [17_000, 17_000], 'its daemon has restarted');
+  t.equal(needed(19_000, 'c', false), 19_000, 'it has asked the leader itself');
+  keeper.takeOffice();
+  t.equal(needed(20_000, 'c'), 20_000, 'the leader is new');
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
+  t.equal(needed(21_000, 'c'), 20_000);
+  t.ok(cluster.apply({ type: 'hostDrain', name: 'n2', mode: 'evacuate', parallel: 1, isOff: true }).ok);
+  t.equal(needed(22_000, 'c'), 22_000, 'an operator says that it is off');
+});

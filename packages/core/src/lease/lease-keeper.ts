@@ -12,6 +12,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { awaitsBoot } from '../machine/vm/failover.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
 import { assignedAt } from '../model/frozen.ts';
+import type { Host } from '../model/host.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
 import { isFenced } from '../model/vm.ts';
 import type { LogIndex, NodeId, Term } from '../raft/types.ts';
@@ -31,6 +32,7 @@ const FAILOVERS_PER_PASS = 256;
 interface Renewal {
   readonly message: LeaseRenewMessage;
   readonly receivedMs: number;
+  readonly isRelayed: boolean;
 }
 
 /** A grant and its recipient. */
@@ -56,6 +58,8 @@ export class LeaseKeeper {
   #proving: { readonly renewals: ReadonlyMap<NodeId, Renewal>; readonly term: Term } | null = null;
   /** For each host, when the last granted renewal was received. */
   readonly #renewedMs = new Map<NodeId, number>();
+  /** For each agent of a relay whose lease has not ended since: its run, and the end of the log at its first grant. */
+  readonly #unbroken = new Map<NodeId, { readonly bootId: string; readonly index: LogIndex }>();
   /** For each host, when it last had a longer lease. A grace counts from its end. */
   readonly #promisedMs = new Map<NodeId, number>();
   /** For each host, when it last was unreachable after the end of its lease. */
@@ -79,6 +83,7 @@ export class LeaseKeeper {
     this.#waiting.clear();
     this.#proving = null;
     this.#renewedMs.clear();
+    this.#unbroken.clear();
     this.#promisedMs.clear();
     this.#awayMs.clear();
     this.#ended.clear();
@@ -107,8 +112,8 @@ export class LeaseKeeper {
   /**
    * Accepts a renewal request from a host, possibly this one. The clock must have been set after the request arrived.
    */
-  renewal(from: NodeId, message: LeaseRenewMessage): void {
-    if (this.#inOffice) this.#waiting.set(from, { message, receivedMs: this.#nowMs });
+  renewal(from: NodeId, message: LeaseRenewMessage, isRelayed = false): void {
+    if (this.#inOffice) this.#waiting.set(from, { message, receivedMs: this.#nowMs, isRelayed });
   }
 
   /** Whether the caller should now prove that this host is leader in `term`. A true result counts as started. */
@@ -134,19 +139,30 @@ export class LeaseKeeper {
     if (proving === null || proving.term !== term || !this.#inOffice) return [];
     const timing = leaseTimingOf(state.cluster?.settings);
     const grants: Grant[] = [];
-    for (const [to, { message, receivedMs }] of proving.renewals) {
+    for (const [to, { message, receivedMs, isRelayed }] of proving.renewals) {
       const host = state.host(to);
       if (host === undefined || host.membership === 'leaving' || host.membership === 'lost') continue;
       if (isLosing(to, inFlight)) continue;
       this.#renewedMs.set(to, receivedMs);
       this.#ended.delete(to);
       const { bootId, sequence } = message;
-      // The grant names the end of the log, so the host applies everything proposed before it first.
+      const index = this.#neededIndex(to, isRelayed ? bootId : undefined, lastIndex);
       const holdMs = holderLimitMs(timing);
       const renewMs = renewEveryMs(timing);
-      grants.push({ to, message: { type: 'leaseGrant', bootId, sequence, index: lastIndex, holdMs, renewMs } });
+      grants.push({ to, message: { type: 'leaseGrant', bootId, sequence, index, holdMs, renewMs } });
     }
     return grants;
+  }
+
+  /**
+   * How far a host must have applied the log before it uses a grant, so that it knows of every VM that was taken from it. That
+   * is the end of the log. But nothing is taken while a lease holds, so an agent with `bootId` can renew while it lags behind.
+   */
+  #neededIndex(hostId: NodeId, bootId: string | undefined, lastIndex: LogIndex): LogIndex {
+    const first = this.#unbroken.get(hostId);
+    if (first !== undefined && first.bootId === bootId) return first.index;
+    if (bootId !== undefined) this.#unbroken.set(hostId, { bootId, index: lastIndex });
+    return lastIndex;
   }
 
   /** When the lease of a host has surely expired, unless it is renewed; null while that is unknown. */
@@ -164,6 +180,7 @@ export class LeaseKeeper {
       const { id, restarting, reachable } = host;
       const endsMs = this.endsMs(state, id);
       if (restarting !== undefined) this.#promisedMs.set(id, this.#nowMs);
+      this.#noteBreak(host, endsMs);
       if (endsMs === null || this.#nowMs < endsMs || restarting !== undefined) continue;
       const fresh = this.#freshEpochs(state, id);
       if (!reachable) this.#awayMs.set(id, this.#nowMs);
@@ -189,6 +206,11 @@ export class LeaseKeeper {
       }
     }
     return decisions;
+  }
+
+  /** VMs may be taken from a host whose lease has ended. So they may if an operator says that the host is off. */
+  #noteBreak({ id, drain }: Host, endsMs: number | null): void {
+    if (drain?.isOff === true || this.#nowMs >= (endsMs ?? 0)) this.#unbroken.delete(id);
   }
 
   /**

@@ -25,7 +25,7 @@ import { isFenced } from '../model/vm.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
 import type { Ports } from '../ports/ports.ts';
 import { type LogIndex, NONE, type NodeId, type Term } from '../raft/types.ts';
-import type { LeaseGrantMessage, LeaseMessage } from '../wire/peer-message.ts';
+import type { LeaseGrantMessage, LeaseMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 import { HostLease, type LeaseState } from './host-lease.ts';
 import { type LeaseDecision, LeaseKeeper } from './lease-keeper.ts';
 import { needsLease, plannedWork } from './planned-work.ts';
@@ -48,6 +48,9 @@ export interface LeaseParts extends Pick<Ports, 'fence' | 'journal'> {
   readonly proveLeadership: () => void;
   /** Proposes a command unless one with the same key is in progress. */
   readonly propose: (key: string, command: Command) => void;
+  /** Whether only {@link Leases.hurry} makes a renewal due. */
+  readonly isPaced: () => boolean;
+  readonly isOverloaded: () => boolean;
 }
 
 /** The options of the same names in `LoopOptions`. */
@@ -139,9 +142,9 @@ export class Leases {
     this.#own.hurry();
   }
 
-  /** Handles a request or an answer from another host. */
-  received(from: NodeId, message: LeaseMessage): void {
-    if (message.type === 'leaseRenew') this.#keeper.renewal(from, message);
+  /** Handles a request or an answer from another host. `isRelayed`: a relay has passed the request on. */
+  received(from: NodeId, message: LeaseMessage, isRelayed = false): void {
+    if (message.type === 'leaseRenew') this.#keeper.renewal(from, message, isRelayed);
     else {
       // On the same link, a grant takes two round trips or four, depending on the leader's other reads.
       const delayMs = this.#own.delayOf(message, this.#nowMs) ?? message.renewMs;
@@ -171,12 +174,9 @@ export class Leases {
       this.#own.hurry();
     }
     if (runsAlone) this.#grantSelf(state);
-    const request = leader === NONE || runsAlone || this.#givesUp(state) ? undefined : this.#own.renew(this.#nowMs);
+    const request = leader === NONE || runsAlone || this.#givesUp(state) ? undefined : this.#renew();
     if (request !== undefined && leader === this.#hostId) this.#keeper.renewal(leader, request);
-    else if (request !== undefined) {
-      const tellsDisk = leadership.isDiskSlow && inForce(state, 6);
-      this.#parts.send(leader, tellsDisk ? { ...request, isDiskSlow: true } : request);
-    }
+    else if (request !== undefined) this.#parts.send(leader, this.#withTrouble(request, state));
     if (leadership.isLeader && this.#keeper.wantsProof(leadership.node.term)) proveLeadership();
     const { voters } = leadership.applied.confState;
     this.#readState(state, voters);
@@ -224,6 +224,16 @@ export class Leases {
     return [...state.vmsOnHost(this.#hostId)].every(
       ({ spec, status }) => !isFenced(spec) || status.pid === undefined || status.reason === FROZEN,
     );
+  }
+
+  #renew(): LeaseRenewMessage | undefined {
+    return this.#own.renew(this.#nowMs, this.#parts.isPaced());
+  }
+
+  /** An overloaded host cannot tell whether its disk is slow, because it also sees the end of a write late. */
+  #withTrouble(request: LeaseRenewMessage, state: ClusterState): LeaseRenewMessage {
+    if (this.#parts.isOverloaded() && inForce(state, 7)) return { ...request, isOverloaded: true };
+    return this.#parts.leadership.isDiskSlow && inForce(state, 6) ? { ...request, isDiskSlow: true } : request;
   }
 
   /** An ordinary short lease, which ends before a leader that comes back can give a VM away. */

@@ -32,6 +32,7 @@ import type { LoopInput } from './input.ts';
 import { Introductions } from './introductions.ts';
 import { LeaderControl } from './leader-control.ts';
 import type { LoopOptions } from './options.ts';
+import { Overload } from './overload.ts';
 import { OwnProposals } from './own-proposals.ts';
 import { LastHeard } from './peers.ts';
 import { type ExpiryView, PendingCommands, PendingReads } from './pending.ts';
@@ -67,6 +68,7 @@ export class HostLoop {
   readonly #own: OwnProposals;
   readonly #heard = new LastHeard(CONTROL_OPTIONS.lostAfterMs);
   readonly #quorum: QuorumView;
+  readonly #overload: Overload;
   readonly #workers: Workers;
   readonly #control: LeaderControl;
   readonly #succession: Succession;
@@ -103,6 +105,7 @@ export class HostLoop {
       stored.records,
     );
     this.#quorum = new QuorumView(options, this.#heard);
+    this.#overload = new Overload(options.tickMs, journal);
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);
     this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
@@ -147,8 +150,10 @@ export class HostLoop {
       propose: offer,
       send: (to, message) => this.#relays.send(to, message),
       proveLeadership: () => this.#proveLeadership(),
+      isPaced: () => this.#relays.following?.isInCrowd === true,
+      isOverloaded: () => this.#overload.isOn,
     });
-    this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
+    this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases, this.#overload);
     this.#screening = new Screening({ replica, consensus, introductions, journal });
     this.#alone = new Alone(consensus, replica, journal);
     this.#relays = new Relays(
@@ -170,7 +175,7 @@ export class HostLoop {
           this.#heard.heard(id, this.#nowMs);
           this.#control.reported(this.state, id, applied, this.#nowMs);
         },
-        renewal: (id, message) => this.#renewal(id, message),
+        renewal: (id, message) => this.#renewal(id, message, true),
       },
       introductions,
     );
@@ -217,6 +222,7 @@ export class HostLoop {
       confState: applied.confState,
       hasQuorum: this.#quorum.isThere,
       takenOut: this.#alone.exclusion.isCertain,
+      isOverloaded: this.#overload.isOn,
       pendingRequests: this.#commands.size + this.#reads.size - this.#proofs,
     };
   }
@@ -356,6 +362,7 @@ export class HostLoop {
   #tick(nowMs: number, wallMs: number): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
+    this.#overload.tick(nowMs);
     this.#succession.tick(this.#consensus, this.state, this.#leases.areLate, nowMs);
     this.#consensus.tick(nowMs);
     // A tick may apply entries, and a list of a past state needs all changes up to the present one.
@@ -419,12 +426,12 @@ export class HostLoop {
     else this.#resyncSource.acknowledged(from, message);
   }
 
-  #renewal(from: NodeId, message: LeaseRenewMessage): void {
+  #renewal(from: NodeId, message: LeaseRenewMessage, isRelayed = false): void {
     if (message.stateHash !== undefined) this.#comparisons.reported(from, message.stateHash);
-    this.#control.keepingUp.received(from, message.isDiskSlow === true);
+    this.#control.keepingUp.received(from, message);
     // A host that lags behind the log cannot use a lease, but each grant would delay the failover of its VMs.
     if (this.#control.keepingUp.isBehind(from)) return;
-    this.#leases.received(from, message);
+    this.#leases.received(from, message, isRelayed);
   }
 
   #readConfirmed(context: string, index: number): void {

@@ -22,6 +22,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { type ConfState, type LogIndex, NONE, type NodeId } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
 import type { LoopOptions } from './options.ts';
+import type { Overload } from './overload.ts';
 import type { OwnProposals } from './own-proposals.ts';
 import type { LastHeard } from './peers.ts';
 
@@ -38,6 +39,7 @@ export class LeaderControl {
   readonly #own: OwnProposals;
   readonly #heard: LastHeard;
   readonly #leases: Leases;
+  readonly #overload: Overload;
   readonly #arrivals = new Arrivals();
   /** They decide in this order. */
   readonly #controllers: readonly Controller[];
@@ -56,11 +58,12 @@ export class LeaderControl {
   /** Index of the last configuration change that this leader has proposed. */
   #confChangeIndex: LogIndex = 0;
 
-  constructor(options: LoopOptions, own: OwnProposals, heard: LastHeard, leases: Leases) {
+  constructor(options: LoopOptions, own: OwnProposals, heard: LastHeard, leases: Leases, overload: Overload) {
     this.#options = options;
     this.#own = own;
     this.#heard = heard;
     this.#leases = leases;
+    this.#overload = overload;
     this.relayed = new RelayedAgents(options.directHosts, this.#reachability);
     this.#controllers = [
       { plan: (state, nowMs, view) => plan(state, view, nowMs) },
@@ -154,7 +157,8 @@ export class LeaderControl {
       const match = progress.get(id)?.match ?? this.relayed.applied.get(id) ?? 0;
       const lastHeardMs = this.#heard.at(id);
       const isHeard = lastHeardMs !== null && nowMs - lastHeardMs <= CONTROL_OPTIONS.lostAfterMs;
-      const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs);
+      const patience = { isRelayed: !progress.has(id), isLeaderOverloaded: this.#overload.isOn };
+      const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs, patience);
       const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
       // The host may have reported through a relay in an earlier term, or directly before it became an agent.
       const mayBeRelayed = this.relayed.applied.has(id) || state.hostCount > this.#options.directHosts;

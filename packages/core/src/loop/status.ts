@@ -16,5 +16,7 @@ export interface LoopStatus {
   readonly hasQuorum: boolean;
   /** Whether the other members say that this host is no longer a member. */
   readonly takenOut?: boolean;
+  /** Whether n3xd gets too little processor time (`overload.ts`). */
+  readonly isOverloaded?: boolean;
   readonly pendingRequests: number;
 }

@@ -5,4 +5,5 @@ import type { HostTrouble } from './host-trouble.ts';
 export const TROUBLE_TEXT: Readonly<Record<HostTrouble, string>> = {
   disk: 'is heard, but its disk is too slow or hangs: check the disk with its data directory',
   link: 'is heard, but the log does not reach it in time: its link is slow, loses large packets or works one way only, or the host is overloaded. Run `n3xctl doctor` on it',
+  load: 'is heard, but overloaded: its n3xd gets too little processor time. Look for busy programs and for swapping on it',
 };

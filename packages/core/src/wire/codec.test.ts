@@ -90,6 +90,7 @@ const renewal = fc.record(
     bootId: fc.string(),
     sequence: count,
     isDiskSlow: fc.constant(true),
+    isOverloaded: fc.constant(true),
     stateHash: fc.record({ index: count, hash: fc.string({ maxLength: 16 }) }, plain),
   },
   { ...plain, requiredKeys: ['type', 'bootId', 'sequence'] },

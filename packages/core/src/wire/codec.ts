@@ -86,9 +86,9 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
   }
 }
 
-function renewalNews({ isDiskSlow, stateHash }: LeaseRenewMessage): readonly Field[] {
-  if (stateHash !== undefined) return [isDiskSlow === true, stateHash.index, stateHash.hash];
-  return isDiskSlow ? [true] : [];
+function renewalNews({ isDiskSlow, isOverloaded, stateHash }: LeaseRenewMessage): readonly Field[] {
+  const later = [...(stateHash ? [stateHash.index, stateHash.hash] : []), ...(isOverloaded ? [true] : [])];
+  return isDiskSlow || later.length > 0 ? [isDiskSlow === true, ...later] : [];
 }
 
 function raftFields(m: Message): readonly Field[] {

@@ -81,6 +81,8 @@ export interface LeaseRenewMessage {
   readonly sequence: number;
   /** A write to the host's log has been waiting for long. Sent only from command format 6 on. */
   readonly isDiskSlow?: true;
+  /** Its n3xd gets too little processor time. Sent only from command format 7 on. */
+  readonly isOverloaded?: true;
   /** The answer to the last `compareAt`. */
   readonly stateHash?: StateHash;
 }

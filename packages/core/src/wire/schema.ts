@@ -175,10 +175,11 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
 }
 
 function readRenewal(r: PayloadReader, fields: number): LeaseRenewMessage {
-  if (fields !== 3 && fields !== 5) expectFields(fields, 2);
+  if (fields < 3 || fields > 6) expectFields(fields, 2);
   const renew = { type: 'leaseRenew', bootId: r.string(WIRE_LIMITS.bootIdBytes), sequence: r.uint() } as const;
-  const renewal: LeaseRenewMessage = fields > 2 && r.bool() ? { ...renew, isDiskSlow: true } : renew;
-  return fields === 5 ? { ...renewal, stateHash: { index: r.uint(), hash: r.string(WIRE_LIMITS.hashBytes) } } : renewal;
+  let renewal: LeaseRenewMessage = fields > 2 && r.bool() ? { ...renew, isDiskSlow: true } : renew;
+  if (fields >= 5) renewal = { ...renewal, stateHash: { index: r.uint(), hash: r.string(WIRE_LIMITS.hashBytes) } };
+  return (fields === 4 || fields === 6) && r.bool() ? { ...renewal, isOverloaded: true } : renewal;
 }
 
 function readGrant(r: PayloadReader, fields: number): LeaseGrantMessage {
@@ -193,7 +194,7 @@ function readSlowLeader(r: PayloadReader, fields: number): PeerMessage {
 }
 
 function readReport(r: PayloadReader): AgentReport {
-  const fields = r.arrayLength(7);
+  const fields = r.arrayLength(8);
   const id = r.positive();
   const applied = r.uint();
   return fields === 2 ? { id, applied } : { id, applied, renewal: readRenewal(r, fields - 2) };

@@ -2,11 +2,13 @@
 
 import { SCENARIOS } from '../explore/scenarios.ts';
 import { FAULT_FORMS } from '../faults/fault.ts';
+import { FLEET_FAULTS } from '../fleet/faults.ts';
 import { MUTATIONS } from '../mutations/mutants.ts';
 import { PROFILES } from '../profiles/profile.ts';
 import { WORKLOADS } from '../workloads/workloads.ts';
 import { RULES } from '../world/rule.ts';
 // Loads all checkers, which declare the rules.
+import '../fleet/trial.ts';
 import '../simulator.ts';
 
 /** Everything as plain data. */
@@ -14,6 +16,7 @@ export function listing(): {
   profiles: Record<string, string>;
   workloads: Record<string, string>;
   faults: Record<string, string>;
+  'faults of a fleet': Record<string, string>;
   scenarios: Record<string, string>;
   rules: Record<string, string>;
   'planted bugs': Record<string, string>;
@@ -24,6 +27,7 @@ export function listing(): {
     profiles: summaries(PROFILES),
     workloads: summaries(WORKLOADS),
     faults: { ...FAULT_FORMS },
+    'faults of a fleet': summaries(FLEET_FAULTS),
     scenarios: summaries(SCENARIOS),
     rules: summaries(Object.fromEntries([...RULES].sort(([a], [b]) => (a < b ? -1 : 1)))),
     'planted bugs': Object.fromEntries(MUTATIONS.map(({ name, summary }) => [name, summary])),

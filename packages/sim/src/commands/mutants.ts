@@ -39,7 +39,7 @@ export async function searchMutant(mutation: Mutation, searches: number): Promis
     name,
     summary,
     budget,
-    where: `${profile}, ${workload}`,
+    where: `${mutation.fleet === undefined ? profile : 'fleet'}, ${workload}`,
     seeds: hunts.map(({ found, seeds }) => (found === undefined ? null : seeds)),
     rules: [...broken].sort(([, a], [, b]) => b - a).map(([rule]) => rule),
   };

@@ -1,4 +1,6 @@
 /** Searches for one planted bug, in the thread where it is planted. */
+import { FLEET_FAULTS } from '../fleet/faults.ts';
+import { tryFleet } from '../fleet/trial.ts';
 import { PROFILES } from '../profiles/profile.ts';
 import { type RunResult, simulate } from '../simulator.ts';
 import { WORKLOADS } from '../workloads/workloads.ts';
@@ -21,6 +23,7 @@ const CHECKED = ['InvariantError', 'RaftStorageError', 'N3X_CORRUPT'];
  */
 export function hunt(mutation: Mutation, first: number): Hunt {
   const { name, budget, make } = mutation;
+  if (mutation.fleet !== undefined) return huntInFleet(mutation, first);
   const workload = WORKLOADS[mutation.workload] ?? never(name);
   const profile = PROFILES[mutation.profile ?? 'hostile'] ?? never(name);
   for (let seeds = 1; seeds <= budget; seeds++) {
@@ -37,6 +40,15 @@ export function hunt(mutation: Mutation, first: number): Hunt {
       throw new Error(`${name} is not a bug, but broken code: ${violation.message}`);
     }
     return { seeds, found: violation };
+  }
+  return { seeds: budget, found: undefined };
+}
+
+function huntInFleet({ name, budget, workload, hosts = HUNT_HOSTS, fleet }: Mutation, first: number): Hunt {
+  const fault = FLEET_FAULTS[workload] ?? never(name);
+  for (let seeds = 1; seeds <= budget; seeds++) {
+    const { violation } = tryFleet(fault, { ...fleet, hosts, seed: first + seeds - 1 });
+    if (violation !== undefined) return { seeds, found: violation };
   }
   return { seeds: budget, found: undefined };
 }

@@ -33,6 +33,7 @@ import { NETWORK_MUTATIONS } from './networks.ts';
 import { NOTIFICATION_MUTATIONS } from './notifications.ts';
 import { OTHERS_MUTATIONS } from './others.ts';
 import { OUTAGE_MUTATIONS } from './outages.ts';
+import { OVERLOAD_MUTATIONS } from './overload.ts';
 import { POOL_MUTATIONS } from './pools.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
 import { PROTECTED_MUTATIONS } from './protected.ts';
@@ -106,6 +107,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...DIVERGENCE_MUTATIONS,
   ...LOAD_MUTATIONS,
   ...RELAY_MUTATIONS,
+  ...OVERLOAD_MUTATIONS,
   ...DEVICE_MUTATIONS,
   ...INSTALL_MUTATIONS,
   ...LIVE_MUTATIONS,

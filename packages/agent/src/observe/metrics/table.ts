@@ -31,7 +31,7 @@ export const METRICS = {
   n3x_raft_peer_lag_entries: gauge('Log entries that another host has not confirmed. Leader only.', 'peer'),
   n3x_raft_peer_reachable: gauge('1 if another host is reachable. Leader only.', 'peer'),
   n3x_raft_peer_behind: gauge(
-    '1 if another host is heard but does not keep up: disk or link. Leader only.',
+    '1 if another host is heard but does not keep up: disk, link or load. Leader only.',
     'peer',
     'cause',
   ),

@@ -2,7 +2,7 @@
 import type { HostView } from '@n3x/core/api/schemas';
 import { TROUBLE_TEXT } from '@n3x/core/model/host-trouble-text';
 
-const TROUBLE_WORDS = { disk: 'slow disk', link: 'bad link' } as const;
+const TROUBLE_WORDS = { disk: 'slow disk', link: 'bad link', load: 'overloaded' } as const;
 
 /** The state of a host that counts as unreachable, in a word or two. */
 export function absenceWord({ trouble, shutdownIndex }: HostView): string {

@@ -4,45 +4,49 @@ import { Feeds } from './feeds.ts';
 
 const data = new Uint8Array(1_000);
 
-t.test('after a burst, a relay feeds its agents over many ticks, and those that keep up do not wait', async (t) => {
-  const log = Array.from({ length: 1_000 }, (_, at) => ({ type: 'normal', term: 1, index: at + 1, data }));
-  const sent: (readonly [number, FeedMessage])[] = [];
-  const feeds = new Feeds({
-    transport: { send: (to: number, feed: FeedMessage) => sent.push([to, feed]) },
-    consensus: {
-      node: { term: 1 },
-      applied: { index: log.length },
-      appliedAfter: (index: number, bytes: number) => log.slice(index, index + bytes / data.length),
-    },
-  } as never);
-  const follow = (id: number, applied: number) =>
-    feeds.follow(id, { type: 'follow', applied, wants: 'next', beat: 0, read: '' });
-  const ids = Array.from({ length: 100 }, (_, at) => at + 1);
-  for (const id of ids) {
-    follow(id, id === 100 ? 990 : 0);
-    feeds.hurry(id, log.length);
-  }
-  const done: number[] = [];
-  let mostEntries = 0;
-  for (let tick = 0; tick < 60; tick++) {
-    feeds.tick(tick * 50);
-    let count = 0;
-    for (const [id, { after, entries }] of sent) {
-      count += entries.length;
-      if (after + entries.length === log.length) done.push(id);
-      follow(id, after + entries.length);
-      feeds.flush();
+t.test(
+  'after a burst, a relay feeds its agents over many ticks, and one whose grant needs entries does not wait',
+  async (t) => {
+    const log = Array.from({ length: 1_000 }, (_, at) => ({ type: 'normal', term: 1, index: at + 1, data }));
+    const sent: (readonly [number, FeedMessage])[] = [];
+    const feeds = new Feeds({
+      transport: { send: (to: number, feed: FeedMessage) => sent.push([to, feed]) },
+      consensus: {
+        node: { term: 1 },
+        applied: { index: log.length },
+        appliedAfter: (index: number, bytes: number) => log.slice(index, index + bytes / data.length),
+      },
+    } as never);
+    const follow = (id: number, applied: number) =>
+      feeds.follow(id, { type: 'follow', applied, wants: 'next', beat: 0, read: '' });
+    const ids = Array.from({ length: 100 }, (_, at) => at + 1);
+    for (const id of ids) {
+      follow(id, id === 100 ? 990 : 0);
+      feeds.offer(id, log.length);
     }
-    sent.length = 0;
-    if (tick === 0) t.same(done, [100]);
-    mostEntries = Math.max(mostEntries, count);
-  }
-  t.ok(mostEntries < 3_400, `${mostEntries} entries fit into one tick and the reserve of the last`);
-  t.same(
-    done.toSorted((a, b) => a - b),
-    ids,
-  );
-});
+    feeds.hurry(100, log.length);
+    const done: number[] = [];
+    let mostEntries = 0;
+    for (let tick = 0; tick < 60; tick++) {
+      feeds.tick(tick * 50);
+      let count = 0;
+      for (const [id, { after, entries }] of sent) {
+        count += entries.length;
+        if (after + entries.length === log.length) done.push(id);
+        follow(id, after + entries.length);
+        feeds.flush();
+      }
+      sent.length = 0;
+      if (tick === 0) t.same(done, [100]);
+      mostEntries = Math.max(mostEntries, count);
+    }
+    t.ok(mostEntries < 2_400, `${mostEntries} entries fit into one tick`);
+    t.same(
+      done.toSorted((a, b) => a - b),
+      ids,
+    );
+  },
+);
 
 t.test('hundreds of agents get new entries only when they ask', async (t) => {
   const fed = (agents: number): number[] => {
@@ -59,4 +63,55 @@ t.test('hundreds of agents get new entries only when they ask', async (t) => {
   };
   t.equal(fed(200).length, 13);
   t.same(fed(201), [99]);
+});
+
+/** A relay with a long log of entries of 1 kB. */
+function relay() {
+  const sent: (readonly [number, FeedMessage])[] = [];
+  const feeds = new Feeds({
+    transport: { send: (to: number, feed: FeedMessage) => sent.push([to, feed]) },
+    consensus: {
+      node: { term: 1 },
+      applied: { index: 100_000 },
+      appliedAfter: (_index: number, bytes: number) =>
+        Array(Math.floor(bytes / data.length)).fill({ type: 'normal', data }),
+    },
+  } as never);
+  const ask = (id: number, applied: number) => {
+    feeds.follow(id, { type: 'follow', applied, wants: 'next', beat: 0, read: '' });
+    feeds.hurry(id, 100_000);
+  };
+  return { feeds, sent, ask };
+}
+
+t.test('feeds grow on a fast link, however distant, and stay small on a thin one', async (t) => {
+  const sizes = (delayMs: number, kbPerSecond: number): number[] => {
+    const { feeds, sent, ask } = relay();
+    let applied = 0;
+    let nowMs = 0;
+    while (sent.length < 20) {
+      ask(1, applied);
+      feeds.flush();
+      const kb = sent.at(-1)?.[1].entries.length ?? 0;
+      applied += kb;
+      nowMs += delayMs + (kb * 1_000) / kbPerSecond;
+      feeds.tick(nowMs);
+    }
+    return sent.map(([, { entries }]) => entries.length);
+  };
+  t.ok(Math.min(...sizes(900, 100_000).slice(5)) > 250);
+  t.ok(Math.max(...sizes(100, 32)) <= 33, 'none takes much more than a second');
+});
+
+t.test('a relay sends 20 feeds in a tick, in the order in which agents have asked', async (t) => {
+  const { feeds, sent, ask } = relay();
+  for (let id = 1; id <= 300; id++) ask(id, 0);
+  for (const nowMs of [0, 3_000]) {
+    feeds.tick(nowMs);
+    feeds.flush();
+  }
+  t.same(
+    sent.map(([id]) => id),
+    Array.from({ length: 40 }, (_, at) => at + 1),
+  );
 });

@@ -10,12 +10,16 @@ import type { FollowMessage, SnapshotAck } from '../../wire/peer-message.ts';
 import { SnapshotSender } from '../snapshot-sender.ts';
 import type { RelayParts } from './parts.ts';
 
-/** Most payload bytes of a feed, unless one entry is larger. */
-const FEED_BYTES = 256 * 1024;
-/** Payload bytes of all feeds in one tick. Half is reserved for agents that keep up, so that they keep their leases. */
+/** The limit for the payload bytes of a feed, unless one entry is larger. It begins with the least. */
+const FEED_BYTES = { least: 8 * 1024, most: 256 * 1024 };
+/** Time in ms that a feed should take on its link. Grants and confirmations wait behind it. */
+const LINK_MS = 300;
+/** Most feeds of each {@link Line} in one tick. A relay whose ticks come late thus sends fewer, and keeps its time for leases. */
+const FEEDS_PER_TICK = 20;
+/** Payload bytes of all feeds in one tick. */
 const BYTES_PER_TICK = 2 * 1024 * 1024;
-/** Most feeds in one tick for which nobody waits. */
-const FEEDS_PER_TICK = 12;
+/** Most feeds in one tick for which no agent has asked. */
+const UNASKED_PER_TICK = 12;
 /** With more agents there are no such feeds, because a round of them would bring the entries little sooner than the heartbeats. */
 const UNASKED_AGENTS_MAX = 200;
 /** Most agents that get a snapshot at the same time. */
@@ -32,6 +36,37 @@ interface Feed {
   /** Somebody on the agent waits for this index, and for all entries until this time. */
   awaited: LogIndex;
   awaitedUntilMs: number;
+  /** The end of the log at its last heartbeat. */
+  due: LogIndex;
+  limitBytes: number;
+  /** The entries in flight. */
+  flight: { readonly bytes: number; readonly sinceMs: number } | undefined;
+  /** The shortest time until entries were acknowledged. That much is the delay of the link, and not its speed. */
+  quickestMs: number;
+}
+
+/** Agents that need a feed for the same reason, in the order in which they have asked. */
+interface Line {
+  readonly ids: Set<NodeId>;
+  /** The feeds that this tick has left for them. */
+  left: number;
+  needs(feed: Feed): boolean;
+}
+
+function newFeed(applied: LogIndex): Feed {
+  const link = { limitBytes: FEED_BYTES.least, flight: undefined, quickestMs: Number.POSITIVE_INFINITY };
+  return { applied, sent: applied, heardMs: 0, awaited: 0, awaitedUntilMs: 0, due: 0, ...link };
+}
+
+/** Fits the size of the next feed to the speed at which the last one has arrived. It grows at most to twice that one. */
+function arrived(feed: Feed, nowMs: number): void {
+  if (feed.flight === undefined) return;
+  const { bytes, sinceMs } = feed.flight;
+  feed.flight = undefined;
+  feed.quickestMs = Math.min(feed.quickestMs, nowMs - sinceMs);
+  const fitting = (bytes * LINK_MS) / Math.max(1, nowMs - sinceMs - feed.quickestMs);
+  const limitBytes = Math.min(fitting, Math.max(feed.limitBytes, 2 * bytes), FEED_BYTES.most);
+  feed.limitBytes = Math.max(FEED_BYTES.least, limitBytes);
 }
 
 /** The feeds of one relay. Times are monotonic, in ms. */
@@ -39,10 +74,14 @@ export class Feeds {
   readonly #parts: RelayParts;
   /** The agent that has waited longest comes first. */
   readonly #feeds = new Map<NodeId, Feed>();
-  readonly #urgent = new Set<NodeId>();
+  /** A grant, a read or a proposal waits for the entries of these agents. */
+  readonly #urgent: Line = {
+    ids: new Set(),
+    left: FEEDS_PER_TICK,
+    needs: ({ sent, awaited, awaitedUntilMs }) => sent < awaited || this.#nowMs < awaitedUntilMs,
+  };
+  readonly #usual: Line = { ids: new Set(), left: FEEDS_PER_TICK, needs: ({ sent, due }) => sent < due };
   readonly #snapshots: SnapshotSender;
-  /** The agents that are too far behind to get a feed during this tick. */
-  readonly #putOff = new Set<NodeId>();
   #bytesLeft = BYTES_PER_TICK;
   #nowMs = 0;
   #encodedMs = Number.NEGATIVE_INFINITY;
@@ -68,12 +107,13 @@ export class Feeds {
   }
 
   follow(from: NodeId, { applied, wants }: FollowMessage): void {
-    const feed = this.#feeds.get(from) ?? { applied, sent: applied, heardMs: 0, awaited: 0, awaitedUntilMs: 0 };
+    const feed = this.#feeds.get(from) ?? newFeed(applied);
     this.#feeds.set(from, feed);
     feed.applied = applied;
     feed.heardMs = this.#nowMs;
+    if (applied >= feed.sent) arrived(feed, this.#nowMs);
     if (applied > feed.sent || (wants === 'again' && !this.#snapshots.has(from))) feed.sent = applied;
-    if (feed.sent < feed.awaited || this.#nowMs < feed.awaitedUntilMs) this.#urgent.add(from);
+    for (const line of [this.#urgent, this.#usual]) if (line.needs(feed)) line.ids.add(from);
   }
 
   end(id: NodeId): void {
@@ -91,7 +131,15 @@ export class Feeds {
     if (feed === undefined) return;
     if (index === undefined) feed.awaitedUntilMs = this.#nowMs + PROPOSAL_MS;
     else feed.awaited = Math.max(feed.awaited, index);
-    this.#urgent.add(id);
+    if (this.#urgent.needs(feed)) this.#urgent.ids.add(id);
+  }
+
+  /** An agent should get the log up to `index`, but nothing waits for that. */
+  offer(id: NodeId, index: LogIndex): void {
+    const feed = this.#feeds.get(id);
+    if (feed === undefined) return;
+    feed.due = Math.max(feed.due, index);
+    if (this.#usual.needs(feed)) this.#usual.ids.add(id);
   }
 
   /** Lets an agent find out whether a feed was lost. Sending the entries again after a timeout would clog a slow link. */
@@ -106,40 +154,45 @@ export class Feeds {
     this.#nowMs = nowMs;
     if (this.#feeds.size === 0) return;
     this.#snapshots.tick(nowMs);
-    // The others get what the last tick has left of the reserve.
-    this.#bytesLeft = BYTES_PER_TICK + (this.#putOff.size > 0 ? Math.min(this.#bytesLeft, BYTES_PER_TICK / 2) : 0);
-    this.#putOff.clear();
+    this.#bytesLeft = BYTES_PER_TICK;
+    this.#urgent.left = FEEDS_PER_TICK;
+    this.#usual.left = FEEDS_PER_TICK;
     this.flush();
-    let left = this.#feeds.size > UNASKED_AGENTS_MAX ? 0 : FEEDS_PER_TICK;
+    let left = this.#feeds.size > UNASKED_AGENTS_MAX ? 0 : UNASKED_PER_TICK;
     for (const [id, feed] of this.#feeds) {
       if (nowMs - feed.heardMs > 2 * CONTROL_OPTIONS.lostAfterMs) this.end(id);
       else if (left > 0 && this.#send(id, feed)) left--;
     }
   }
 
-  /** Sends the entries for which somebody waits. */
+  /** Sends the entries for which agents have asked. */
   flush(): void {
-    if (this.#urgent.size === 0) return;
-    for (const id of this.#urgent) {
+    this.#serve(this.#urgent);
+    this.#serve(this.#usual);
+  }
+
+  #serve(line: Line): void {
+    if (line.ids.size === 0) return;
+    for (const id of line.ids) {
+      if (line.left <= 0 || this.#bytesLeft <= 0) return;
       const feed = this.#feeds.get(id);
-      const waits = feed !== undefined && (feed.sent < feed.awaited || this.#nowMs < feed.awaitedUntilMs);
       // With a feed in flight, its acknowledgement brings the agent back here.
-      if (!waits || feed.applied < feed.sent || this.#send(id, feed)) this.#urgent.delete(id);
+      if (feed !== undefined && line.needs(feed) && feed.applied >= feed.sent) {
+        if (!this.#send(id, feed)) continue;
+        line.left--;
+      }
+      line.ids.delete(id);
     }
   }
 
   #send(id: NodeId, feed: Feed): boolean {
     const { transport, consensus } = this.#parts;
     const after = feed.sent;
-    if (feed.applied < after || after >= consensus.applied.index) return false;
-    if (this.#bytesLeft <= 0 || this.#putOff.has(id)) return false;
-    const entries = consensus.appliedAfter(after, FEED_BYTES);
+    if (feed.applied < after || after >= consensus.applied.index || this.#bytesLeft <= 0) return false;
+    const entries = consensus.appliedAfter(after, feed.limitBytes);
     if (entries === undefined) return this.#sendSnapshot(id, feed);
-    if (after + entries.length < consensus.applied.index && this.#bytesLeft <= BYTES_PER_TICK / 2) {
-      this.#putOff.add(id);
-      return false;
-    }
-    this.#bytesLeft -= entriesSize(entries);
+    feed.flight = { bytes: entriesSize(entries), sinceMs: this.#nowMs };
+    this.#bytesLeft -= feed.flight.bytes;
     transport.send(id, { type: 'feed', term: consensus.node.term, after, entries });
     feed.sent += entries.length;
     this.#feeds.delete(id);

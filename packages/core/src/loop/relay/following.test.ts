@@ -138,3 +138,14 @@ t.test('an agent that has paused reads its input before it leaves its relay', as
     t.equal(following.choice.relay === relay, wasAnswered);
   }
 });
+
+t.test('in a crowd, an agent without answers sends no more heartbeats than one with answers', async (t) => {
+  const beats = (hosts: number, answers: boolean): number => {
+    const { run, beat } = returning(hosts, 2);
+    const first = beat();
+    run(14_000, answers);
+    return beat() - first;
+  };
+  t.same([beats(1_000, true), beats(1_000, false)], [10, 10]);
+  t.ok(beats(30, false) > 10, 'few agents ask again sooner');
+});

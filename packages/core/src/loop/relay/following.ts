@@ -29,6 +29,8 @@ const QUICK_BEATS = 2;
 const NEARLY_SMALL = 1.25;
 /** Time in ms between two ticks from which on this host itself has paused. */
 const PAUSE_MS = 400;
+/** Hosts from which on agents are a crowd: what all of them do at once can overload a server. */
+const CROWD_HOSTS = 67;
 /** Most unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
@@ -83,6 +85,11 @@ export class Following {
     return this.#nowMs - this.#confirmedMs > CONTROL_OPTIONS.lostAfterMs;
   }
 
+  /** Whether renewals go out only with heartbeats. Quicker retries of a crowd would multiply the work of a late relay. */
+  get isInCrowd(): boolean {
+    return this.#parts.state().hostCount >= CROWD_HOSTS;
+  }
+
   /** Call this when the relays have changed. */
   setRelays(relays: readonly NodeId[]): void {
     this.#relays = relays;
@@ -94,6 +101,7 @@ export class Following {
     if (!isOpen && id === this.choice.relay) this.choice.failed(this.#view);
     else this.choice.update(this.#view);
     if (!isOpen) return;
+    if (this.isLost && id === this.choice.relay) this.#makeWay();
     if (id === this.choice.relay) this.#beginAgain();
     else this.#follow(id, { wants: 'nothing' });
   }
@@ -106,7 +114,8 @@ export class Following {
       this.#spareMs = nowMs + SPARE_MS;
       for (const id of this.choice.linked) if (id !== this.choice.relay) this.#follow(id, { wants: 'nothing' });
     }
-    if (this.isLost) this.choice.linkAll(this.#view);
+    // In a crowd, the relay in use gets its time first. If it fails, the agent dials one more.
+    if (this.isLost && !(this.isInCrowd && this.#connected.has(this.choice.relay))) this.choice.linkAll(this.#view);
     if (this.#awaitsSnapshot || this.#hasPaused) return;
     if (this.#waitingSinceMs === null) this.#review();
     else if (nowMs - this.#waitingSinceMs >= this.#patienceMs) {
@@ -126,7 +135,8 @@ export class Following {
       this.#reported.relay = relay;
       this.#beginAgain();
     }
-    const pauseMs = this.#waitingSinceMs === null ? this.#everyMs : Math.min(this.#everyMs, this.#patienceMs / 2);
+    const hurries = this.#waitingSinceMs !== null && !this.isInCrowd;
+    const pauseMs = hurries ? Math.min(this.#everyMs, this.#patienceMs / 2) : this.#everyMs;
     if (this.#nowMs - this.#beatMs >= pauseMs) {
       this.#beatMs = this.#nowMs;
       this.#waitingSinceMs ??= this.#nowMs;
@@ -228,10 +238,9 @@ export class Following {
 
   /** After a restart of the servers, the first connections of other agents matter more than a spare. */
   #makeWay(): void {
-    const hosts = this.#parts.state().hostCount;
-    if (hosts * REVIEW_MS.perHost <= REVIEW_MS.least) return;
+    if (!this.isInCrowd) return;
     this.choice.keepConnected(this.#view);
-    this.#planReview((hosts * REVIEW_MS.perHost) / 2);
+    this.#planReview((this.#parts.state().hostCount * REVIEW_MS.perHost) / 2);
   }
 
   #planReview(laterMs: number): void {
@@ -257,9 +266,12 @@ export class Following {
     return Math.min(BEAT_MS, renewEveryMs(leaseTimingOf(this.#parts.state().cluster?.settings)) - 100);
   }
 
-  /** Two relays can fail within one lease. After that there is no hurry, and the servers may be busy. */
+  /**
+   * Two relays can fail within one lease. After that there is no hurry, and the servers may be busy. In a crowd, the first
+   * heartbeat to the next relay takes the place of a regular one.
+   */
   get #patienceMs(): number {
-    const usualMs = backoffDelay(this.#failures - 2, [this.#everyMs * 0.7, 2 * BEAT_MS]);
+    const usualMs = backoffDelay(this.#failures - 2, [this.#everyMs * (this.isInCrowd ? 1 : 0.7), 2 * BEAT_MS]);
     return Math.min(PATIENCE_MAX_MS, Math.max(usualMs, 2 * this.#roundTripMs));
   }
 

@@ -73,7 +73,8 @@ export class Gathering {
     for (const [id, { beat, read }] of asked) {
       this.#parts.transport.send(id, { type: 'confirm', beat, read, index, leader });
       this.#feeds.probe(id);
-      this.#feeds.hurry(id, index);
+      if (read === '') this.#feeds.offer(id, index);
+      else this.#feeds.hurry(id, index);
     }
   }
 }

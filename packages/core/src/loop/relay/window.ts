@@ -1,6 +1,6 @@
 /**
- * How far the log may run ahead of the agents. An agent needs every entry for its next lease, so it must never lack more
- * than it can take in about a second. The window is what all agents have taken of the last second's entries.
+ * How far the log may run ahead of the agents. After an election, an agent needs every entry for its next lease. So it
+ * should never lack more than it can take in about a second. The window is what all agents have taken of the last second's entries.
  */
 
 import { CONTROL_OPTIONS } from '../../control/decision.ts';

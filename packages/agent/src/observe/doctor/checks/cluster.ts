@@ -18,7 +18,7 @@ import type { Check, Survey } from '../survey/survey.ts';
 const BACKUP_DAYS = 7;
 const ADD_HOST = 'n3xctl token create';
 /** The command that shows more of a host's trouble. The checks of the host itself try large packets. */
-const LOOK_AT = { disk: 'dmesg --level=err,warn', link: 'n3xctl doctor' } as const;
+const LOOK_AT = { disk: 'dmesg --level=err,warn', link: 'n3xctl doctor', load: 'top' } as const;
 
 type Member = Running & { readonly state: ClusterState; readonly cluster: Cluster };
 
@@ -83,6 +83,10 @@ const members = ofMember((member) => {
   }
   return [warn(`${are} unreachable`, `ssh ${down[0]} n3xctl doctor`)];
 });
+
+const overload = ofMember(({ local }) =>
+  local.overloaded === true ? [bad('this host is overloaded: n3xd gets too little processor time', LOOK_AT.load)] : [],
+);
 
 const quorum = ofMember((member) => {
   const { state, cluster, hasQuorum } = member;
@@ -178,6 +182,7 @@ const recoveryKey = ofMember(({ state, cluster }) => {
 export const CLUSTER_CHECKS = {
   versions,
   members,
+  overload,
   quorum,
   'same-state': sameState,
   frozen,

@@ -43,7 +43,7 @@ function after(system: ObservedSystem, action: SystemAction): ObservedSystem {
 /** `tell` must pass its input to the loop only later. */
 export function timedSystem(
   tell: (input: DriverInput) => void,
-  wait: (then: () => void, ms: number) => unknown = setTimeout,
+  wait: (then: () => void, ms: number) => unknown,
   buildMs = ACTION_MS,
 ): SystemPort {
   let system: ObservedSystem = { running: OLD, next: OLD };

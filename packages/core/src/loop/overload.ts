@@ -1,0 +1,41 @@
+/**
+ * Tells whether a host is overloaded: n3xd gets less processor time than its work needs, so its ticks come late. Its writes and
+ * messages are late too then, but neither its disk nor its link is to blame.
+ */
+import type { JournalPort } from '../ports/journal.ts';
+
+/** Lateness in ms from which on a host is overloaded, and the most that it remembers. */
+const OVERLOADED_MS = 2_000;
+const KEPT_MS = 4_000;
+/** Most lateness in ms of one tick. A single pause, such as a suspension, is no overload. */
+const PAUSE_MS = 1_500;
+
+/** The lateness of one loop. It grows while more than half of the ticks are missing. */
+export class Overload {
+  readonly #tickMs: number;
+  readonly #journal: Pick<JournalPort, 'log'>;
+  #lastMs: number | undefined;
+  #lateMs = 0;
+  #isOn = false;
+
+  constructor(tickMs: number, journal: Pick<JournalPort, 'log'>) {
+    this.#tickMs = tickMs;
+    this.#journal = journal;
+  }
+
+  /** It ends when punctual ticks have made up for all lateness. */
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
+  tick(nowMs: number): void {
+    const gapMs = nowMs - (this.#lastMs ?? nowMs);
+    this.#lastMs = nowMs;
+    this.#lateMs = Math.min(KEPT_MS, Math.max(0, this.#lateMs + Math.min(PAUSE_MS, gapMs - 2 * this.#tickMs)));
+    const isOn = this.#isOn ? this.#lateMs > 0 : this.#lateMs >= OVERLOADED_MS;
+    if (isOn === this.#isOn) return;
+    this.#isOn = isOn;
+    if (isOn) this.#journal.log('warn', 'loop.overloaded', { message: 'n3xd gets too little processor time' });
+    else this.#journal.log('info', 'loop.overloadOver', {});
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Lets new connections begin their handshakes at the rate that a host can bear. A handshake costs as much as a hundred
+ * renewals, and hundreds of agents may dial at once. Only idle time earns handshakes, so leases come first on any processor.
+ */
+
+/** Idle time in ms that earns one handshake. */
+const IDLE_MS = 10;
+/** Share of all time that counts as idle, so that a busy host still lets a few peers in. */
+const LEAST_IDLE = 0.02;
+/** Most handshakes that a host saves up for. */
+const SAVED = 8;
+/** Most handshakes at a time, and for how many ms each counts. So slow peers, or their shared link, get no more than they can finish. */
+const AT_ONCE = { count: 8, ms: 3_000 };
+/** Longest wait in ms. The peer gives up after 4 s, so a later handshake would be wasted. */
+const WAIT_MS = 2_500;
+/** Most waiting connections. */
+const WAITING_MAX = 1_024;
+
+/** Time in ms between two calls of {@link HandshakeQueue.run} while connections wait. */
+export const HANDSHAKE_TURN_MS = 20;
+
+/** What the queue needs from its transport. Times are monotonic, in ms. */
+export interface HandshakeParts<Connection> {
+  nowMs(): number;
+  /** How long the process has waited for work, in total. */
+  idleMs(): number;
+  /** Whether the peer has given up, or the handshake is complete. */
+  isOver(connection: Connection): boolean;
+  begin(connection: Connection): void;
+  /** Closes a connection. Its peer dials again after a pause. */
+  refuse(connection: Connection): void;
+}
+
+/** The new connections of one host, oldest first. */
+export class HandshakeQueue<Connection> {
+  readonly #parts: HandshakeParts<Connection>;
+  readonly #waiting = new Map<Connection, number>();
+  readonly #begun = new Map<Connection, number>();
+  #earnedMs = SAVED * IDLE_MS;
+  #last: { readonly nowMs: number; readonly idleMs: number };
+
+  constructor(parts: HandshakeParts<Connection>) {
+    this.#parts = parts;
+    this.#last = { nowMs: parts.nowMs(), idleMs: parts.idleMs() };
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.size === 0;
+  }
+
+  /** Takes a new connection. One from a server never waits, because the quorum may depend on it. */
+  add(connection: Connection, isFromServer: boolean): void {
+    if (isFromServer) this.#parts.begin(connection);
+    else if (this.#waiting.size >= WAITING_MAX) this.#parts.refuse(connection);
+    else {
+      this.#waiting.set(connection, this.#parts.nowMs());
+      this.run();
+    }
+  }
+
+  /** Begins the handshakes that the host has earned, and refuses connections that have waited too long. */
+  run(): void {
+    const parts = this.#parts;
+    const now = { nowMs: parts.nowMs(), idleMs: parts.idleMs() };
+    const idleMs = Math.max(now.idleMs - this.#last.idleMs, (now.nowMs - this.#last.nowMs) * LEAST_IDLE);
+    this.#earnedMs = Math.min(SAVED * IDLE_MS, this.#earnedMs + idleMs);
+    this.#last = now;
+    for (const [connection, sinceMs] of this.#begun) {
+      if (parts.isOver(connection) || now.nowMs - sinceMs >= AT_ONCE.ms) this.#begun.delete(connection);
+    }
+    for (const [connection, sinceMs] of this.#waiting) {
+      const isWanted = !parts.isOver(connection) && now.nowMs - sinceMs < WAIT_MS;
+      if (isWanted && (this.#earnedMs < IDLE_MS || this.#begun.size >= AT_ONCE.count)) return;
+      this.#waiting.delete(connection);
+      if (isWanted) {
+        this.#earnedMs -= IDLE_MS;
+        this.#begun.set(connection, now.nowMs);
+        parts.begin(connection);
+      } else parts.refuse(connection);
+    }
+  }
+}

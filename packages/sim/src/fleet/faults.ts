@@ -1,0 +1,86 @@
+/** The faults that overload a fleet. */
+import { assert } from '@n3x/core/base/assert';
+import type { Fleet } from './fleet.ts';
+import type { FleetHost } from './host.ts';
+
+/** A fault of a fleet. */
+export interface FleetFault {
+  readonly summary: string;
+  /** Runs the fleet until the fault has ended. Returns the agents that may have lost their leases. */
+  inflict(fleet: Fleet): readonly FleetHost[];
+}
+
+const BURST = { ms: 20_000, inFlight: 64, largeEvery: 10, smallBytes: 200, largeBytes: 4_000 };
+
+function between(fleet: Fleet, leastMs: number, mostMs: number): number {
+  return leastMs + fleet.random.below(mostMs - leastMs);
+}
+
+function leaderOf({ leader }: Fleet): FleetHost {
+  assert(leader !== undefined, 'the fleet has a leader');
+  return leader;
+}
+
+function burst(fleet: Fleet): readonly FleetHost[] {
+  const endMs = fleet.time.nowMs + BURST.ms;
+  let writes = 0;
+  const write = (): void => {
+    if (fleet.time.nowMs >= endMs) return;
+    const note = String(++writes).padEnd(writes % BURST.largeEvery === 0 ? BURST.largeBytes : BURST.smallBytes);
+    const name = `vm${fleet.agents[writes % fleet.agents.length]?.id}`;
+    fleet.command({ type: 'annotate', kind: 'vm', name, set: { note } }, write);
+  };
+  for (let client = 0; client < BURST.inFlight; client++) write();
+  fleet.run(BURST.ms);
+  return [];
+}
+
+/** All faults by name. */
+export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
+  restart: {
+    summary: 'all servers are killed, and start again after 2 to 60 s',
+    inflict(fleet) {
+      for (const server of fleet.servers) server.kill('process');
+      fleet.run(between(fleet, 2_000, 60_000));
+      for (const server of fleet.servers) server.start();
+      return fleet.agents;
+    },
+  },
+  pause: {
+    summary: 'half of the agents stand still for 5 to 20 s',
+    inflict(fleet) {
+      const paused = fleet.agents.filter(({ id }) => id % 2 === 1);
+      const ms = between(fleet, 5_000, 20_000);
+      for (const processor of new Set(paused.map(({ processor }) => processor))) processor.stall(ms);
+      fleet.run(ms);
+      return paused;
+    },
+  },
+  rack: {
+    summary: 'three in ten hosts lose their power, all of them agents',
+    inflict(fleet) {
+      const lost = fleet.agents.slice(-Math.round((fleet.servers.length + fleet.agents.length) * 0.3));
+      for (const host of lost) host.kill('power');
+      return lost;
+    },
+  },
+  leader: {
+    summary: 'a relay stands still for 5 to 30 s, and the leader is killed within 3 s after that',
+    inflict(fleet) {
+      const relay = fleet.servers.find((server) => server !== fleet.leader);
+      const ms = between(fleet, 5_000, 30_000);
+      relay?.processor.stall(ms);
+      fleet.run(ms + between(fleet, 500, 3_000));
+      leaderOf(fleet).kill('process');
+      return [];
+    },
+  },
+  burst: { summary: 'clients keep 64 writes in flight for 20 s', inflict: burst },
+  'thin-burst': {
+    summary: 'like burst, while the thin links have 128 kbit/s and so cannot keep up',
+    inflict(fleet) {
+      fleet.network.slowdown = 2;
+      return burst(fleet);
+    },
+  },
+};

@@ -1,0 +1,236 @@
+/** One host of a fleet: its real loop, its guests and its watchdog. Its disk never fails. */
+import { assert } from '@n3x/core/base/assert';
+import type { Random } from '@n3x/core/base/random';
+import { HostLoop } from '@n3x/core/loop/host-loop';
+import type { LoopInput } from '@n3x/core/loop/input';
+import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { StateCodec } from '@n3x/core/machine/state-codec';
+import type { Vm } from '@n3x/core/model/vm';
+import type { Ports } from '@n3x/core/ports/ports';
+import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
+import type { NodeId } from '@n3x/core/raft/types';
+import { HostClock } from '../world/clock.ts';
+import { BARE_MACHINE, type DriverProfile } from '../world/driver-parts.ts';
+import { unstarted } from '../world/micro-vm.ts';
+import { SimulatedDriver } from '../world/simulated-driver.ts';
+import { SimulatedFence } from '../world/simulated-fence.ts';
+import { NOBODY } from '../world/tenant.ts';
+import type { Timeline } from '../world/timeline.ts';
+import { COSTS } from './costs.ts';
+import { IDLE_PORTS } from './idle-ports.ts';
+import { LeaseWatch } from './lease-watch.ts';
+import type { FleetNetwork } from './network.ts';
+import type { Processor } from './processor.ts';
+import { timedSystem } from './timed-system.ts';
+import { FleetTransport } from './transport.ts';
+
+/** Longer than in n3xd, so that a run takes less real time. */
+const AGENT_TICK_MS = 200;
+const SYNC_MS = 2;
+const GUESTS: DriverProfile = {
+  buildMs: [1_000, 3_000],
+  bootMs: [1_000, 3_000],
+  stopMs: [100, 500],
+  failPermille: 0,
+  hangPermille: 0,
+  hangMs: 0,
+  exitPermille: 0,
+  illPermille: 0,
+};
+
+/** What a host needs from its fleet. */
+export interface HostParts {
+  readonly id: NodeId;
+  readonly isServer: boolean;
+  readonly applying: { readonly batch: number; readonly entry: number };
+  readonly time: Timeline;
+  readonly network: FleetNetwork<FleetTransport>;
+  readonly processor: Processor;
+  readonly random: Random;
+  readonly codec: StateCodec;
+  readonly stored: StoredState;
+  readonly commandDone: Ports['client']['commandDone'];
+  /** It has got a lease after a time without one, and has this state. */
+  onLease(state: ClusterState): void;
+  /** A guest begins or ceases to execute here. */
+  onGuest(uid: string, executes: boolean): void;
+}
+
+/** A running daemon. */
+interface Daemon {
+  readonly loop: HostLoop;
+  readonly transport: FleetTransport;
+}
+
+/** One host. */
+export class FleetHost {
+  readonly lease = new LeaseWatch();
+  /** Handshakes that it has begun for others. */
+  handshakes = 0;
+  readonly #parts: HostParts;
+  readonly #driver: SimulatedDriver;
+  readonly #fence: SimulatedFence;
+  /** Only a server keeps its log, because only servers start again. They replay all of it. */
+  #stored: StoredState;
+  #daemon: Daemon | undefined;
+  #runs = 0;
+  /** The state that the host has paid for, and the ticks since the last pass of its controllers. */
+  #paid = { index: 0, hostsVersion: 0 };
+  #passed = { index: 0, ticks: 0 };
+  #isWakeDue = false;
+
+  constructor(parts: HostParts) {
+    const { time, random, onGuest } = parts;
+    this.#parts = parts;
+    this.#stored = parts.stored;
+    this.#driver = new SimulatedDriver(time, random.fork('driver'), () => time.nowMs, GUESTS, {
+      ...BARE_MACHINE,
+      onProcess: onGuest,
+      onFrozen: (uid, isFrozen) => onGuest(uid, !isFrozen),
+      mayStart: () => this.#fence.holds,
+    });
+    const goesOff = (lateMs: number): boolean => this.#driver.fence(lateMs);
+    this.#fence = new SimulatedFence(time, new HostClock(time, 0, 0), random.fork('fence'), 0, goesOff);
+  }
+
+  get id(): NodeId {
+    return this.#parts.id;
+  }
+
+  get processor(): Processor {
+    return this.#parts.processor;
+  }
+
+  /** Undefined while no daemon runs. */
+  get loop(): HostLoop | undefined {
+    return this.#daemon?.loop;
+  }
+
+  /** Gives the host the frozen guest of a VM, before its daemon starts. A first build would cost each host thousands of entries. */
+  keep({ name, uid, generation, assignment }: Vm): void {
+    this.#driver.vms.set(name, {
+      ...unstarted(name, uid, NOBODY),
+      epoch: assignment?.epoch ?? 0,
+      builtGeneration: generation,
+      startedGeneration: generation,
+      process: { pid: 1, startedAtMs: 0 },
+      ready: true,
+      fenced: true,
+      freezes: true,
+    });
+  }
+
+  /** Starts the daemon. */
+  start(): void {
+    const { id, isServer, time, network, processor, codec, commandDone } = this.#parts;
+    const random = this.#parts.random.fork(`run ${++this.#runs}`);
+    const onHandshake = (): void => void this.handshakes++;
+    const transport = new FleetTransport({ id, network, processor, random, handle: this.#handle, onHandshake });
+    const tell = (input: LoopInput): void =>
+      processor.post(() => this.#daemon?.transport === transport && this.#handle(input));
+    const tickMs = isServer ? DEFAULT_LOOP_OPTIONS.tickMs : AGENT_TICK_MS;
+    const ports: Ports = {
+      ...IDLE_PORTS,
+      random,
+      client: { ...IDLE_PORTS.client, commandDone },
+      driver: this.#driver.attach({
+        observed: (vms) => tell({ type: 'observed', vms }),
+        done: (token, outcome) => tell({ type: 'driverDone', token, outcome }),
+      }),
+      fence: this.#fence.attach((deadlineMs, outcome) => tell({ type: 'fenceArmed', deadlineMs, outcome })),
+      system: timedSystem(tell, (then, ms) => time.after(ms, then)),
+      transport: {
+        send: (to, message) => {
+          this.lease.sent(message, processor.nowMs);
+          transport.send(to, message);
+        },
+        setPeers: (peers, dialling) => transport.setPeers(peers, dialling),
+      },
+      storage: {
+        write: (write) => {
+          if (isServer) this.#store(write);
+          time.at(processor.nowMs + SYNC_MS, () => tell({ type: 'stored', token: write.token, outcome: { ok: true } }));
+        },
+      },
+    };
+    const options = { ...DEFAULT_LOOP_OPTIONS, tickMs, hostId: id, bootId: `run${this.#runs}`, bootstrapPeers: [] };
+    const daemon = { loop: new HostLoop(options, ports, this.#stored, codec), transport };
+    this.#daemon = daemon;
+    // A real server has stored its state, and would not apply these entries again.
+    this.#paid = { index: this.#stored.hardState.commit, hostsVersion: daemon.loop.state.hostsVersion };
+    const tick = (): void => {
+      if (this.#daemon !== daemon) return;
+      processor.after(tickMs, tick);
+      this.#tick(daemon.loop);
+    };
+    processor.after(1 + random.below(isServer ? tickMs : 1_400), tick);
+  }
+
+  /** Kills the daemon. With `power`, the host goes off without a word. */
+  kill(kind: 'process' | 'power'): void {
+    if (kind === 'power') this.#parts.network.cutOff.add(this.id);
+    this.#daemon?.transport.kill();
+    this.#daemon = undefined;
+    this.#driver.detach(kind);
+    this.#fence.detach(kind);
+  }
+
+  /** Passes an input to the loop, in the next turn. */
+  tell(input: LoopInput): void {
+    this.processor.post(() => this.#handle(input));
+  }
+
+  readonly #handle = (input: LoopInput): void => {
+    const { loop, processor } = this;
+    if (loop === undefined) return;
+    if (input.type === 'received') this.lease.received(input.message);
+    loop.clock(processor.nowMs);
+    loop.handle(input);
+    processor.defer(this.#flush);
+  };
+
+  #tick(loop: HostLoop): void {
+    const { processor } = this;
+    const { state } = loop;
+    this.#handle({ type: 'tick', nowMs: processor.nowMs, wallMs: Math.round(processor.nowMs) });
+    if (this.#parts.isServer) processor.spend(COSTS.tick);
+    const isDue = state.index !== this.#passed.index || ++this.#passed.ticks >= DEFAULT_LOOP_OPTIONS.controlTicks;
+    if (!this.#parts.isServer || !isDue || loop.status.role !== 'leader') return;
+    this.#passed = { index: state.index, ticks: 0 };
+    processor.spend(COSTS.pass * state.hostCount);
+  }
+
+  readonly #flush = (): void => {
+    const { loop, processor } = this;
+    if (loop === undefined) return;
+    const before = loop.state.index;
+    loop.flush();
+    const { index, hostsVersion, hostCount } = loop.state;
+    if (index > this.#paid.index) {
+      const hostsMs = hostsVersion === this.#paid.hostsVersion ? 0 : COSTS.hostsChanged * hostCount;
+      const { batch, entry } = this.#parts.applying;
+      processor.spend(batch + entry * (index - this.#paid.index) + hostsMs);
+      this.#paid = { index, hostsVersion };
+    }
+    this.lease.applied(index, processor.nowMs);
+    if (this.lease.sinceMs === processor.nowMs) this.#parts.onLease(loop.state);
+    if (index !== before && !loop.isUnderLoad) processor.defer(this.#flush);
+    const { wakeMs } = loop;
+    if (wakeMs === null || this.#isWakeDue) return;
+    this.#isWakeDue = true;
+    processor.after(wakeMs, () => {
+      this.#isWakeDue = false;
+      this.#handle({ type: 'wake' });
+    });
+  };
+
+  #store({ snapshot, entries = [], hardState = this.#stored.hardState }: StorageWrite): void {
+    assert(snapshot === undefined, 'no server of a fleet falls behind the log');
+    const kept = this.#stored.entries;
+    const [first] = entries;
+    const log =
+      first === undefined ? kept : kept.slice(0, first.index - this.#stored.compacted.index - 1).concat(entries);
+    this.#stored = { ...this.#stored, hardState, entries: log };
+  }
+}

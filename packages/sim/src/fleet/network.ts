@@ -1,0 +1,49 @@
+/** The links of a fleet. They keep the order of packets, and lose them only while a host is cut off. */
+import type { NodeId } from '@n3x/core/raft/types';
+import type { Timeline } from '../world/timeline.ts';
+
+/** The link of one host. Only what it receives takes time on it. */
+interface Uplink {
+  readonly latencyMs: number;
+  readonly bytesPerMs: number;
+}
+
+/** A gigabit switch. */
+const LAN: Uplink = { latencyMs: 0.2, bytesPerMs: 125_000 };
+/** A remote site with 256 kbit/s. */
+const THIN: Uplink = { latencyMs: 50, bytesPerMs: 32 };
+/** One of so many hosts has a thin link. */
+const THIN_EVERY = 25;
+
+function uplinkOf(id: NodeId): Uplink {
+  return id % THIN_EVERY === 0 ? THIN : LAN;
+}
+
+/** The network of one fleet. */
+export class FleetNetwork<Transport> {
+  /** The running daemons. */
+  readonly transports = new Map<NodeId, Transport>();
+  /** Hosts that neither send nor receive. */
+  readonly cutOff = new Set<NodeId>();
+  /** How many times slower than usual the thin links are. */
+  slowdown = 1;
+  readonly #time: Timeline;
+  readonly #busyUntilMs = new Map<NodeId, number>();
+
+  constructor(time: Timeline) {
+    this.#time = time;
+  }
+
+  /** Sends a packet at `atMs`. `arrive` runs in the kernel of the receiver. */
+  carry(from: NodeId, to: NodeId, atMs: number, bytes: number, arrive: () => void): void {
+    if (this.cutOff.has(from) || this.cutOff.has(to)) return;
+    const uplink = uplinkOf(to);
+    let sentMs = atMs;
+    // The turns of different senders overlap, so a fast link must not put their packets into one order.
+    if (uplink !== LAN) {
+      sentMs = Math.max(atMs, this.#busyUntilMs.get(to) ?? 0) + (bytes * this.slowdown) / uplink.bytesPerMs;
+      this.#busyUntilMs.set(to, sentMs);
+    }
+    this.#time.at(sentMs + uplinkOf(from).latencyMs + uplink.latencyMs, arrive);
+  }
+}

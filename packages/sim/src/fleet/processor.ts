@@ -1,0 +1,110 @@
+/** One thread in virtual time. It works in turns as Node does: first the timers, then the input, and then what they have deferred. */
+import type { Timeline } from '../world/timeline.ts';
+
+type Job = () => void;
+
+/** Cores that several threads share. */
+export interface Cores {
+  readonly count: number;
+  readonly threads: Processor[];
+}
+
+/** A thread. Times are in ms. */
+export class Processor {
+  /** Counts the jobs that have run. */
+  jobs = 0;
+  readonly #time: Timeline;
+  readonly #cores: Cores | undefined;
+  #timers: Job[] = [];
+  #input: Job[] = [];
+  #deferred = new Set<Job>();
+  /** The end of the work so far. During a turn, it is ahead of the world's time. */
+  #freeMs = 0;
+  #stalledUntilMs = 0;
+  #busyMs = 0;
+  #factor = 1;
+  #isPlanned = false;
+
+  /** Without `cores`, it has its own core. */
+  constructor(time: Timeline, cores?: Cores) {
+    this.#time = time;
+    this.#cores = cores;
+    cores?.threads.push(this);
+  }
+
+  /** The time that a job sees. */
+  get nowMs(): number {
+    return Math.max(this.#time.nowMs, this.#freeMs);
+  }
+
+  /** How long the thread has waited for work, in total. */
+  get idleMs(): number {
+    return this.nowMs - this.#busyMs;
+  }
+
+  /** Call this from a job, for the work that it has done. */
+  spend(ms: number): void {
+    this.#freeMs += ms * this.#factor;
+    this.#busyMs += ms * this.#factor;
+  }
+
+  /** Stops the thread for a while, as SIGSTOP does. */
+  stall(ms: number): void {
+    this.#freeMs = this.nowMs + ms;
+    this.#stalledUntilMs = this.#freeMs;
+    this.#busyMs += ms;
+  }
+
+  /** Runs a job in the next turn. */
+  post(job: Job): void {
+    this.#input.push(job);
+    this.#plan();
+  }
+
+  /** Sets a timer. */
+  after(ms: number, job: Job): void {
+    this.#time.at(this.nowMs + ms, () => {
+      this.#timers.push(job);
+      this.#plan();
+    });
+  }
+
+  /** Runs a job once at the end of this turn, as `setImmediate` does. From a deferred job, that is the next turn. */
+  defer(job: Job): void {
+    this.#deferred.add(job);
+    this.#plan();
+  }
+
+  #plan(): void {
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    this.#time.at(this.#freeMs, this.#turn);
+  }
+
+  readonly #turn = (): void => {
+    const { nowMs } = this.#time;
+    if (nowMs < this.#freeMs) {
+      this.#time.at(this.#freeMs, this.#turn);
+      return;
+    }
+    const others = this.#cores?.threads.filter((one) => one.#freeMs > nowMs && one.#stalledUntilMs <= nowMs) ?? [];
+    this.#factor = Math.max(1, (others.length + 1) / (this.#cores?.count ?? 1));
+    this.#freeMs = nowMs;
+    const jobs = this.#timers.concat(this.#input);
+    this.#timers = [];
+    this.#input = [];
+    this.#run(jobs);
+    const deferred = this.#deferred;
+    this.#deferred = new Set();
+    this.#run(deferred);
+    this.#isPlanned = false;
+    if (this.#input.length + this.#deferred.size > 0) this.#plan();
+  };
+
+  #run(jobs: Iterable<Job>): void {
+    for (const job of jobs) {
+      this.jobs++;
+      job();
+    }
+  }
+}

@@ -1,0 +1,347 @@
+/**
+ * The transport of one daemon in a fleet. It dials, pings and gives up as `packages/agent/src/transport` does, and all of
+ * that takes time on the daemon's processor.
+ */
+import { backoffDelay } from '@n3x/core/base/backoff';
+import type { Random } from '@n3x/core/base/random';
+import type { LoopInput } from '@n3x/core/loop/input';
+import { CROWD_MS, type Dialling, type PeerAddress, type TransportPort } from '@n3x/core/ports/transport';
+import type { NodeId } from '@n3x/core/raft/types';
+import { HANDSHAKE_TURN_MS, HandshakeQueue } from '@n3x/core/wire/handshake-queue';
+import type { PeerMessage } from '@n3x/core/wire/peer-message';
+import { messageBytes } from '../world/message-size.ts';
+import { COSTS } from './costs.ts';
+import type { FleetNetwork } from './network.ts';
+import type { Processor } from './processor.ts';
+
+/** In ms, as in the real transport. */
+const TUNING = {
+  backoffFirstMs: 50,
+  backoffLastMs: 2_000,
+  openMs: 5_000,
+  courtesyMs: 100,
+  checkMs: 1_000,
+  deadMs: 5_000,
+};
+/** A link between an agent and its relay takes part in one of so many checks. */
+const SPARSE_CHECKS = 10;
+/** Round trips of a handshake after TCP's. The time limit begins again after each but the first. */
+const ROUND_TRIPS = 4;
+/** Connections that Linux keeps for Node to accept. */
+const BACKLOG = 511;
+/** Most connections in their first two round trips. libp2p closes further ones. */
+const PENDING_MAX = 64;
+/** The headers of a packet, and the size of one without a message. */
+const PACKET_BYTES = 90;
+/** Most bytes of a packet. So much data shows that the sender is alive. */
+const BULK_BYTES = 16 * 1024;
+
+/** One attempt to connect. */
+interface Dial {
+  readonly from: FleetTransport;
+  readonly to: NodeId;
+  readonly attempts: number;
+  isOver: boolean;
+  dueMs: number;
+  /** The round trips that the listener has answered. */
+  trip: number;
+}
+
+/** One side of a connection. */
+class End {
+  readonly transport: FleetTransport;
+  other: End = this;
+  isOpen = true;
+  /** Whether the loop knows the stream. */
+  isAnnounced = false;
+  hasSent = false;
+  answerDueMs: number | undefined;
+  /** The job that has written last. Its messages share a packet. */
+  job = 0;
+  /** Messages of {@link BULK_BYTES} or more that are on their way here. */
+  bulk = 0;
+
+  constructor(transport: FleetTransport) {
+    this.transport = transport;
+  }
+}
+
+/** What a transport needs from its daemon. */
+export interface TransportParts {
+  readonly id: NodeId;
+  readonly network: FleetNetwork<FleetTransport>;
+  readonly processor: Processor;
+  readonly random: Random;
+  handle(input: LoopInput): void;
+  /** It has done its first part of a handshake for a peer that has dialled. */
+  onHandshake(): void;
+}
+
+/** The transport of one run of a daemon. */
+export class FleetTransport implements TransportPort {
+  readonly #parts: TransportParts;
+  readonly #ends = new Map<NodeId, End>();
+  /** For each wanted peer without a connection: the present attempt, or the one before the present pause. */
+  readonly #dials = new Map<NodeId, Dial>();
+  readonly #backlog: Dial[] = [];
+  #pending: Dial[] = [];
+  readonly #queue: HandshakeQueue<Dial>;
+  #dialling: Dialling = { only: new Set(), answers: true };
+  #peers = 0;
+  #checks = 0;
+  #isQueueDue = false;
+  #isRunning = true;
+
+  constructor(parts: TransportParts) {
+    this.#parts = parts;
+    const { processor } = parts;
+    this.#queue = new HandshakeQueue({
+      nowMs: () => processor.nowMs,
+      idleMs: () => processor.idleMs,
+      isOver: ({ isOver, trip }) => isOver || trip > 2,
+      begin: (dial) => this.#begin(dial),
+      refuse: (dial) => this.#refuse(dial),
+    });
+    parts.network.transports.set(parts.id, this);
+    this.#checkLater();
+  }
+
+  /** The process ends, and its kernel closes its sockets. */
+  kill(): void {
+    for (const end of this.#ends.values()) this.#reset(end);
+    for (const dial of this.#dials.values()) dial.isOver = true;
+    this.#isRunning = false;
+    this.#parts.network.transports.delete(this.#parts.id);
+  }
+
+  setPeers(peers: readonly PeerAddress[], dialling?: Dialling): void {
+    this.#peers = peers.length;
+    this.#dialling = dialling ?? { only: new Set(peers.map(({ id }) => id)), answers: true };
+    // The loop must not get an input while it flushes.
+    this.#parts.processor.post(this.#relink);
+  }
+
+  send(to: NodeId, message: PeerMessage): void {
+    const end = this.#ends.get(to);
+    if (end?.isAnnounced !== true) return;
+    const { id, processor } = this.#parts;
+    const bytes = messageBytes(message);
+    const costMs = (end.job === processor.jobs ? 0 : COSTS.packet) + COSTS.message + (COSTS.kib * bytes) / 1_024;
+    end.job = processor.jobs;
+    end.hasSent = true;
+    const bulk = Number(bytes >= BULK_BYTES);
+    end.other.bulk += bulk;
+    this.#write(end, bytes, costMs, (there) => {
+      there.bulk -= bulk;
+      there.transport.#parts.handle({ type: 'received', from: id, message });
+    });
+  }
+
+  readonly #relink = (): void => {
+    if (!this.#isRunning) return;
+    const { only, answers } = this.#dialling;
+    for (const [id, dial] of this.#dials) {
+      if (only.has(id)) continue;
+      dial.isOver = true;
+      this.#dials.delete(id);
+    }
+    if (!answers) for (const [id, end] of this.#ends) if (end.isAnnounced && !only.has(id)) this.#abort(end);
+    for (const id of only) {
+      const end = this.#ends.get(id);
+      if (end !== undefined) this.#announce(end);
+      else if (!this.#dials.has(id)) this.#dialLater(id, 0, this.#parts.id > id ? TUNING.courtesyMs : 0);
+    }
+  };
+
+  /** Sends a packet to the process of a peer. If that has ended, `refused` runs here. */
+  #send(to: FleetTransport, bytes: number, job: () => void, refused?: () => void): void {
+    const { id, network, processor } = this.#parts;
+    network.carry(id, to.#parts.id, processor.nowMs, PACKET_BYTES + bytes, () => {
+      if (to.#isRunning) to.#parts.processor.post(() => to.#isRunning && job());
+      else if (refused !== undefined) to.#send(this, 0, refused);
+    });
+  }
+
+  /** Writes to a connection. Both sides pay `costMs`. */
+  #write(end: End, bytes: number, costMs: number, read: (there: End) => void): void {
+    const there = end.other;
+    const closed = (): void => this.#closed(end);
+    this.#parts.processor.spend(costMs);
+    const take = (): void => {
+      there.transport.#parts.processor.spend(costMs);
+      if (there.isOpen) read(there);
+      else there.transport.#send(this, 0, closed);
+    };
+    this.#send(there.transport, bytes, take, closed);
+  }
+
+  #after(ms: number, job: () => void): void {
+    this.#parts.processor.after(ms, () => this.#isRunning && job());
+  }
+
+  #dialLater(to: NodeId, attempts: number, pauseMs: number): void {
+    const dial: Dial = { from: this, to, attempts, isOver: false, dueMs: 0, trip: 0 };
+    this.#dials.set(to, dial);
+    this.#after(pauseMs, () => dial.isOver || this.#dial(dial));
+  }
+
+  #dial(dial: Dial): void {
+    const { id, network, processor } = this.#parts;
+    processor.spend(COSTS.socket);
+    dial.dueMs = processor.nowMs + TUNING.openMs;
+    this.#watch(dial);
+    network.carry(id, dial.to, processor.nowMs, PACKET_BYTES, () => {
+      const peer = network.transports.get(dial.to);
+      if (peer === undefined) processor.post(() => this.#failed(dial));
+      else if (peer.#backlog.length < BACKLOG && peer.#backlog.push(dial) === 1)
+        peer.#parts.processor.post(peer.#accept);
+    });
+  }
+
+  #watch(dial: Dial): void {
+    const leftMs = dial.dueMs - this.#parts.processor.nowMs;
+    if (leftMs < 1) this.#failed(dial);
+    else this.#after(leftMs, () => dial.isOver || this.#watch(dial));
+  }
+
+  #failed(dial: Dial): void {
+    if (dial.isOver) return;
+    dial.isOver = true;
+    this.#redial(dial.to, dial.attempts + 1);
+  }
+
+  #redial(to: NodeId, attempts: number): void {
+    const crowd = this.#dialling.answers ? 0 : this.#peers;
+    const pauseMs = backoffDelay(attempts, [
+      Math.max(TUNING.backoffFirstMs, crowd * CROWD_MS.first),
+      Math.max(TUNING.backoffLastMs, crowd * CROWD_MS.last),
+    ]);
+    this.#dialLater(to, attempts, pauseMs * (0.5 + this.#parts.random.below(1_000) / 2_000));
+  }
+
+  /** libuv accepts one connection in each turn. */
+  readonly #accept = (): void => {
+    const dial = this.#backlog.shift();
+    if (dial === undefined || !this.#isRunning) return;
+    this.#parts.processor.spend(COSTS.socket);
+    if (this.#backlog.length > 0) this.#parts.processor.post(this.#accept);
+    this.#queue.add(dial, this.#dialling.answers && this.#dialling.only.has(dial.from.#parts.id));
+    this.#runQueueLater();
+  };
+
+  #runQueueLater(): void {
+    if (this.#isQueueDue || this.#queue.isEmpty) return;
+    this.#isQueueDue = true;
+    this.#after(HANDSHAKE_TURN_MS, () => {
+      this.#isQueueDue = false;
+      this.#queue.run();
+      this.#runQueueLater();
+    });
+  }
+
+  #refuse(dial: Dial): void {
+    this.#send(dial.from, 0, () => dial.from.#failed(dial));
+  }
+
+  #begin(dial: Dial): void {
+    this.#pending = this.#pending.filter(({ isOver, trip }) => !isOver && trip <= 2);
+    if (this.#pending.length >= PENDING_MAX) this.#refuse(dial);
+    else if (!dial.isOver) {
+      this.#pending.push(dial);
+      this.#parts.onHandshake();
+      this.#answer(dial);
+    }
+  }
+
+  /** The listener's part of a round trip. */
+  #answer(dial: Dial): void {
+    if (dial.isOver) return;
+    dial.trip++;
+    this.#parts.processor.spend(COSTS.handshake / ROUND_TRIPS);
+    this.#send(dial.from, 0, () => dial.from.#continue(dial, this));
+  }
+
+  /** The dialler's part of a round trip. */
+  #continue(dial: Dial, peer: FleetTransport): void {
+    if (dial.isOver) return;
+    const { trip } = dial;
+    const { processor } = this.#parts;
+    processor.spend(COSTS.handshake / ROUND_TRIPS);
+    if (trip > 1) dial.dueMs = processor.nowMs + TUNING.openMs;
+    if (trip < ROUND_TRIPS) {
+      const failed = (): void => this.#failed(dial);
+      this.#send(peer, 0, () => peer.#answer(dial), failed);
+      return;
+    }
+    const here = new End(this);
+    here.other = new End(peer);
+    here.other.other = here;
+    this.#write(here, 0, 0, (there) => peer.#opened(there));
+    this.#opened(here);
+  }
+
+  #opened(end: End): void {
+    const { id } = end.other.transport.#parts;
+    const former = this.#ends.get(id);
+    if (former !== undefined) this.#abort(former);
+    const dial = this.#dials.get(id);
+    if (dial !== undefined) dial.isOver = true;
+    this.#dials.delete(id);
+    this.#ends.set(id, end);
+    if (this.#dialling.answers || this.#dialling.only.has(id)) this.#announce(end);
+  }
+
+  #announce(end: End): void {
+    if (end.isAnnounced) return;
+    end.isAnnounced = true;
+    this.#parts.handle({ type: 'peer', id: end.other.transport.#parts.id, connected: true });
+  }
+
+  #reset({ other }: End): void {
+    this.#send(other.transport, 0, () => other.transport.#closed(other));
+  }
+
+  #abort(end: End): void {
+    this.#reset(end);
+    this.#closed(end);
+  }
+
+  #closed(end: End): void {
+    if (!end.isOpen) return;
+    end.isOpen = false;
+    const { id } = end.other.transport.#parts;
+    if (this.#ends.get(id) !== end) return;
+    this.#ends.delete(id);
+    this.#parts.processor.spend(COSTS.socket);
+    if (this.#dialling.only.has(id)) this.#redial(id, 1);
+    if (end.isAnnounced) this.#parts.handle({ type: 'peer', id, connected: false });
+  }
+
+  #checkLater(): void {
+    const dueMs = this.#parts.processor.nowMs + TUNING.checkMs;
+    this.#after(TUNING.checkMs, () => {
+      const lateMs = Math.max(0, this.#parts.processor.nowMs - dueMs - TUNING.checkMs / 2);
+      this.#checkLater();
+      this.#checks++;
+      for (const [id, end] of this.#ends) this.#check(id, end, lateMs);
+    });
+  }
+
+  /** `lateMs` is the time for which this host itself was late. */
+  #check(id: NodeId, end: End, lateMs: number): void {
+    const { nowMs } = this.#parts.processor;
+    if (end.answerDueMs !== undefined) {
+      end.answerDueMs = end.bulk + end.other.bulk > 0 ? nowMs + TUNING.deadMs : end.answerDueMs + lateMs;
+      if (nowMs > end.answerDueMs) this.#abort(end);
+      return;
+    }
+    const isSparse = !this.#dialling.answers || !this.#dialling.only.has(id);
+    if (!end.hasSent || (isSparse && (this.#checks + id) % SPARSE_CHECKS !== 0)) return;
+    end.hasSent = false;
+    end.answerDueMs = nowMs + TUNING.deadMs;
+    const answered = (): void => {
+      end.answerDueMs = undefined;
+    };
+    this.#write(end, 0, COSTS.packet, (there) => there.transport.#write(there, 0, COSTS.packet, answered));
+  }
+}

@@ -1,0 +1,36 @@
+/** Planted bugs of the rules that keep leases going under overload. */
+import { bug, type Mutation } from './mutation.ts';
+
+/** So many hosts on two cores just bear their own start. */
+const CROWDED = { budget: 3, hosts: 600, fleet: { oneMachine: true }, workload: 'restart' } as const;
+const THIN = { budget: 3, hosts: 50, fleet: {}, workload: 'thin-burst' };
+
+/** The planted bugs of overload. */
+export const OVERLOAD_MUTATIONS: readonly Mutation[] = [
+  bug('handshakes-unpaced', 'a server begins every handshake at once', CROWDED, {
+    find: 'if (isFromServer) this.#parts.begin',
+    replace: 'if (true) this.#parts.begin',
+  }),
+  bug('slow-peers-flooded', 'a server begins further handshakes while its peers cannot finish theirs', CROWDED, {
+    find: ' || this.#begun.size >= AT_ONCE.count',
+    replace: '',
+  }),
+  bug('grants-need-whole-log', 'an agent can use a grant only when it has every entry', THIN, {
+    find: 'if (first !== undefined && first.bootId === bootId) return first.index;',
+    replace: '',
+  }),
+  bug('lagging-agents-given-up', 'the leader gives up an agent that advances, because it lags by 4 s', THIN, {
+    find: 'patience.isRelayed === true &&',
+    replace: 'false &&',
+  }),
+  bug('feeds-clog-thin-links', 'a relay sends its largest feeds over any link', THIN, {
+    find: 'appliedAfter(after, feed.limitBytes)',
+    replace: 'appliedAfter(after, FEED_BYTES.most)',
+  }),
+  bug(
+    'grant-hides-failover',
+    'an agent whose lease had ended can use the next grant without the entries since',
+    { ...THIN, hosts: 130, workload: 'pause' },
+    { find: 'this.#noteBreak(host, endsMs);', replace: '' },
+  ),
+];
