@@ -2,7 +2,7 @@
 import { Server, type Socket } from 'node:net';
 import type { Transport } from '@libp2p/interface';
 
-/** Takes a new socket. `pass` hands it on, at once or later. */
+/** Takes a new socket. `pass` hands it on, immediately or later. */
 export type SocketTaker = (socket: Socket, pass: (socket: Socket) => void) => void;
 
 /** Creates transports whose listeners give each new socket to `take` first. Listeners of another kind stay as they are. */

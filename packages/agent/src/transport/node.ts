@@ -244,7 +244,7 @@ export class PeerNode {
     }
   }
 
-  /** Names the multiaddrs of the hosts whose new connections never wait for those of others. */
+  /** Names the multiaddrs of the hosts whose new connections skip the queue of handshakes. */
   setServers(addresses: readonly string[]): void {
     this.#filter.handshakes.setServers(addresses);
   }

@@ -1,5 +1,5 @@
 /**
- * Tells whether the other hosts keep up with the log. One that is heard but falls behind learns of no new VM, and of no
+ * Tells whether the other hosts keep up with the log. A host that is heard but falls behind learns of no new VM, and of no
  * order to stop one. The leader treats it like a lost one.
  */
 import type { HostTrouble } from '../model/host-trouble.ts';
@@ -22,7 +22,7 @@ interface Goal {
   advancedMs: number;
 }
 
-/** Reasons for which a host may be late without a fault of its own. */
+/** Reasons for which a host may be late without being at fault. */
 export interface Patience {
   /** The lease of such an agent does not wait for entries, so it is enough that it advances. */
   readonly isRelayed?: boolean;

@@ -1,6 +1,6 @@
 /**
  * Lets new connections begin their handshakes at the rate that a host can bear. A handshake costs as much as a hundred
- * renewals, and hundreds of agents may dial at once. Only idle time earns handshakes, so leases come first on any processor.
+ * renewals, and hundreds of agents may dial together. Idle time earns handshakes, so a busy host begins few.
  */
 
 /** Idle time in ms that earns one handshake. */

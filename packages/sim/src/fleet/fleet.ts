@@ -38,7 +38,7 @@ export interface FleetOptions {
   readonly oneMachine?: boolean | undefined;
 }
 
-/** Hosts dial only agents that have an address. Those of the benchmarks have none. */
+/** Hosts dial only agents that have an address. The agents in the benchmarks have none. */
 function firstState(
   ids: readonly NodeId[],
   haveAddresses: boolean,

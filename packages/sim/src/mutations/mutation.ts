@@ -17,7 +17,7 @@ export interface Mutation {
   readonly summary: string;
   /** Number of seeds within which a soak must find it. */
   readonly budget: number;
-  /** The name of a workload. With `fleet`, that of a fault of the fleet. */
+  /** The name of a workload. With `fleet`, it names a fault of the fleet. */
   readonly workload: string;
   /** Set if only a fleet shows the bug. It has the options of that fleet. */
   readonly fleet?: { readonly oneMachine?: true };

@@ -7,7 +7,7 @@ const THIN = { budget: 3, hosts: 50, fleet: {}, workload: 'thin-burst' };
 
 /** The planted bugs of overload. */
 export const OVERLOAD_MUTATIONS: readonly Mutation[] = [
-  bug('handshakes-unpaced', 'a server begins every handshake at once', CROWDED, {
+  bug('handshakes-unpaced', 'a server begins every handshake immediately', CROWDED, {
     find: 'if (isFromServer) this.#parts.begin',
     replace: 'if (true) this.#parts.begin',
   }),

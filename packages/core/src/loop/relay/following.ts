@@ -29,7 +29,7 @@ const QUICK_BEATS = 2;
 const NEARLY_SMALL = 1.25;
 /** Time in ms between two ticks from which on this host itself has paused. */
 const PAUSE_MS = 400;
-/** Hosts from which on agents are a crowd: what all of them do at once can overload a server. */
+/** Hosts from which on agents are a crowd: what all of them do together can overload a server. */
 const CROWD_HOSTS = 67;
 /** Most unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
