@@ -13,8 +13,7 @@ const KEPT_MS = 30_000;
 
 export const RECOVERS = rule('L1 fleet-recovers', {
   summary: 'every living agent of a fleet has its lease within 60 s after a fault, and keeps it',
-  broken:
-    'The work of recovering keeps the overload going. Compare the handshakes and the entries with a good run.',
+  broken: 'The work of recovering keeps the overload going. Compare the handshakes and the entries with a good run.',
   shows: [],
 });
 export const SPARED = rule('L2 fleet-spared', {
