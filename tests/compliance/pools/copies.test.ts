@@ -130,6 +130,24 @@ t.test('holes are neither read nor sent, and only changes follow', async (t) => 
   t.same(await data(target), await data(source), 'new holes are holes');
 });
 
+t.test('the target of a replica does not survey its image, and its holes still match', async (t) => {
+  const hosts = await CopyHosts.start(t, XFS, XFS);
+  const { source, target } = hosts;
+  await source.create(8 * MIB);
+  await source.write(0, randomBytes(4 * MIB));
+  await source.take('s1');
+  await hosts.fetch('s1');
+  await source.write(0, randomBytes(4 * KIB));
+  await punch(source, 2 * MIB, 2 * MIB);
+  await source.write(6 * MIB, Buffer.alloc(MIB + 64 * KIB));
+  await source.take('s2');
+  const surveys = t.capture(target.driver, 'data', target.driver.data);
+  t.match(await hosts.fetch('s2', { base: 's1' }), { way: 'changes', sentBytes: 4 * KIB });
+  t.same(surveys(), []);
+  t.ok(await hosts.isSame('s2'));
+  t.same(await target.driver.data(join(target.path, 's2')), [{ offset: 0, length: 2 * MIB }]);
+});
+
 t.test('an image with more ranges than one answer has arrives', async (t) => {
   const hosts = await CopyHosts.start(t, XFS, XFS);
   await hosts.source.create(20 * MIB);

@@ -228,8 +228,11 @@ class Transfer {
   async #pass(sharedBytes: number, isTrusted: boolean): Promise<boolean> {
     const { link, image } = this.#receiving;
     const { imageBytes } = this.#facts;
-    const data = await link.during(image.driver.data(image.directory));
-    const holding: Holding = { data, trustedBytes: isTrusted ? sharedBytes : 0, doneBytes: this.#receipt.doneBytes };
+    const trustedBytes = isTrusted ? sharedBytes : 0;
+    // Holes hardly matter if only the changes are copied, and ZFS would read the whole image to find them.
+    const data =
+      trustedBytes === imageBytes ? span(0, imageBytes) : await link.during(image.driver.data(image.directory));
+    const holding: Holding = { data, trustedBytes, doneBytes: this.#receipt.doneBytes };
     for (let offset = 0; offset < imageBytes; offset = this.#reached) {
       await link.send(encode('map', { offset }));
       const map = decode('ranges', await link.next());
