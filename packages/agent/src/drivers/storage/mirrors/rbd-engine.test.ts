@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { open, readFile } from 'node:fs/promises';
+import fs, { open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { type Exec, exec as run } from '../../../base/exec.ts';
@@ -68,6 +68,18 @@ await t.test("a mapped snapshot is not taken for the guest's device", async (t) 
   map(0, 11, 'nightly');
   map(1, 12);
   t.has((await engine.inspect())[0], { device: '/dev/rbd1', client: '192.0.2.1:0/12' });
+});
+
+await t.test('a device that is being unmapped hides no other', async (t) => {
+  const { engine, devices, map } = setUp(t);
+  map(0, 11);
+  map(1, 12);
+  const read = fs.readFile;
+  const gone = Object.assign(new Error('no such device'), { code: 'ENODEV' });
+  t.capture(fs, 'readFile', (path: string, encoding: 'utf8') =>
+    path.startsWith(join(devices, '0')) ? Promise.reject(gone) : read(path, encoding),
+  );
+  t.has((await engine.inspect())[0], { device: '/dev/rbd1' });
 });
 
 await t.test('the kernel learns a size that only Ceph has', async (t) => {

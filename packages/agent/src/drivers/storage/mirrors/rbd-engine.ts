@@ -8,10 +8,10 @@ import { cephClientSchema } from '@n3x/core/model/mirror';
 import type { MirrorAction, MirrorRef } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { mkdir, rm, writeFile } from '../../../base/disk.ts';
+import { mkdir, readFile, rm, writeFile } from '../../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { namesIn, readIfThere } from '../../../base/files.ts';
+import { namesIn, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { type Engine, type FoundMirror, MIB, mirrorsIn, readMirrorStamp, stampMirror, tool } from './engine.ts';
 import { LOCKED } from './held-device.ts';
 
@@ -125,7 +125,9 @@ export class RbdEngine implements Engine {
   async #mapped(): Promise<{ name: string; device: string; client: string }[]> {
     const mapped = [];
     for (const id of await namesIn(this.#devices)) {
-      const read = async (file: string) => (await readIfThere(join(this.#devices, id, file)))?.trim() ?? '';
+      // The files of a device that is being unmapped still open, but cannot be read.
+      const read = async (file: string) =>
+        (await unlessMissing(readFile(join(this.#devices, id, file), 'utf8'), 'ENODEV'))?.trim() ?? '';
       // A snapshot that somebody has mapped has the name of its image.
       if ((await read('pool')) !== this.#options.access.ceph_pool || (await read('current_snap')) !== '-') continue;
       mapped.push({ name: await read('name'), device: `${DEVICE_PREFIX}${id}`, client: await read('client_addr') });
