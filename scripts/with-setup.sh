@@ -102,11 +102,11 @@ if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have arping || need 'arping' iputils-arping
   have ping || need 'ping' iputils-ping
 fi
-# Machines that boot from the network, or have block pools. With UEFI, the package systemd-boot would replace this machine's own boot loader.
+# Machines that boot from the network, or have block pools or Ceph. With UEFI, the package systemd-boot would replace this machine's own boot loader.
 case " $* " in *' --suite machines '*)
   if have apt-get; then
     for package in ipxe ipxe-qemu udev gdisk grub2-common grub-pc-bin grub-efi-amd64-bin kexec-tools curl \
-      lvm2 thin-provisioning-tools gcc make libelf1; do
+      lvm2 thin-provisioning-tools gcc make libelf1 ceph-common ceph-mon ceph-mgr ceph-osd; do
       dpkg -s $package 2>/dev/null | grep -q 'ok installed' || need $package $package
     done
     have bootctl || [ -d /sys/firmware/efi ] || need 'bootctl' systemd-boot

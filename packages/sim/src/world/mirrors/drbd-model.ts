@@ -1,7 +1,7 @@
 /**
  * A model of DRBD with protocol C and `fencing resource-and-stonith`. It has what the rules of n3x rely on: frozen
  * primaries, the fence-peer handler, the direction of a resynchronisation, split brains, and two primaries.
- * `tests/hosts/machine/drbd-rules.test.ts` asks the real DRBD for these rules.
+ * `tests/hosts/machine/mirrors/drbd-rules.test.ts` asks the real DRBD for these rules.
  */
 import type { Random } from '@n3x/core/base/random';
 import { drbdImageMib } from '@n3x/core/model/mirror';

@@ -1,4 +1,4 @@
-/** The size of an image under a real loop device. tests/hosts/machine/drbd-rules.test.ts has DRBD's part. */
+/** The size of an image under a real loop device. tests/hosts/machine/mirrors/drbd-rules.test.ts has DRBD's part. */
 import { mkdir, open, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';

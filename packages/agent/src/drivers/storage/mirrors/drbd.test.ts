@@ -1,4 +1,4 @@
-/** The files for DRBD as its real tools read them, and the handler. tests/hosts/machine/drbd.test.ts has the kernel. */
+/** The files for DRBD as its real tools read them, and the handler. tests/hosts/machine/mirrors/drbd.test.ts has the kernel. */
 import { mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -10,10 +10,10 @@ import { DRBD_DIRECTORY } from '@n3x/agent/drivers/storage/mirrors/drbd-engine';
 import type { MirrorKeys } from '@n3x/agent/drivers/storage/mirrors/mirror-pool';
 import type { ObservedMirror } from '@n3x/core/ports/mirrors';
 import { build } from 'esbuild';
-import { until } from '../../e2e/until.ts';
-import type { Host } from '../host.ts';
-import { PACKAGE } from '../host-root.ts';
-import { Lab } from '../lab.ts';
+import { until } from '../../../e2e/until.ts';
+import type { Host } from '../../host.ts';
+import { PACKAGE } from '../../host-root.ts';
+import { Lab } from '../../lab.ts';
 import { MirrorHost } from './mirror-host.ts';
 import { MirrorCluster, mirrorSample, POOL, VM } from './mirror-log.ts';
 

@@ -9,12 +9,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DRBD_DIRECTORY } from '@n3x/agent/drivers/storage/mirrors/drbd-engine';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import { until } from '../../e2e/until.ts';
-import { say } from '../../lab/rounds.ts';
-import type { Host } from '../host.ts';
-import { CHECKOUT, type Files, unitFiles } from '../host-root.ts';
-import { Lab } from '../lab.ts';
-import { n3xdConfiguration, n3xdUnits } from '../n3xd-unit.ts';
+import { until } from '../../../e2e/until.ts';
+import { say } from '../../../lab/rounds.ts';
+import type { Host } from '../../host.ts';
+import { CHECKOUT, type Files, unitFiles } from '../../host-root.ts';
+import { Lab } from '../../lab.ts';
+import { n3xdConfiguration, n3xdUnits } from '../../n3xd-unit.ts';
 
 const PATIENCE_MS = 30 * 60_000;
 const LIMIT = { timeoutMs: PATIENCE_MS };

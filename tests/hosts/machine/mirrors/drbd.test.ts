@@ -1,6 +1,6 @@
 /** The kernel's DRBD on two machines. */
 import t from 'tap';
-import { until } from '../../e2e/until.ts';
+import { until } from '../../../e2e/until.ts';
 import { MirrorTrial, PATIENCE_MS, startMirrorLab } from './mirror-lab.ts';
 
 t.setTimeout(6 * PATIENCE_MS);

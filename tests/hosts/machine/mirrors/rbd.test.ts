@@ -2,7 +2,7 @@
 import { exec } from '@n3x/agent/base/exec';
 import { cephRoom } from '@n3x/agent/drivers/storage/mirrors/rbd-engine';
 import t from 'tap';
-import { until } from '../../e2e/until.ts';
+import { until } from '../../../e2e/until.ts';
 import { startCeph } from './ceph.ts';
 import { MirrorTrial, PATIENCE_MS, startMirrorLab } from './mirror-lab.ts';
 
@@ -10,7 +10,7 @@ t.setTimeout(6 * PATIENCE_MS);
 const options = { timeout: 2 * PATIENCE_MS };
 const lab = await startMirrorLab();
 const ceph = await startCeph(lab);
-const keys = { type: 'rbd', ceph_pool: 'vms', ceph_user: 'admin' } as const;
+const keys = { type: 'rbd', ceph_pool: 'vms', ceph_user: 'n3x' } as const;
 const trial = new MirrorTrial(lab, keys);
 const { cluster, n1, n2 } = trial;
 t.teardown(async () => {
@@ -20,7 +20,7 @@ t.teardown(async () => {
 });
 
 await t.test('a new volume becomes an image with a file system', options, async (t) => {
-  for (const { machine } of [n1, n2]) await machine.write({ 'etc/ceph/ceph.conf': ceph.clientConfig });
+  for (const { machine } of [n1, n2]) await machine.write(ceph.clientFiles);
   await Promise.all([n1.start(), n2.start()]);
   await n1.startGuest();
   t.match(await n1.machine.must(['blkid', '--probe', `${n1.device}`]), /LABEL="data".*TYPE="ext4"/);

@@ -5,15 +5,25 @@ import { once } from 'node:events';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LAB_ADDRESS, type Lab } from '../lab.ts';
-import { run } from '../run-command.ts';
+import type { Files } from '../../host-root.ts';
+import { LAB_ADDRESS, type Lab } from '../../lab.ts';
+import { must, run } from '../../run-command.ts';
 
 const TIMEOUT = { timeoutMs: 600_000 };
 
-/** A running cluster. It has the pool `vms`, and asks for no keys. */
+/** The rights of each key, by service. The user `n3x` has those of the guide. */
+const RIGHTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'mon.': { mon: 'allow *' },
+  'osd.0': { mon: 'profile osd', mgr: 'profile osd', osd: 'allow *' },
+  'mgr.a': { mon: 'profile mgr', osd: 'allow *' },
+  'client.admin': { mon: 'allow *', mgr: 'allow *', osd: 'allow *' },
+  'client.n3x': { mon: 'profile rbd', mgr: 'profile rbd pool=vms', osd: 'profile rbd pool=vms' },
+};
+
+/** A running cluster with the pool `vms`. */
 export interface Ceph {
-  /** The text of a client's ceph.conf. */
-  readonly clientConfig: string;
+  /** The files with which a host is the user `n3x`. */
+  readonly clientFiles: Files;
   /** Path of the ceph.conf on this machine. */
   readonly config: string;
   /** Runs `ceph` or `rbd`. */
@@ -21,15 +31,16 @@ export interface Ceph {
   stop(): Promise<void>;
 }
 
-/** Starts the cluster. It needs the Debian packages ceph-mon, ceph-mgr and ceph-osd. */
+/** Starts the cluster. It needs the Debian packages ceph-common, ceph-mon, ceph-mgr and ceph-osd. */
 export async function startCeph(lab: Lab): Promise<Ceph> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-ceph-'));
   const fsid = randomUUID();
   const osdId = randomUUID();
-  const auth = ['cluster', 'service', 'client'].map((who) => `auth_${who}_required = none\n`).join('');
-  const clientConfig = `[global]\nfsid = ${fsid}\nmon_host = [v2:${LAB_ADDRESS}:3300,v1:${LAB_ADDRESS}:6789]\n${auth}`;
+  const keyring = join(directory, 'keyring');
+  const clientConfig = `[global]\nfsid = ${fsid}\nmon_host = [v2:${LAB_ADDRESS}:3300,v1:${LAB_ADDRESS}:6789]\n`;
   const settings = {
     public_addr: LAB_ADDRESS,
+    keyring,
     run_dir: directory,
     crash_dir: directory,
     log_file: `${directory}/$name.log`,
@@ -38,6 +49,7 @@ export async function startCeph(lab: Lab): Promise<Ceph> {
     mgr_data: `${directory}/mgr`,
     osd_data: `${directory}/osd`,
     osd_objectstore: 'memstore',
+    memstore_device_bytes: 4 * 2 ** 30,
     osd_crush_chooseleaf_type: 0,
     osd_pool_default_size: 1,
     osd_pool_default_pg_autoscale_mode: 'off',
@@ -69,9 +81,14 @@ export async function startCeph(lab: Lab): Promise<Ceph> {
     await rm(directory, { recursive: true, force: true });
   };
   try {
+    await writeFile(keyring, '');
+    for (const [name, rights] of Object.entries(RIGHTS)) {
+      const caps = Object.entries(rights).flatMap((right) => ['--cap', ...right]);
+      await must(['ceph-authtool', keyring, '--gen-key', '--name', name, ...caps]);
+    }
     const addresses = `[v2:${LAB_ADDRESS}:3300,v1:${LAB_ADDRESS}:6789]`;
     await ask('monmaptool', `--create --fsid ${fsid} --addv a ${addresses} ${directory}/monmap`);
-    await ask('ceph-mon', `--id a --mkfs --monmap ${directory}/monmap`);
+    await ask('ceph-mon', `--id a --mkfs --monmap ${directory}/monmap --keyring ${keyring}`);
     serve('ceph-mon', 'a');
     await ask('ceph', `osd new ${osdId}`);
     await ask('ceph-osd', `--id 0 --mkfs --osd-uuid ${osdId}`);
@@ -79,9 +96,11 @@ export async function startCeph(lab: Lab): Promise<Ceph> {
     serve('ceph-mgr', 'a');
     await ask('ceph', 'osd pool create vms 8');
     await ask('rbd', 'pool init vms');
+    const key = await ask('ceph', 'auth get client.n3x');
+    const clientFiles = { 'etc/ceph/ceph.conf': clientConfig, 'etc/ceph/ceph.client.n3x.keyring': key };
+    return { clientFiles, config, ask, stop };
   } catch (error) {
     await stop();
     throw error;
   }
-  return { clientConfig, config, ask, stop };
 }

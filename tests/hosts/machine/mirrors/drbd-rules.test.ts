@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { resourceText } from '@n3x/agent/drivers/storage/mirrors/drbd-config';
 import { parseSettings, parseStatus } from '@n3x/agent/drivers/storage/mirrors/drbd-status';
 import t from 'tap';
-import { ROOT } from '../../architecture/sources.ts';
-import { until } from '../../e2e/until.ts';
-import { SmallMachine } from './small-machine.ts';
+import { ROOT } from '../../../architecture/sources.ts';
+import { until } from '../../../e2e/until.ts';
+import { SmallMachine } from '../small-machine.ts';
 
 const timeout = 20 * 60_000;
 t.setTimeout(timeout);
