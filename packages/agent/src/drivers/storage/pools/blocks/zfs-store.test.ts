@@ -233,6 +233,25 @@ t.test('a poll does not wait for a change that waits for the disks', async (t) =
   await taking;
 });
 
+t.test('one list answers all questions until the next change', async (t) => {
+  const zfs = new TestZfs();
+  let lists = 0;
+  const store = new ZfsStore(ROOT, (call, options) => {
+    if (call[1] === 'list') lists += 1;
+    return zfs.exec(call, options);
+  });
+  t.capture(performance, 'now', () => 0);
+  const from = newDeviceName();
+  await store.create(from, BLOCK * BLOCKS);
+  await store.sizes(from);
+  t.same([await store.isSealed(from), lists], [false, 1]);
+  await store.seal(from);
+  t.same([await store.isSealed(from), lists], [true, 2]);
+  const to = newDeviceName();
+  await new ZfsStore(ROOT, zfs.exec).create(to, BLOCK * BLOCKS);
+  t.ok((await store.sizes(to)).has(to), 'only a new list proves that a device is missing');
+});
+
 t.test('a volume that udev has missed gets its link', async (t) => {
   const zfs = new TestZfs();
   const { pool, from } = await poolOn(zfs);

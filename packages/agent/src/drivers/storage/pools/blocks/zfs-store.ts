@@ -30,6 +30,8 @@ const PASSING = '_now';
 /** udev opens a device for a moment after each change. So n3x tries this often to destroy it, and waits this many ms. */
 const DESTROY_TRIES = 10;
 const DESTROY_WAIT_MS = 500;
+/** For so many ms, or until n3x changes something, one list of the datasets answers all questions. A replica has a dozen. */
+const LISTED_MS = 2_000;
 
 /** Promotion renames snapshots. So the changes below one dataset happen one at a time. */
 const changers = new KeyedQueue();
@@ -43,6 +45,9 @@ export class ZfsStore implements DeviceStore {
   readonly #ranges: ZfsRanges;
   /** The snapshots that each running read needs under their present names. */
   readonly #reads = new Set<readonly Dataset[]>();
+  #listed: { readonly all: readonly Dataset[]; readonly untilMs: number } | undefined;
+  /** Counts the ends of changes. A list that one of them has overlapped is not kept. */
+  #changes = 0;
 
   /** `place` is the dataset that holds the volumes. */
   constructor(place: string, exec: Exec) {
@@ -89,8 +94,10 @@ export class ZfsStore implements DeviceStore {
   async sizes(wanted?: string): Promise<ReadonlyMap<string, DeviceSize>> {
     // Each change waits for the disks. A poll behind a queue of them would make a busy pool count as failed.
     const sizes = sizesOf(await this.#datasets());
+    if (wanted === undefined || sizes.has(wanted)) return sizes;
     // A list misses a snapshot that a promotion renames meanwhile.
-    return wanted === undefined || sizes.has(wanted) ? sizes : await this.#changing(async (all) => sizesOf(all));
+    this.#forgetList();
+    return await this.#changing(async (all) => sizesOf(all));
   }
 
   create(name: string, bytes: number): Promise<void> {
@@ -260,8 +267,17 @@ export class ZfsStore implements DeviceStore {
     return changers.run(this.place, async () => work(await this.#datasets()));
   }
 
-  async #datasets(): Promise<Dataset[]> {
-    return parseDatasets(await this.#list('-t', 'volume,snapshot', '-d', '2', '-o', COLUMNS), this.place);
+  async #datasets(): Promise<readonly Dataset[]> {
+    if (this.#listed !== undefined && performance.now() < this.#listed.untilMs) return this.#listed.all;
+    const changes = this.#changes;
+    const all = parseDatasets(await this.#list('-t', 'volume,snapshot', '-d', '2', '-o', COLUMNS), this.place);
+    if (changes === this.#changes) this.#listed = { all, untilMs: performance.now() + LISTED_MS };
+    return all;
+  }
+
+  #forgetList(): void {
+    this.#listed = undefined;
+    this.#changes += 1;
   }
 
   #list(...options: string[]): Promise<string> {
@@ -295,6 +311,6 @@ export class ZfsStore implements DeviceStore {
   }
 
   async #zfs(...words: string[]): Promise<void> {
-    await runTool(this.#exec, ['zfs', ...words]);
+    await runTool(this.#exec, ['zfs', ...words]).finally(() => this.#forgetList());
   }
 }
