@@ -12,7 +12,7 @@ import { median, round } from './statistics.ts';
 const ROUNDS = 5;
 const PIECE_BYTES = 64 * 1_024;
 const KEY = '/etc/bench-key';
-const SSH = `ssh -F none -p 2222 -i ${KEY} -o StrictHostKeyChecking=accept-new root@127.0.0.1`;
+const SSH = `ssh -F none -p 2222 -i ${KEY} -o StrictHostKeyChecking=accept-new bench@127.0.0.1`;
 
 const mib = Number(process.argv[2]);
 const store = storeIn('/srv/source', 'source');
@@ -24,8 +24,9 @@ await tool(
   'sh',
   '-ec',
   `ssh-keygen -q -t ed25519 -N '' -f ${KEY}; mkdir -p /run/sshd
+  echo bench:x:0:0::/:/bin/sh >>/etc/passwd
   grep -q ^sshd: /etc/passwd || echo sshd:x:599:65534::/run/sshd:/usr/sbin/nologin >>/etc/passwd
-  ${serverProgram('sshd')} -f /dev/null -h ${KEY} -o ListenAddress=127.0.0.1:2222 -o AuthorizedKeysFile=${KEY}.pub`,
+  ${serverProgram('sshd')} -f /dev/null -h ${KEY} -o ListenAddress=127.0.0.1:2222 -o StrictModes=no -o AuthorizedKeysFile=${KEY}.pub`,
 );
 const image = await fillVolume(store, mib);
 const from = await store.directory(VOLUME);

@@ -9,9 +9,9 @@ import type { Figure } from './figure.ts';
 
 const LIMIT = { timeoutMs: 3 * 3_600_000 };
 
-/** Runs the measurement with 1 GiB. Needs what the trials of block pools need. */
+/** Runs the measurement with 256 MiB. A larger volume would hide the fixed cost of a replica. Needs what the trials of block pools need. */
 export async function benchZfs(): Promise<Figure[]> {
-  const mib = benchMib(1_024);
+  const mib = benchMib(256);
   const storage = await blockStorage('zfs');
   const lab = await Lab.start({
     hosts: 1,
