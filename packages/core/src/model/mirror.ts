@@ -117,13 +117,22 @@ export function poolEngine(host: MirrorHost | undefined, pool: string): MirrorEn
   return host?.settings.pools?.find(({ name }) => name === pool)?.mirror;
 }
 
+type MaybeMirrored = { readonly mirror?: VolumeMirror | undefined; readonly pool: string; origin?: unknown };
+
+/** What keeps a host from a mirrored volume. While it is `filling`, its own host may still write the first content. */
+export type MirrorGap = 'filling' | 'pool' | 'peer' | 'behind';
+
+/** Why a host cannot take a mirrored volume over. Undefined if it can, or if the volume has no mirror. */
+export function mirrorGap({ mirror, pool, origin }: MaybeMirrored, host: MirrorHost): MirrorGap | undefined {
+  if (mirror === undefined) return undefined;
+  if (origin !== undefined) return 'filling';
+  if (poolEngine(host, pool) !== mirror.engine) return 'pool';
+  if (mirror.engine === 'rbd') return undefined;
+  if (mirror.peer?.hostId !== host.id) return 'peer';
+  return mirror.peer.inSync ? undefined : 'behind';
+}
+
 /** Whether a host finds all acknowledged writes of a volume that is placed on another host. */
-export function canTakeOver(
-  { mirror, pool, origin }: { readonly mirror?: VolumeMirror | undefined; readonly pool: string; origin?: unknown },
-  host: MirrorHost,
-): boolean {
-  // Its host may still write the first content.
-  if (origin !== undefined) return false;
-  if (mirror === undefined || poolEngine(host, pool) !== mirror.engine) return false;
-  return mirror.engine === 'rbd' || (mirror.peer?.hostId === host.id && mirror.peer.inSync);
+export function canTakeOver(volume: MaybeMirrored, host: MirrorHost): boolean {
+  return volume.mirror !== undefined && mirrorGap(volume, host) === undefined;
 }

@@ -6,7 +6,7 @@ import { explainMisfit, remedy } from '../machine/placement/fit-text.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
 import type { Host } from '../model/host.ts';
 import { formatSizeMib } from '../model/quantity.ts';
-import { type Vm, vmResources } from '../model/vm.ts';
+import { type Vm, vmResources, vmVolumes } from '../model/vm.ts';
 
 /** Longest message in a status. */
 const MESSAGE_MAX = 1024;
@@ -112,7 +112,9 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
     vm.replication === undefined
       ? 'give up its data: n3xctl vm recreate-volumes'
       : 'continue from its replica: n3xctl vm failover';
-  const anew = hasData ? `. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
+  // A mirrored VM that has a host only cannot move.
+  const staysWithData = vm.assignment !== null && vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
+  const anew = hasData && !staysWithData ? `. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
   const remedy = `${wayOut(closest)}${anew}`;
   const room = MESSAGE_MAX - BETWEEN.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
   let message = needs(vm, rules);

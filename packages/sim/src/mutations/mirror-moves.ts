@@ -12,8 +12,8 @@ export const MIRROR_MOVE_MUTATIONS: readonly Mutation[] = [
     LIVE,
     { find: 'isSame ? target && mirrorObstacle(vm, target)', replace: 'isSame ? undefined' },
     {
-      find: ' && mirror.peer.inSync)',
-      replace: " && (mirror.peer.inSync || pool === 'drbd'))",
+      find: "mirror.peer.inSync ? undefined : 'behind'",
+      replace: "mirror.peer.inSync || pool === 'drbd' ? undefined : 'behind'",
     },
   ),
   bug(

@@ -18,8 +18,8 @@ function lostOpenings(): Tampering {
 /** The planted bugs of mirrors. */
 export const MIRROR_MUTATIONS: readonly Mutation[] = [
   bug('peer-behind-takes-over', 'a peer that is behind takes over', DRBD, {
-    find: ' && mirror.peer.inSync)',
-    replace: ')',
+    find: "mirror.peer.inSync ? undefined : 'behind'",
+    replace: 'undefined',
   }),
   bug('alone-before-the-log', 'a primary goes on alone before the log knows', DRBD, {
     find: 'if (known.mirror.granted === ask) return',

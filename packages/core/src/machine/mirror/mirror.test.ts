@@ -47,7 +47,7 @@ await t.test('a VM moves to its peer without a copy, and to no other host', asyn
   const uid = lab.running();
   const { hostId: _, ...which } = lab.which();
   const move = (targetId: number) => lab.apply({ type: 'vmMove', ...which, targetId, cause: 'migrate' });
-  t.match(said(move(3)), /cannot go to n3: .*volume data.*n1/);
+  t.match(said(move(3)), /cannot go to n3: it is not the peer of its mirrored volume data/);
   const { index } = move(2);
   lab.apply({ type: 'vmMoveBuilt', hostId: 2, name: which.name, uid: which.uid, index });
   lab.apply({ type: 'vmRemoved', hostId: 1, ...which, moveIndex: index });

@@ -1,4 +1,5 @@
 /** Describes why a VM does not fit on a host, and what would make it fit. */
+import type { MirrorGap } from '../../model/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import type { Misfit } from './fit.ts';
 
@@ -11,6 +12,13 @@ function size(mib: number): string {
 function place({ per, zone }: Misfit & { rule: 'limit' }): string {
   return per === 'host' ? '' : zone === '' ? ' among the hosts without a zone' : ` in its zone ${zone}`;
 }
+
+const GAPS: Readonly<Record<MirrorGap, { readonly why: string; remedy(host: string, owner: string): string }>> = {
+  filling: { why: 'cannot yet open', remedy: (_, owner) => `wait until ${owner} has filled the volume` },
+  pool: { why: 'lacks the pool of', remedy: (host) => `give ${host} that pool` },
+  peer: { why: 'is not the peer of', remedy: (host) => `make ${host} the peer with n3xctl volume replace-peer` },
+  behind: { why: 'has an outdated image of', remedy: (host, owner) => `let ${host} catch up with ${owner}` },
+};
 
 /** Why a VM does not fit, as text to follow the host's name: `has 6G of memory free of 8G`. */
 export function describeMisfit(misfit: Misfit): string {
@@ -50,6 +58,7 @@ export function describeMisfit(misfit: Misfit): string {
     case 'memory':
       return `has ${size(misfit.free)} of memory free of ${size(misfit.capacity)}`;
     case 'data':
+      if (misfit.gap !== undefined) return `${GAPS[misfit.gap].why} its mirrored volume ${misfit.volume}`;
       return misfit.volume === ''
         ? `does not have its data, which is on ${misfit.on}`
         : `does not have its volume ${misfit.volume}, which is on ${misfit.on}`;
@@ -91,6 +100,10 @@ export function explainMisfit(misfit: Misfit): string {
   const text = describeMisfit(misfit);
   if (!('stopped' in misfit && isHeldByStopped(misfit))) return text;
   return `${text} (stopped VMs hold ${misfit.rule === 'vcpu' ? misfit.stopped : size(misfit.stopped)})`;
+}
+
+function dataRemedy({ gap, on }: Misfit & { rule: 'data' }, host: string): string {
+  return gap === undefined ? `migrate it to ${host}` : GAPS[gap].remedy(host, on);
 }
 
 /** What would make the VM fit on the host with this name: `free 2G of memory on n1`. */
@@ -140,7 +153,7 @@ export function remedy(misfit: Misfit, host: string): string {
         ? `ask for ${size(misfit.needed - misfit.capacity)} of memory less, or add a larger host`
         : `free ${size(misfit.needed - misfit.free)} of memory on ${host}`;
     case 'data':
-      return `migrate it to ${host}`;
+      return dataRemedy(misfit, host);
     case 'pool':
       return misfit.failure === undefined
         ? `give ${host} a pool ${misfit.pool}`

@@ -8,7 +8,7 @@ import { cpuProblem } from '../../model/cpu-choice.ts';
 import { mappingOn, usedDevices } from '../../model/device-uses.ts';
 import { missingEmulation, offersSystem } from '../../model/emulation.ts';
 import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS } from '../../model/host.ts';
-import { canTakeOver } from '../../model/mirror.ts';
+import { canTakeOver, type MirrorGap, mirrorGap } from '../../model/mirror.ts';
 import type { Labels } from '../../model/names.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
 import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
@@ -61,8 +61,8 @@ export type Misfit =
   | ({ readonly rule: 'qemu' } & QemuProblem)
   | ({ readonly rule: 'vcpu' } & Shortage)
   | ({ readonly rule: 'memory' } & Shortage)
-  /** `volume` is empty for data that n3x does not manage. */
-  | { readonly rule: 'data'; readonly volume: string; readonly on: string }
+  /** `volume` is empty for data that n3x does not manage. A mirrored volume has `gap`. */
+  | { readonly rule: 'data'; readonly volume: string; readonly on: string; readonly gap?: MirrorGap }
   /** The host lacks the pool, or cannot use it because of `failure`. */
   | { readonly rule: 'pool'; readonly pool: string; readonly has: readonly string[]; readonly failure?: string }
   /** The VM has a limit for lost data, and would get no replicas in this pool. */
@@ -232,7 +232,8 @@ function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before
     const isCopied = volume.mirror === undefined && place !== undefined && place.hostId === vm.assignment?.hostId;
     const comes = mayLeave || isCopied;
     if (isElsewhere(volume, host.id) && !comes) {
-      found = and(found, { rule: 'data', volume: name, on: place?.host ?? 'no host' });
+      const gap = mirrorGap(volume, host);
+      found = and(found, { rule: 'data', volume: name, on: place?.host ?? 'no host', ...(gap && { gap }) });
       continue;
     }
     if (created && place?.hostId === host.id) continue;
