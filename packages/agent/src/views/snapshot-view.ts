@@ -1,5 +1,5 @@
 /** Snapshots, replicas and replaced volumes in the form for clients. */
-import type { ReplacedView, ReplicasView } from '@n3x/core/api/replica-schemas';
+import type { ReplacedView, ReplicasView, vmDataFields } from '@n3x/core/api/replica-schemas';
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
@@ -10,7 +10,7 @@ import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapsho
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { madeAt, type StoredVolume } from '@n3x/core/model/volume';
-import { copiesField } from './warning-view.ts';
+import { copiesFields } from './warning-view.ts';
 
 function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts'] {
   const row = (id: number, stage: SnapshotView['hosts'][number]['state'], name = `host ${id}`, problem?: string) => {
@@ -102,11 +102,11 @@ export function replacedViews(state: ClusterState, fits: (volume: StoredVolume) 
 }
 
 /** The copies, replicas and replaced volumes of one VM. It reads all volumes without a VM, so lists do not use it. */
-export function vmData(state: ClusterState, vm: Vm): Pick<VmView, 'copies' | 'replicas' | 'replaced'> {
+export function vmData(state: ClusterState, vm: Vm): Pick<VmView, keyof typeof vmDataFields> {
   const replicas = replicasView(state, vm, Date.now());
   const replaced = replacedViews(state, ({ formerVm }) => formerVm === vm.name);
   return {
-    ...copiesField(state, vm, Date.now()),
+    ...copiesFields(state, vm, Date.now()),
     ...(replicas === undefined ? {} : { replicas }),
     ...(replaced.length === 0 ? {} : { replaced }),
   };

@@ -1,16 +1,17 @@
 /** Copies of data, warnings and channels in the form for clients. */
 import type { ChannelView } from '@n3x/core/api/notify-routes';
 import type { CopiesView } from '@n3x/core/api/replica-schemas';
+import type { VmView } from '@n3x/core/api/schemas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
-import { channelProblem, folded, warningsOf } from '@n3x/core/machine/warning/warnings';
+import { channelProblem, degradedMirror, folded, warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { Channel } from '@n3x/core/model/channel';
 import { COPY_KINDS } from '@n3x/core/model/copies';
 import type { Vm } from '@n3x/core/model/vm';
 import type { Warning } from '@n3x/core/model/warning';
 
-/** The field `copies` of a VM. It is absent when the VM has none, and should have none. */
-export function copiesField(state: ClusterState, vm: Vm, nowMs: number): { copies?: CopiesView } {
+/** The fields about the safety of a VM's data. `copies` is absent when the VM has none, and should have none. */
+export function copiesFields(state: ClusterState, vm: Vm, nowMs: number): Pick<VmView, 'copies' | 'mirrorProblem'> {
   const all = copiesOf(state, vm, nowMs);
   const copies: CopiesView = {};
   for (const kind of COPY_KINDS) {
@@ -20,7 +21,8 @@ export function copiesField(state: ClusterState, vm: Vm, nowMs: number): { copie
     const state = problem === null ? (asked === undefined ? 'unplanned' : 'ok') : asked?.isLate ? 'late' : 'failing';
     copies[kind] = { state, atMs, isCurrent, problem };
   }
-  return Object.keys(copies).length === 0 ? {} : { copies };
+  const mirrorProblem = degradedMirror(state, vm);
+  return { ...(Object.keys(copies).length > 0 && { copies }), ...(mirrorProblem && { mirrorProblem }) };
 }
 
 /** The present warnings that `fits` accepts, with only the first few of each code. */

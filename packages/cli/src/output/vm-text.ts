@@ -30,7 +30,7 @@ import { careFields } from './health-text.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
 import { shapeText } from './shape-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
-import { copyCell, copyFields, copyProblem } from './warning-text.ts';
+import { copyCell, copyFields, copyProblems } from './warning-text.ts';
 
 type ShownVm = VmView & { readonly guest?: GuestReport; readonly follow?: Followed };
 
@@ -104,7 +104,7 @@ function hostText(vm: VmView): string {
 /** Why it does not run, or else why its data is not protected; empty when all is well. */
 function troubleText(vm: VmView): string {
   const { phase, status } = vm;
-  const problem = phase === 'running' || phase === 'stopped' ? copyProblem(vm) : undefined;
+  const problem = phase === 'running' || phase === 'stopped' ? copyProblems(vm)[0] : undefined;
   if (problem !== undefined) return reasonText({ reason: problem.code, message: problem.message });
   const lacksPart = [RESTART_NEEDED, VOLUME_FAILED, DEVICE_MISSING, KEYS_PENDING, VOLUMES_DIFFER].includes(
     status.reason,

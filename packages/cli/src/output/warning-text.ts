@@ -18,9 +18,10 @@ export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Pai
   return state === 'late' || state === 'failing' ? paint('bad', `${age},${state}`) : age;
 }
 
-/** The first problem with the copies of a VM. */
-export function copyProblem({ copies }: VmView): { readonly code: string; readonly message: string } | undefined {
-  return COPY_KINDS.flatMap((kind) => copies?.[kind]?.problem ?? [])[0];
+/** The problems with the mirrors and other copies of a VM. */
+export function copyProblems({ copies, mirrorProblem }: VmView): { readonly code: string; readonly message: string }[] {
+  const others = COPY_KINDS.flatMap((kind) => copies?.[kind]?.problem ?? []);
+  return mirrorProblem === undefined ? others : [{ code: 'MirrorDegraded', message: mirrorProblem }, ...others];
 }
 
 /** The lines about copies in `vm show`. */
@@ -32,10 +33,11 @@ export function copyFields(vm: VmView, paint: Paint, nowMs: number): (readonly [
     const remark = state === 'ok' ? ok : state === 'unplanned' ? ' (no schedule)' : '';
     return `${kind} ${copyCell(vm, kind, paint, nowMs)}${remark}`;
   });
-  const problems = kinds.flatMap((kind) => vm.copies?.[kind]?.problem ?? []);
   return [
     ['Copies', each.join('; ')],
-    ...problems.map(({ code, message }) => ['Warning', paint('bad', `${code}: ${printable(message)}`)] as const),
+    ...copyProblems(vm).map(
+      ({ code, message }) => ['Warning', paint('bad', `${code}: ${printable(message)}`)] as const,
+    ),
   ];
 }
 

@@ -65,8 +65,10 @@ export type CopiesView = z.infer<typeof copiesViewSchema>;
 
 /** The fields about the data of a VM. Each is absent when there is nothing to tell, and in watches. */
 export const vmDataFields = {
-  /** Lists of the present have only this one. */
+  /** Lists of the present have only this one and the next. */
   copies: copiesViewSchema.optional(),
+  /** Why a mirrored volume would not survive the loss of a host. */
+  mirrorProblem: z.string().optional(),
   replicas: replicasViewSchema.optional(),
   /** Its former volumes. */
   replaced: z.array(replacedViewSchema).optional(),

@@ -14,7 +14,7 @@ import { deletionNotes } from '@n3x/core/notes/successors';
 import { liveTargets } from '../../views/live-targets.ts';
 import { vmData } from '../../views/snapshot-view.ts';
 import { vmBrief, vmView } from '../../views/views.ts';
-import { copiesField } from '../../views/warning-view.ts';
+import { copiesFields } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { isPast } from '../calls/past-state.ts';
@@ -32,7 +32,7 @@ function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefR
   };
   if (view === 'brief') return call.list(call.query, (state) => seen(state).map((vm) => vmBrief(state, vm)));
   // Today's clock would make every copy of the past look late.
-  const copies = (state: ClusterState, vm: Vm) => (isPast(call.query) ? {} : copiesField(state, vm, Date.now()));
+  const copies = (state: ClusterState, vm: Vm) => (isPast(call.query) ? {} : copiesFields(state, vm, Date.now()));
   return call.list(call.query, (state) => seen(state).map((vm) => Object.assign(vmView(state, vm), copies(state, vm))));
 }
 

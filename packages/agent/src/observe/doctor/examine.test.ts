@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
+import { MirrorLab } from '@n3x/core/machine/mirror/test-cluster';
 import { DataCluster } from '@n3x/core/machine/snapshot/test-cluster';
 import t, { type Test } from 'tap';
 import { TestCluster, TestHost } from '../../api/test-cluster.ts';
@@ -79,6 +80,17 @@ t.test('copies are fine, late, or out of reach, and a channel lacks its file', a
   t.match(await finding(subject, 'pools'), /^ok/);
   lab.pool(1, { failure: 'EIO' });
   t.match(await finding(subject, 'pools'), /^bad: pool default has failed: EIO \$ findmnt/);
+});
+
+t.test('a mirror is in sync or degraded', async (t) => {
+  const lab = new MirrorLab();
+  lab.running();
+  const local = { ...new TestHost(new TestCluster(), 1).local(), hostId: 1 };
+  const running = { local, state: lab.state, hasQuorum: true, isConnected: () => true, isFrozen: () => false };
+  const subject = { ...(await hostOf(t)), running };
+  t.match(await finding(subject, 'mirrors'), /^ok/);
+  lab.apply({ type: 'mirrorBehind', hostId: 1, name: lab.mirror().name, ask: 'first' });
+  t.match(await finding(subject, 'mirrors'), /^warn: VM db: the second image of volume data on n2 is out of date/);
 });
 
 t.test('a full pool of block devices is found, although its directory has room', async (t) => {

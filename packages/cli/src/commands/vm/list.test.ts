@@ -28,6 +28,14 @@ const inline = makeVm({
   },
 });
 
+t.test('a degraded mirror is the reason of a running VM', async (t) => {
+  const api = await ApiDouble.start(t);
+  const vm = { ...makeVm(), mirrorProblem: 'its image on n2 is out of date' };
+  api.on('listVms', () => ({ items: [vm], index: 12, stale: false }));
+  const { stdout } = await runCli(['vm', 'list', '--socket', api.socket]);
+  t.match(stdout, /^web +running .* MirrorDegraded: its image on n2 is out of date$/m);
+});
+
 t.test('vm list in every form', async (t) => {
   const api = await ApiDouble.start(t);
   api.on('listVms', ({ query }) => ({ items: [makeVm(), inline], index: 12, stale: query['consistency'] === 'stale' }));

@@ -31,6 +31,13 @@ await t.test('a new owner drops the connection to a former one that stays primar
   t.same(next(3, { isPeerOpen: true, disk: 'partial', link: 'unequal' }), [], 'and an image that needs its peer');
 });
 
+await t.test('a device that stays in use is a problem, but not while its process ends', async (t) => {
+  const { lab, first, found } = takenOver();
+  const open = found(1, first).map((one) => ({ ...one, isOpen: true }));
+  t.match(lab.steps(1, open, undefined, 3), { actions: [{ type: 'close' }], commands: { length: 0 } });
+  t.match(lab.steps(1, open, undefined, 6).commands, [{ type: 'mirrorReport', problem: 'it failed' }]);
+});
+
 await t.test('an image that the peer has filled gets the stamp of the lost one', async (t) => {
   const { lab, first, found } = takenOver();
   t.match(lab.steps(1, found(1, 0)).actions, [{ type: 'stamp', epoch: first }]);

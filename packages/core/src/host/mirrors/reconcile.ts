@@ -19,6 +19,9 @@ import { growthStep } from './growth.ts';
 import { rbdStep } from './rbd-step.ts';
 import type { MirrorProposal, MirrorStep } from './step.ts';
 
+/** After a live migration, the source's process keeps its device until it has ended. So many failures to close it are no problem. */
+const PATIENT_CLOSES = 6;
+
 /** Input of a reconciliation. */
 export interface MirrorInput {
   readonly state: ClusterState;
@@ -119,7 +122,10 @@ function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
 /** The report of a member whose problem has changed. */
 function reportOf({ host, failure }: MirrorInput, { name, members }: Mirror, steps: readonly MirrorStep[]): MirrorStep {
   const member = members.find(({ hostId }) => hostId === host.id);
-  const problem = (steps.find((step) => step.problem !== undefined)?.problem ?? failure(name)?.message)?.slice(0, 256);
+  const failed = failure(name);
+  const isEnding = steps.some(({ work }) => work?.type === 'close') && (failed?.count ?? 0) < PATIENT_CLOSES;
+  const said = steps.find((step) => step.problem !== undefined)?.problem ?? (isEnding ? undefined : failed?.message);
+  const problem = said?.slice(0, 256);
   if (member === undefined || problem === member.problem) return {};
   return { command: { type: 'mirrorReport', hostId: host.id, name, ...(problem === undefined ? {} : { problem }) } };
 }

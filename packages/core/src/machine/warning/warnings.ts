@@ -217,7 +217,13 @@ function mirrorProblem(state: ClusterState, { uid, name, mirror, place }: VmVolu
   }
   const problem = `the second image of volume ${name} on ${peer.host} is ${peer.inSync ? 'unreachable' : 'out of date'}`;
   if (state.host(peer.hostId)?.reachable === true) return problem;
-  return `${problem}: bring ${peer.host} back, or run \`n3xctl volume replace-peer ${uid}\``;
+  const replace = state.hostCount > 2 ? `, or run \`n3xctl volume replace-peer ${uid}\`` : '';
+  return `${problem}: bring ${peer.host} back${replace}`;
+}
+
+/** The message of a VM's warning `MirrorDegraded`. */
+export function degradedMirror(state: ClusterState, vm: Vm): string | undefined {
+  return vm.deleting ? undefined : vmVolumes(vm).flatMap((volume) => mirrorProblem(state, volume) ?? [])[0];
 }
 
 /** Why the last message of a channel did not arrive; undefined if it did. */
@@ -301,7 +307,7 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
     if (problem !== undefined && problem.code !== 'BackupUnreadable')
       found.push(warning(vm, kind, problem.code, problem.message));
   }
-  const [degraded] = vm.deleting ? [] : vmVolumes(vm).flatMap((volume) => mirrorProblem(state, volume) ?? []);
+  const degraded = degradedMirror(state, vm);
   if (degraded !== undefined) found.push(warning(vm, 'mirror', 'MirrorDegraded', degraded));
   return found;
 }

@@ -88,7 +88,7 @@ function startsAfter({ name, spec }: VmView): View {
 
 /** The reason for the state, and the way to its details. */
 function reasons(vm: VmView): View {
-  const { name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, standby } = vm;
+  const { name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, mirrorProblem, standby } = vm;
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   const lacksPart = ['DeviceMissing', 'KeysPending', 'VolumesDiffer'].includes(status.reason);
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
@@ -103,6 +103,7 @@ function reasons(vm: VmView): View {
     movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm), moveMeter(vm)),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
+    mirrorProblem && notice('warn', 'Its mirror is degraded', prose(mirrorProblem)),
     Object.entries(copies ?? {}).map(
       ([kind, copy]) => copy?.problem && notice('warn', `Its ${kind}s have a problem`, copy.problem.message),
     ),

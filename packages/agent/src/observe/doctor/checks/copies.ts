@@ -4,12 +4,14 @@ import { servers } from '@n3x/core/machine/secret/readers';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
 import {
   channelProblem,
+  degradedMirror,
   differingVolumes,
   followUpWarnings,
   targetWarnings,
   unrecordedProblem,
 } from '@n3x/core/machine/warning/warnings';
 import type { CopyKind } from '@n3x/core/model/copies';
+import { vmVolumes } from '@n3x/core/model/vm';
 import { whyCannotSend } from '../../../drivers/notify/readiness.ts';
 import { bad, ok, warn } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
@@ -27,6 +29,17 @@ function copies(kind: CopyKind): Check {
     });
   };
 }
+
+const mirrors: Check = ({ subject: { running } }) => {
+  const state = running?.state;
+  if (state === undefined) return [];
+  return [...state.vmsOnHost(running?.local.hostId ?? 0)].flatMap((vm) => {
+    if (!vmVolumes(vm).some(({ mirror }) => mirror?.peer !== undefined)) return [];
+    const problem = degradedMirror(state, vm);
+    if (problem === undefined) return ok("the mirrors of this host's VMs are in sync");
+    return warn(`VM ${vm.name}: ${problem}`, 'n3xctl volume list', vm.name);
+  });
+};
 
 const volumes: Check = ({ subject: { running } }) => {
   const state = running?.state;
@@ -76,6 +89,7 @@ export const COPY_CHECKS = {
   'backup-targets': targets,
   'recovered-volumes': volumes,
   replicas: copies('replica'),
+  mirrors,
   snapshots: copies('snapshot'),
   notify,
 };
