@@ -78,9 +78,17 @@ function oldCopyText({ copiedFrom, vm }: VolumeView): string {
   return vm === null ? `on ${copiedFrom}` : `on ${copiedFrom}, until its VM runs with this one`;
 }
 
+/** The line about a volume that does not have its first data yet. */
+function fillingField({ restoring, standalone }: VolumeView): readonly [string, string | undefined] {
+  if (restoring === undefined) return ['Restoring', undefined];
+  const problem = restoring.problem === null ? '' : `: ${printable(restoring.problem)}`;
+  if (restoring.snapshot === null && standalone) return ['Creating', `an empty volume${problem}`];
+  return ['Restoring', `from ${restoring.snapshot ?? 'a backup or a file'}${problem}`];
+}
+
 /** Everything about one volume. */
 export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): string {
-  const { replaced, restoring, growing, schedule, snapshots, uid } = volume;
+  const { replaced, growing, schedule, snapshots, uid } = volume;
   return renderFields([
     ['UID', volume.uid],
     ['Name', volume.name],
@@ -89,11 +97,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Former VM', volume.standalone ? undefined : (volume.formerVm ?? undefined)],
     ['Replaced', replaced && `by a ${replaced.by}: ${replacedText(replaced, nowMs)}`],
     ...(replaced === undefined ? [] : replacedWays(replaced)),
-    [
-      'Restoring',
-      restoring &&
-        `from ${restoring.snapshot ?? (volume.standalone ? 'nothing' : 'a backup or a file')}${restoring.problem === null ? '' : `: ${printable(restoring.problem)}`}`,
-    ],
+    fillingField(volume),
     ['Host', volume.host ?? 'none'],
     ['There since', volume.since === null ? undefined : `index ${volume.since}`],
     ['Moves', volume.move === null ? undefined : `to ${volume.move.to}: ${copiedText(volume)}`],

@@ -229,8 +229,10 @@ export class VolumeDriver implements VolumePort {
     const all = await measurePools(pools, this.#options.journal, this.store.reads);
     for (const { name, sizeMib, can } of all) {
       const attempts = (this.#unmeasured.get(name)?.attempts ?? 0) + 1;
+      // A pool with a size answers, and only has a wrong setting. Its admin waits for the effect of a correction.
+      const delayMs = sizeMib > 0 ? Math.min(POLL_MS, backoffDelay(attempts)) : backoffDelay(attempts);
       if (sizeMib > 0 && can?.snapshots !== 'none') this.#unmeasured.delete(name);
-      else this.#unmeasured.set(name, { attempts, dueMs: performance.now() + backoffDelay(attempts) });
+      else this.#unmeasured.set(name, { attempts, dueMs: performance.now() + delayMs });
     }
     return all;
   }

@@ -33,8 +33,9 @@ const REPORT_LATE_MS = 600_000;
 /** Shortest time in ms between two progress reports of a copy. */
 const PROGRESS_REPORT_MS = 5_000;
 
-/** A failure in one move says nothing about the next move. */
+/** A failure in one move says nothing about the next move, and one with a size nothing about another size. */
 function purposeOf(action: VolumeAction): string {
+  if (action.type === 'create' || action.type === 'grow') return `${action.type}/${action.volume.sizeMib}`;
   return action.type === 'copy' || action.type === 'accept' ? `${action.type}/${action.move}` : action.type;
 }
 

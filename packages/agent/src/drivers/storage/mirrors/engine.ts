@@ -7,6 +7,7 @@ import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { namesIn, readIfThere } from '../../../base/files.ts';
+import { missingModules } from '../pools/missing-module.ts';
 
 /** What an engine finds of a mirror. `device` is set while it is open. */
 export type FoundMirror = Omit<ObservedMirror, 'pool'> & { readonly device?: string };
@@ -67,6 +68,8 @@ export async function tool(
     const message = `cannot run ${argv[0]} (${spawnError}): install it on this host, in the PATH of n3xd`;
     throw new DriverFailure('MirrorFailed', message, true);
   }
+  const modules = missingModules(stderr);
+  if (modules !== undefined) throw new DriverFailure('MirrorFailed', modules, true);
   const all = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '');
   // After the reason, drbdadm repeats the command that failed.
   const reasons = all.filter((line) => !line.startsWith("Command '"));

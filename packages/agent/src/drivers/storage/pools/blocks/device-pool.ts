@@ -197,7 +197,9 @@ export class DevicePool implements PoolDriver {
     // A guest would use the bytes that rounding adds, and no copy of its volume would have them.
     if (bytes !== undefined && unit !== undefined && bytes % unit.bytes !== 0) {
       const rule = `the sizes of volumes in ${place} must be multiples of ${unit.bytes / MIB} MiB`;
-      throw new DriverFailure('Unsupported', `${rule}, and ${bytes / MIB} MiB is none: ${unit.wayOut}`, true);
+      const next = (Math.ceil(bytes / unit.bytes) * unit.bytes) / MIB;
+      const wayOut = `set ${next}M with n3xctl volume grow, or ${unit.wayOut}`;
+      throw new DriverFailure('Unsupported', `${rule}, and ${bytes / MIB} MiB is none: ${wayOut}`, true);
     }
   }
 

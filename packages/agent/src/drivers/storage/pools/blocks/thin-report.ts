@@ -68,7 +68,7 @@ function usedOf({ lv_size, data_percent }: Row): number {
 function stateOf(pool: Row, group: string): StoreState | undefined {
   if (pool.lv_attr[4] === '-') return undefined;
   const sizeBytes = Number(pool.lv_size);
-  const unit = { bytes: Number(pool.vg_extent_size), wayOut: `round it up, or run vgchange -s 1m ${group}` };
+  const unit = { bytes: Number(pool.vg_extent_size), wayOut: `run vgchange -s 1m ${group}` };
   const refusal = refusalOf(pool, `${group}/${pool.lv_name}`);
   return { sizeBytes, freeBytes: sizeBytes - usedOf(pool), unit, ...(refusal === undefined ? {} : { refusal }) };
 }

@@ -102,7 +102,10 @@ t.test('a pool that would harm guests gets nothing new, and can be emptied', asy
 
 t.test('a size that LVM would round is refused', async (t) => {
   const { pool, empty } = await setUp(REPORT.replaceAll('"1048576"', '"4194304"'));
-  await t.rejects(pool.create(empty, 10 * MIB), /multiples of 4 MiB, and 10 MiB is none: .*vgchange -s 1m lab-vg/);
+  await t.rejects(
+    pool.create(empty, 10 * MIB),
+    /multiples of 4 MiB, and 10 MiB is none: set 12M .*vgchange -s 1m lab-vg/,
+  );
 });
 
 t.test('a device has its record before it is made', async (t) => {
@@ -162,4 +165,15 @@ t.test('a snapshot of the metadata that a crash has left is replaced', async (t)
   t.equal((await pool.data(image)).length, 2);
   const steps = calls.map((call) => /reserve|release|thin_dump/.exec(call)?.[0]);
   t.same(steps, ['reserve', 'release', 'reserve', 'thin_dump', 'release']);
+});
+
+t.test('a module that LVM may not load is named', async (t) => {
+  const stderr =
+    "modprobe: ERROR: could not insert 'dm_snapshot': Operation not permitted\n  /sbin/modprobe failed: 1\n";
+  const { pool, image, empty } = await setUp(REPORT, (call) =>
+    call.includes('lvcreate') ? { code: 3, stderr } : undefined,
+  );
+  await t.rejects(pool.snapshot([{ from: image, to: empty }]), {
+    message: 'the kernel module dm_snapshot is not loaded: run modprobe -a dm_snapshot, also at each boot',
+  });
 });

@@ -1,6 +1,7 @@
 /** Runs the tools of LVM and ZFS. */
 import { type Exec, type RunOptions, type RunResult, toolEnvironment } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
+import { missingModules } from '../missing-module.ts';
 
 /** A program with its arguments. */
 export type ToolCall = readonly [string, ...string[]];
@@ -22,6 +23,8 @@ export async function runTool(exec: Exec, call: ToolCall, options: Partial<RunOp
   }
   // A list that has lost its beginning would hide devices.
   if (result.code === 0 && result.stdout.length < OUTPUT_BYTES_MAX) return result.stdout;
+  const modules = missingModules(result.stderr);
+  if (modules !== undefined) throw new DriverFailure('HostError', modules, true);
   const reason = FULL.test(result.stderr) ? 'DiskFull' : 'HostError';
   throw new DriverFailure(reason, `${call.slice(0, 2).join(' ')} failed: ${whatHappened(result)}`, true);
 }
