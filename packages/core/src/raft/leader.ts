@@ -41,13 +41,16 @@ function stepFromPeer(r: NodeState, m: Message): StepResult {
   switch (m.type) {
     case 'MsgAppResp':
       return handleAppendResponse(r, m, progress);
-    case 'MsgHeartbeatResp':
+    case 'MsgHeartbeatResp': {
+      const isRepeatedProbe = progress.state === 'probe' && progress.paused;
       progress.recentActive = true;
       progress.paused = false;
       // Send an empty message even if the window is full, because the messages that fill it may have been lost.
-      if (progress.match < r.log.lastIndex() || progress.state === 'probe') sendAppend(r, m.from, true);
+      if (progress.match < r.log.lastIndex() || progress.state === 'probe')
+        sendAppend(r, m.from, true, isRepeatedProbe);
       handleReadAck(r, m);
       return STEPPED;
+    }
     case 'MsgSnapStatus':
       handleSnapshotStatus(r, m, progress);
       return STEPPED;

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { appendTo1, entriesOf, NodeUnderTest, votersOnly } from './testing/node-under-test.ts';
+import type { Message } from './types.ts';
 
 t.test('a leader begins its term with an empty entry and sends it (thesis 6.4, step 1)', (t) => {
   const node = new NodeUnderTest({ log: [1], hardState: { term: 1, vote: 0, commit: 1 } });
@@ -44,6 +45,22 @@ t.test('an entry is committed once a majority holds it (Raft 5.3)', (t) => {
     t.equal(node.raw.committed === 2, committed, `${acks} of ${size}`);
     t.match(result, { status: 'accepted', index: 2, term: 1 });
   }
+  t.end();
+});
+
+t.test('a large probe is repeated without its entries, until the follower answers it', (t) => {
+  const node = new NodeUnderTest();
+  node.lead(2);
+  const toThird = (sent: readonly Message[]) =>
+    sent.flatMap((one) => (one.type === 'MsgApp' && one.to === 3 ? one.entries.length : []));
+  const beat = () => toThird(node.step({ type: 'MsgHeartbeatResp', from: 3, to: 1, term: node.raw.term, context: '' }));
+  t.same(beat(), [1], 'a small one keeps them');
+  node.raw.propose(new Uint8Array(3_000));
+  node.settle();
+  t.same([beat(), beat()], [[0], [0]]);
+  node.raw.propose(new Uint8Array(1));
+  t.same(toThird(node.settle()), []);
+  t.same(toThird(node.ack(3, 0)), [3]);
   t.end();
 });
 

@@ -4,11 +4,14 @@ import type { NodeState } from './node-state.ts';
 import type { Progress } from './tracker/progress.ts';
 import { type Entry, NO_ENTRIES, type NodeId, RaftStorageError, type SnapshotMeta } from './types.ts';
 
+/** Most bytes of entries in a probe that is sent again. */
+const REPEATED_PROBE_BYTES = 2_048;
+
 /**
  * Sends `to` the next entries and the commit index, if flow control allows it. `evenIfEmpty` also allows a message
  * without entries. Returns whether a message was sent.
  */
-export function sendAppend(r: NodeState, to: NodeId, evenIfEmpty: boolean): boolean {
+export function sendAppend(r: NodeState, to: NodeId, evenIfEmpty: boolean, isRepeatedProbe = false): boolean {
   const progress = r.tracker.progress.get(to);
   if (progress === undefined || progress.isPaused()) return false;
   const previous = progress.next - 1;
@@ -23,6 +26,8 @@ export function sendAppend(r: NodeState, to: NodeId, evenIfEmpty: boolean): bool
   }
   if (entries === undefined) return sendSnapshot(r, to, progress);
   if (entries.length === 0 && !evenIfEmpty) return false;
+  // The first probe may still be on its way. On a thin link, a copy for each heartbeat would queue up for minutes.
+  const isHeldBack = isRepeatedProbe && entriesSize(entries) > REPEATED_PROBE_BYTES;
   r.send({
     type: 'MsgApp',
     from: r.id,
@@ -30,7 +35,7 @@ export function sendAppend(r: NodeState, to: NodeId, evenIfEmpty: boolean): bool
     term: r.term,
     index: previous,
     logTerm: previousTerm,
-    entries,
+    entries: isHeldBack ? NO_ENTRIES : entries,
     commit: r.log.committed,
   });
   progress.sentEntries(entries.length, entriesSize(entries));
