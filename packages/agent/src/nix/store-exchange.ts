@@ -245,10 +245,11 @@ async function bounded(stream: Readable): Promise<string> {
 async function query(options: StoreOptions, args: readonly string[], paths: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (let at = 0; at < paths.length; at += PATHS_PER_CALL) {
-    const { code, stdout, stderr, spawnError } = await call(options, [
+    const { code, stdout, stderr, spawnError, timedOut } = await call(options, [
       ...args,
       ...paths.slice(at, at + PATHS_PER_CALL),
     ]);
+    if (timedOut) throw new Error('nix-store did not answer in time');
     if (code !== 0) throw new Error(`nix-store failed: ${spawnError ?? errorOf(stderr).first}`);
     for (const line of stdout.split('\n')) if (line !== '') found.push(line);
   }
