@@ -112,6 +112,8 @@ export function hostView(state: ClusterState, host: Host, leaderId: number): Hos
   const load = state.load(host.id);
   return {
     ...host,
+    // A released n3xctl fails at a trouble that it does not know.
+    ...(host.trouble === 'load' && { trouble: 'link', overloaded: true }),
     leader: host.id === leaderId,
     capacity,
     used: { vcpu: load.vcpu, memoryMib: load.memoryMib },

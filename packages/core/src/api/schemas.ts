@@ -125,6 +125,8 @@ export type PoolView = z.infer<typeof poolViewSchema>;
 
 /** A host as clients see it. */
 export const hostViewSchema = hostSchema.extend({
+  /** It is behind because its n3xd gets too little processor time. `trouble` is `link` then, as in earlier builds. */
+  overloaded: z.literal(true).optional(),
   leader: z.boolean(),
   /** Resources for VMs: in total, assigned and free. */
   capacity: amountSchema,

@@ -82,6 +82,18 @@ t.test('copies are fine, late, or out of reach, and a channel lacks its file', a
   t.match(await finding(subject, 'pools'), /^bad: pool default has failed: EIO \$ findmnt/);
 });
 
+t.test('an overloaded host says so', async (t) => {
+  const local = {
+    ...new TestHost(new TestCluster(), 1).local(),
+    hostId: 1,
+    initialised: true,
+    overloaded: true,
+  } as const;
+  const { state } = new DataCluster();
+  const running = { local, state, hasQuorum: true, isConnected: () => true, isFrozen: () => false };
+  t.match(await finding({ ...(await hostOf(t)), running }, 'overload'), /^bad: this host is overloaded/);
+});
+
 t.test('a mirror is in sync or degraded', async (t) => {
   const lab = new MirrorLab();
   lab.running();

@@ -54,6 +54,12 @@ t.test('refused tokens', async (t) => {
   t.equal(api.requests.length, asked, 'n3xd is not asked');
 });
 
+t.test('status says that its host is overloaded', async (t) => {
+  const api = await ApiDouble.start(t);
+  api.on('getCluster', () => makeStatus({ local: { ...makeStatus().local, overloaded: true } }));
+  t.match((await runCli(['cluster', 'status', '--socket', api.socket])).stdout, /this host is overloaded: look for/);
+});
+
 t.test('status says how the quorum is', async (t) => {
   const api = await ApiDouble.start(t);
   api.on('getCluster', () => makeStatus());

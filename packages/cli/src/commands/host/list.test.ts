@@ -81,6 +81,7 @@ t.test('lists and the status name why a host is away', async (t) => {
     makeHost({ name: 'n4', shutdownIndex: 7, reachable: false }),
     makeHost({ name: 'n5', restarting: { ...lease, cause: 'switch' } }),
     makeHost({ name: 'n6', restarting: { ...lease, cause: 'quorum' } }),
+    makeHost({ name: 'n7', reachable: false, trouble: 'link', overloaded: true }),
   ];
   api.on('listHosts', () => ({ items: hosts, index: 8, stale: false }));
   api.on('getHost', ({ params }) => hosts.find(({ name }) => name === params['name']) ?? makeHost());
@@ -89,8 +90,9 @@ t.test('lists and the status name why a host is away', async (t) => {
   const rows = (await ctl('host', 'list')).trim().split('\n').slice(1);
   t.same(
     rows.map((row) => row.split(/ {2,}/)[1]),
-    ['slow disk', 'bad link', 'shutting down', 'off', 'up', 'up'],
+    ['slow disk', 'bad link', 'shutting down', 'off', 'up', 'up', 'overloaded'],
   );
+  t.match(await ctl('host', 'show', 'n7'), /^Cause: +n7 is heard, but overloaded/m);
   t.match(await ctl('host', 'show', 'n2'), /^Cause: +n2 is heard, but .*its link is slow.*n3xctl doctor/m);
   t.match(await ctl('host', 'show', 'n5'), /^Longer lease: +it activates another system/m);
   t.match(await ctl('cluster', 'status'), /^Host: +n1 is heard, but its disk.*\n.*\n.*\nHost: +n4 was shut down/m);

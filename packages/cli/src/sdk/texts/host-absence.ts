@@ -5,14 +5,15 @@ import { TROUBLE_TEXT } from '@n3x/core/model/host-trouble-text';
 const TROUBLE_WORDS = { disk: 'slow disk', link: 'bad link', load: 'overloaded' } as const;
 
 /** The state of a host that counts as unreachable, in a word or two. */
-export function absenceWord({ trouble, shutdownIndex }: HostView): string {
-  if (trouble !== undefined) return TROUBLE_WORDS[trouble];
+export function absenceWord({ trouble, overloaded, shutdownIndex }: HostView): string {
+  if (trouble !== undefined) return TROUBLE_WORDS[overloaded ? 'load' : trouble];
   return shutdownIndex === undefined ? 'unreachable' : 'off';
 }
 
 /** The cause, as a sentence that begins with the host's name. Undefined when none is known. */
-export function absenceText({ name, trouble, shutdownIndex, reachable, restarting }: HostView): string | undefined {
-  if (trouble !== undefined) return `${name} ${TROUBLE_TEXT[trouble]}`;
+export function absenceText(host: HostView): string | undefined {
+  const { name, trouble, overloaded, shutdownIndex, reachable, restarting } = host;
+  if (trouble !== undefined) return `${name} ${TROUBLE_TEXT[overloaded ? 'load' : trouble]}`;
   if (shutdownIndex === undefined) return undefined;
   if (!reachable) return `${name} was shut down in order, and is not back yet`;
   return `${name} is shutting down${restarting === undefined ? '' : ', and waits for its guests'}`;
