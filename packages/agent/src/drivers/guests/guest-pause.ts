@@ -126,10 +126,13 @@ async function connect<Ready extends Connection>(
       return await control.greet(await LineSocket.open(socket), deadline - performance.now());
     } catch (error) {
       if (error instanceof FileRefused) throw new DriverFailure('FileRefused', error.message, true);
-      const hasEnded = (await readProcess(guest.pid)) === undefined;
-      if (hasEnded) throw new DriverFailure('HostError', `${guest.name} has just ended: try again`, true);
+      const { state } = (await readProcess(guest.pid)) ?? {};
+      if (state === undefined) throw new DriverFailure('HostError', `${guest.name} has just ended: try again`, true);
       if (performance.now() + RETRY_MS >= deadline) {
-        const message = `the control socket of ${guest.name} cannot be reached: ${describeError(error)}`;
+        const message =
+          state === 'T'
+            ? `${guest.name} is frozen, as when its host has no lease: try again when it runs`
+            : `the control socket of ${guest.name} cannot be reached: ${describeError(error)}`;
         throw new DriverFailure('HostError', message, true);
       }
     }
