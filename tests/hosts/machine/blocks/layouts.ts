@@ -69,13 +69,14 @@ export const LAYOUTS: Readonly<Record<BlockType, Layout>> = {
     keys: (pool) => `type = "lvm-thin"\nthin_pool = "lab-vg/${pool}"`,
     make: {
       n1: `${GROUP}; ${thinPool('default', '3g')}`,
-      n2: `${GROUP}; ${thinPool('default', '3g')}; ${thinPool('mixed', '128m')}`,
+      // A VM that returns needs room beside its former copy, which may not be deleted yet.
+      n2: `${GROUP}; ${thinPool('default', '3g')}; ${thinPool('mixed', '192m')}`,
     },
     remedies: [[/has no volume group lab-vg: attach its disks/, OPEN_DISK]],
     hasDirectories: false,
     used: `lvs --noheadings --units b --nosuffix -o lv_size,data_percent lab-vg/mixed | awk '{ printf "%d", $1 * $2 / 100 }'`,
     // The last write fails after the kernel has waited a minute for room.
-    fill: `lvcreate --thin --virtualsize 160m --name filler lab-vg/mixed
+    fill: `lvcreate --thin --virtualsize 224m --name filler lab-vg/mixed
       ! dd if=/dev/zero of=/dev/lab-vg/filler bs=1M oflag=direct`,
     free: 'lvextend --size +128m lab-vg/mixed',
     list: 'lvs -o name',
