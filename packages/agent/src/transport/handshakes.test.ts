@@ -42,13 +42,38 @@ t.test('a complete handshake frees its place', async (t) => {
   const handshakes = new Handshakes();
   const begun: number[] = [];
   const dial = (remotePort: number): void =>
-    handshakes.take(Object.assign(new PassThrough(), { remotePort }) as never, () => begun.push(remotePort));
+    handshakes.take(
+      Object.assign(new PassThrough(), { remotePort, remoteAddress: `192.0.2.${remotePort}` }) as never,
+      () => begun.push(remotePort),
+    );
   for (let port = 1; port <= 8; port++) dial(port);
   const { idleTime } = performance.nodeTiming;
   await until('it has earned another', () => performance.nodeTiming.idleTime > idleTime + 20);
-  handshakes.opened('/ip6/::1/tcp/3/p2p/peer');
+  handshakes.opened('peer', '/ip4/192.0.2.3/tcp/3/p2p/peer', 'inbound');
   dial(9);
   t.equal(begun.length, 9);
+});
+
+t.test('a server is known by any spelling of its address, and by that of its last connection', async (t) => {
+  const handshakes = new Handshakes();
+  t.teardown(() => handshakes.stop());
+  const passes = (remoteAddress: string): boolean => {
+    let hasBegun = false;
+    handshakes.take(Object.assign(new PassThrough(), { remoteAddress }) as never, () => {
+      hasBegun = true;
+    });
+    return hasBegun;
+  };
+  for (let host = 1; host <= 8; host++) passes(`198.51.100.${host}`);
+  const servers = [{ id: 2, peerId: 'n2', addresses: ['/ip6/2001:DB8:0:0::1/tcp/1', '/dns/n2.example.org/tcp/1'] }];
+  handshakes.setServers(servers);
+  t.same([passes('2001:db8::1'), passes('::ffff:192.0.2.9')], [true, false]);
+  handshakes.opened('stranger', '/ip4/192.0.2.8/tcp/1', 'outbound');
+  handshakes.opened('n2', '/ip4/192.0.2.9/tcp/1', 'outbound');
+  handshakes.setServers(servers);
+  t.same([passes('::ffff:192.0.2.9'), passes('192.0.2.8')], [true, false]);
+  handshakes.setServers([]);
+  t.notOk(passes('192.0.2.9'));
 });
 
 t.test('agents that dial together all get in', async (t) => {

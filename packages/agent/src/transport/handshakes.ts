@@ -1,44 +1,65 @@
 /** Lets new sockets wait for their handshakes, as the core's {@link HandshakeQueue} decides. */
-import type { Socket } from 'node:net';
+import { isIPv6, type Socket, SocketAddress } from 'node:net';
+import type { PeerAddress } from '@n3x/core/ports/transport';
 import { HANDSHAKE_TURN_MS, HandshakeQueue } from '@n3x/core/wire/handshake-queue';
 import type { SocketTaker } from './new-sockets.ts';
 
 interface Waiting {
   readonly socket: Socket;
+  readonly ip: string;
   pass(socket: Socket): void;
 }
+
+/** One spelling for each IP address. */
+function canonical(text = ''): string {
+  const [address = ''] = text.split('%');
+  return isIPv6(address) ? new SocketAddress({ address, family: 'ipv6' }).address.replace(/^::ffff:/, '') : address;
+}
+
+const ipIn = (multiaddr: string): string => canonical(multiaddr.split('/')[2]);
 
 /** The new sockets of one node. */
 export class Handshakes {
   readonly #queue = new HandshakeQueue<Waiting>({
     nowMs: () => performance.now(),
     idleMs: () => performance.nodeTiming.idleTime,
+    addressOf: ({ ip }) => ip,
     isOver: ({ socket }) => socket.destroyed || (socket.remotePort === this.#openedPort && !socket.isPaused()),
     begin: ({ socket, pass }) => pass(socket.resume()),
     refuse: ({ socket }) => socket.destroy(),
   });
-  #serverIps: ReadonlySet<string | undefined> = new Set();
-  /** The peer's port in the last complete handshake. IP addresses have several spellings, and a mix-up only frees a place early. */
+  #announcedIps: ReadonlySet<string> = new Set();
+  /** By the peer id of each server: the IP address of its last connection. It may announce a name, or be behind a NAT. */
+  #seenIps: Map<string, string | undefined> = new Map();
+  /** The peer's port in the last complete handshake. A mix-up with another peer only frees a place early. */
   #openedPort = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  /** Names the multiaddrs of the hosts whose sockets never wait. Before a handshake, only its IP address tells who dials. */
-  setServers(addresses: readonly string[]): void {
-    this.#serverIps = new Set(addresses.map((address) => address.split('/')[2]));
+  /** Names the hosts whose sockets never wait. Before a handshake, only its IP address tells who dials. */
+  setServers(servers: readonly PeerAddress[]): void {
+    this.#announcedIps = new Set(servers.flatMap(({ addresses }) => addresses.map(ipIn)));
+    this.#seenIps = new Map(servers.map(({ peerId }) => [peerId, this.#seenIps.get(peerId)]));
   }
 
   readonly take: SocketTaker = (socket, pass) => {
     // A paused socket keeps its first bytes, and still notices a reset.
     socket.pause().on('error', () => undefined);
-    const ip = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
-    this.#queue.add({ socket, pass }, this.#serverIps.has(ip));
+    const ip = canonical(socket.remoteAddress);
+    this.#queue.add({ socket, ip, pass }, this.#announcedIps.has(ip) || [...this.#seenIps.values()].includes(ip));
     this.#runLater();
   };
 
-  /** The handshake with the peer at this multiaddr is complete. */
-  opened(address: string): void {
+  /** The handshake with this peer is complete. `address` is its multiaddr. */
+  opened(peerId: string, address: string, direction: 'inbound' | 'outbound'): void {
+    if (this.#seenIps.has(peerId)) this.#seenIps.set(peerId, ipIn(address));
+    if (direction === 'outbound') return;
     this.#openedPort = Number(/\/tcp\/(\d+)/.exec(address)?.[1]);
     this.#queue.run();
+  }
+
+  /** Closes the sockets that wait. A listener would not end before them. */
+  stop(): void {
+    this.#queue.clear();
   }
 
   #runLater(): void {

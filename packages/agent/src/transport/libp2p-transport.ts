@@ -158,7 +158,7 @@ export class Libp2pTransport implements TransportPort {
   /** In a small cluster, these are all members. An agent also names its relays, and the leader the agents that it dials. */
   #nameServers(): void {
     const ids = [...(this.#dialling?.only ?? this.#byId.keys())];
-    this.#options.node.setServers(ids.flatMap((id) => this.peer(id)?.addresses ?? []));
+    this.#options.node.setServers(ids.flatMap((id) => this.peer(id) ?? []));
   }
 
   #connectTo(peers: readonly PeerAddress[]): void {

@@ -9,6 +9,7 @@ import { tcp } from '@libp2p/tcp';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { PeerAddress } from '@n3x/core/ports/transport';
 import { createLibp2p } from 'libp2p';
 import { DirectLinks } from './direct-links.ts';
 import { asError, errorText } from './error-text.ts';
@@ -244,9 +245,10 @@ export class PeerNode {
     }
   }
 
-  /** Names the multiaddrs of the hosts whose new connections skip the queue of handshakes. */
-  setServers(addresses: readonly string[]): void {
-    this.#filter.handshakes.setServers(addresses);
+  /** Names the hosts whose new connections skip the queue of handshakes. */
+  setServers(servers: readonly PeerAddress[]): void {
+    this.#filter.handshakes.setServers(servers);
+    this.#sibling?.setServers(servers);
   }
 
   /** Clears the set of members, and closes their connections after all data has been sent. Resolves immediately. */
@@ -383,8 +385,8 @@ class PeerFilter {
   }
 
   opened(connection: Connection): void {
-    if (connection.direction === 'inbound') this.handshakes.opened(connection.remoteAddr.toString());
     const peerId = connection.remotePeer.toString();
+    this.handshakes.opened(peerId, connection.remoteAddr.toString(), connection.direction);
     if (connection.direction === 'outbound' || this.members.has(peerId) || this.isExpected(peerId)) return;
     const timer = setTimeout(() => {
       this.#nonMembers.delete(connection);
@@ -400,6 +402,7 @@ class PeerFilter {
   }
 
   stop(): void {
+    this.handshakes.stop();
     for (const timer of this.#nonMembers.values()) clearTimeout(timer);
     this.#nonMembers.clear();
   }

@@ -2,7 +2,7 @@ import t from 'tap';
 import { HANDSHAKE_TURN_MS, HandshakeQueue } from './handshake-queue.ts';
 
 /** A host at which `count` connections arrive together. */
-function crowded(count: number, arePeersSlow = false) {
+function crowded(count: number, arePeersSlow = false, addressOf = (id: number) => id) {
   const clock = { nowMs: 0, idleMs: 0 };
   const begun: number[] = [];
   const refused: number[] = [];
@@ -10,6 +10,7 @@ function crowded(count: number, arePeersSlow = false) {
   const queue = new HandshakeQueue<number>({
     nowMs: () => clock.nowMs,
     idleMs: () => clock.idleMs,
+    addressOf,
     isOver: (id) => gone.has(id) || (!arePeersSlow && begun.includes(id)),
     begin: (id) => begun.push(id),
     refuse: (id) => refused.push(id),
@@ -73,4 +74,12 @@ t.test('a server passes a full queue, and others are refused', async (t) => {
   queue.add(-1, true);
   queue.add(-2, false);
   t.same([begun.at(-1), refused], [-1, [-2]]);
+});
+
+t.test('silent connections from one address keep no other peer waiting', async (t) => {
+  const { queue, begun, refused } = crowded(100, true, (id) => (id < 100 ? 0 : id));
+  queue.add(100, false);
+  t.same(begun, [0, 1, 2, 3, 100]);
+  queue.clear();
+  t.same([refused.length, queue.isEmpty], [96, true]);
 });

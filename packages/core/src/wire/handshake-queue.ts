@@ -11,6 +11,8 @@ const LEAST_IDLE = 0.02;
 const SAVED = 8;
 /** Most handshakes at a time, and for how many ms each counts. So slow peers, or their shared link, get no more than they can finish. */
 const AT_ONCE = { count: 8, ms: 3_000 };
+/** Most of those from one address. Otherwise a scanner with silent connections would keep all members out. */
+const PER_ADDRESS = 4;
 /** Longest wait in ms. The peer gives up after 4 s, so a later handshake would be wasted. */
 const WAIT_MS = 2_500;
 /** Most waiting connections. */
@@ -24,6 +26,7 @@ export interface HandshakeParts<Connection> {
   nowMs(): number;
   /** How long the process has waited for work, in total. */
   idleMs(): number;
+  addressOf(connection: Connection): string | number;
   /** Whether the peer has given up, or the handshake is complete. */
   isOver(connection: Connection): boolean;
   begin(connection: Connection): void;
@@ -71,6 +74,7 @@ export class HandshakeQueue<Connection> {
     for (const [connection, sinceMs] of this.#waiting) {
       const isWanted = !parts.isOver(connection) && now.nowMs - sinceMs < WAIT_MS;
       if (isWanted && (this.#earnedMs < IDLE_MS || this.#begun.size >= AT_ONCE.count)) return;
+      if (isWanted && this.#begunFrom(parts.addressOf(connection)) >= PER_ADDRESS) continue;
       this.#waiting.delete(connection);
       if (isWanted) {
         this.#earnedMs -= IDLE_MS;
@@ -78,5 +82,17 @@ export class HandshakeQueue<Connection> {
         parts.begin(connection);
       } else parts.refuse(connection);
     }
+  }
+
+  /** Refuses all connections that wait. */
+  clear(): void {
+    for (const connection of this.#waiting.keys()) this.#parts.refuse(connection);
+    this.#waiting.clear();
+  }
+
+  #begunFrom(address: string | number): number {
+    let count = 0;
+    for (const connection of this.#begun.keys()) if (this.#parts.addressOf(connection) === address) count += 1;
+    return count;
   }
 }

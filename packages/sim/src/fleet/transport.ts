@@ -98,6 +98,7 @@ export class FleetTransport implements TransportPort {
     this.#queue = new HandshakeQueue({
       nowMs: () => processor.nowMs,
       idleMs: () => processor.idleMs,
+      addressOf: ({ from }) => from.#parts.id,
       isOver: ({ isOver, trip }) => isOver || trip > 2,
       begin: (dial) => this.#begin(dial),
       refuse: (dial) => this.#refuse(dial),
