@@ -1,8 +1,14 @@
-/** A real QEMU must survive the end of its jobs while writes are in flight. */
+/** A real QEMU must survive the start and the end of its jobs while writes are in flight. */
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { scratch } from '@n3x/agent/base/test-scratch';
-import { mirrorsAreReady, removeMirrors, startMirrors } from '@n3x/agent/drivers/guests/disk-mirrors';
+import {
+  type DiskMirror,
+  mirrorsAreReady,
+  removeMirrors,
+  STARTS_SAFELY,
+  startMirrors,
+} from '@n3x/agent/drivers/guests/disk-mirrors';
 import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import t, { type Test } from 'tap';
 import { until } from '../../e2e/until.ts';
@@ -52,6 +58,26 @@ async function copying(t: Test, directory: string) {
     },
   };
 }
+
+await t.test('in an older QEMU, jobs start within one pause', async (t) => {
+  const directory = await scratch(t);
+  const images = [await sparse(join(directory, 'one')), await sparse(join(directory, 'two'))];
+  const guest = await diskGuest(images);
+  t.teardown(() => guest.end());
+  const jobsAtPause: number[] = [];
+  const note = async () => void jobsAtPause.push(((await guest.ask('query-jobs')) as unknown[]).length);
+  const mirrors = images.map(
+    (image): DiskMirror => ({
+      name: 'data',
+      image,
+      offer: async (_, use) => void (await use(await sparse(`${image}.copy`))),
+    }),
+  );
+  await startMirrors({ ...guest, note }, mirrors);
+  const { qemu } = (await guest.ask('query-version')) as { qemu: { major: number } };
+  t.same(jobsAtPause, qemu.major < STARTS_SAFELY ? [0, 2] : []);
+  t.match(await guest.ask('query-status'), { running: true });
+});
 
 for (const isReady of [false, true]) {
   await t.test(`a job is removed ${isReady ? 'after' : 'before'} it is ready`, async (t) => {

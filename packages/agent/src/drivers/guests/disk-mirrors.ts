@@ -3,7 +3,8 @@
  * halts its job, and never fails a write of the guest. docs/internals/decisions/live-copies.md compares them with other jobs.
  *
  * A job must only end while its guest is paused. Otherwise QEMU may crash: `mirror_run` in block/mirror.c frees its
- * bitmaps before it waits for the guest's writes, which still use them.
+ * bitmaps before it waits for the guest's writes, which still use them. Older versions also let writes use them before they
+ * exist, so there a job must start in a pause too.
  *
  * Each function holds the control socket only briefly, because that serves one client.
  */
@@ -19,6 +20,10 @@ import type { RunningGuest } from './running-guests.ts';
 
 /** The names of n3x's jobs and of their targets begin with this. */
 export const PREFIX = 'n3x-copy-';
+/** The major version of QEMU from which on a job may surely start while its guest writes. */
+export const STARTS_SAFELY = 9;
+/** Longest pause in ms for the start of a job. */
+const START_MS = 2_000;
 /** Time in ms for cancelled jobs to end. */
 const END_MS = 10_000;
 /**
@@ -66,8 +71,35 @@ export async function areReady(control: Qmp, count: number): Promise<boolean> {
   return jobs.every(({ status }) => status === 'ready' || status === 'standby');
 }
 
+/** `devices` has the drive for the id of each job, which is also the name of its target. */
+async function startJobs(control: Qmp, devices: ReadonlyMap<string, string>): Promise<void> {
+  for (const [id, device] of devices) {
+    await control.execute('blockdev-mirror', {
+      'job-id': id,
+      device,
+      target: id,
+      sync: 'full',
+      granularity: GRANULARITY,
+      // Writes go to both files, so the job catches up with every guest.
+      'copy-mode': 'write-blocking',
+      // This stops only the job. With `report`, it would end while the guest runs.
+      'on-source-error': 'stop',
+      'on-target-error': 'stop',
+      'auto-dismiss': false,
+    });
+  }
+}
+
+/** A job has its bitmaps before it knows its length. If its target makes no holes, the length comes only after `START_MS`. */
+async function jobsHaveBitmaps(control: Qmp): Promise<void> {
+  for (const deadline = performance.now() + START_MS; performance.now() < deadline; await sleep(1)) {
+    if ((await ownJobs(control)).every(({ status, len }) => status !== 'running' || len > 0)) return;
+  }
+}
+
 /** Starts a job for each disk. After a rejection, some of them may run. */
 export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMirror[]): Promise<void> {
+  const devices = new Map<string, string>();
   for (const [at, { name, image, offer }] of mirrors.entries()) {
     const disk = await withControl(guest, (control) => findDisk(control, guest, image));
     if (disk === undefined) {
@@ -80,22 +112,15 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
     await offer(disk.bytes, (filename) =>
       withControl(guest, (control) => control.execute('blockdev-add', { ...target, 'node-name': id, filename })),
     );
-    await withControl(guest, (control) =>
-      control.execute('blockdev-mirror', {
-        'job-id': id,
-        device: disk.device,
-        target: id,
-        sync: 'full',
-        granularity: GRANULARITY,
-        // Writes go to both files, so the job catches up with every guest.
-        'copy-mode': 'write-blocking',
-        // This stops only the job. With `report`, it would end while the guest runs.
-        'on-source-error': 'stop',
-        'on-target-error': 'stop',
-        'auto-dismiss': false,
-      }),
-    );
+    devices.set(id, disk.device);
   }
+  const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
+  if (qemu.major >= STARTS_SAFELY) return await withControl(guest, (control) => startJobs(control, devices));
+  await whilePaused(guest, async (control) => {
+    assert(control !== undefined, 'only QEMU has jobs');
+    await startJobs(control, devices);
+    await jobsHaveBitmaps(control);
+  });
 }
 
 /** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has failed or ended. */
