@@ -224,7 +224,7 @@ await t.test('a frozen guest stays frozen, and loses its jobs when it is thawed'
   t.setTimeout(2 * WAIT_MS);
   const host = await hostOf(t);
   host.hooks.copying = async () => process.kill(host.guest.pid, 'SIGSTOP');
-  t.match(await host.take(), { ok: false, message: /control socket of db cannot be reached/ });
+  t.match(await host.take(), { ok: false, message: /^db is frozen, as when its host has no lease/ });
   t.equal((await readProcess(host.guest.pid))?.state, 'T');
   process.kill(host.guest.pid, 'SIGCONT');
   await until('the jobs are removed', WAIT_MS, async () => host.guest.notes.size === 0);

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { execPiped } from '../../base/exec.ts';
-import { readProcess } from '../../base/process-identity.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { eventually, inlineVm, TestHost } from '../vm/test-host.ts';
 import { whileFrozen } from './guest-freeze.ts';
@@ -26,22 +25,6 @@ async function guestOf(t: Test, hypervisor: string, argv: (directory: string) =>
   await eventually(async () => (await readFile(`/proc/${guest.pid}/cmdline`, 'utf8')).includes(directory));
   return { guest, directory };
 }
-
-t.test('a QEMU that the fencing watchdog has frozen is named as such', async (t) => {
-  const { guest } = await guestOf(t, 'qemu', (at) => [
-    `qemu-system-${machine()}`,
-    ...['-M', 'none', '-nodefaults', '-display', 'none', '-qmp', `unix:${at}/control,server=on,wait=off`],
-  ]);
-  await whilePaused(guest, async () => undefined);
-  process.kill(guest.pid, 'SIGSTOP');
-  await eventually(async () => (await readProcess(guest.pid))?.state === 'T');
-  let nowMs = 0;
-  t.capture(performance, 'now', () => (nowMs += WAIT_MS));
-  await t.rejects(
-    whilePaused(guest, async () => undefined),
-    { message: /^db is frozen, as when its host has no lease/ },
-  );
-});
 
 t.test('QEMU', async (t) => {
   const { guest, directory } = await guestOf(t, 'qemu', (at) => [
