@@ -11,6 +11,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
   'qemu-img': ['confine.ts', 'qemu-img.ts'],
   'cloud-init, whose user-data begins with its format': ['boot-rules.ts'],
   ipmitool: ['ipmi.ts'],
+  modprobe: ['missing-module.ts'],
   libguestfs: ['guestfish.ts'],
   restic: ['restic-words.ts'],
   'LVM, ZFS, mkfs and cp': [
