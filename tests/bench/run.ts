@@ -20,7 +20,8 @@ import { benchFailover } from './failover.ts';
 import { benchFaults } from './faults.ts';
 import type { Figure } from './figure.ts';
 import { benchFlake } from './flake.ts';
-import { benchFleet, benchFleetBurst, benchFleetRollout } from './fleet.ts';
+import { benchFleet } from './fleet/recovery.ts';
+import { benchFleetRollout } from './fleet/rollout.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchGuests } from './guests.ts';
 import { benchHistory } from './history.ts';
@@ -76,7 +77,6 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   flake: onCluster(benchFlake),
   fleet: benchFleet,
   rollout: benchFleetRollout,
-  burst: benchFleetBurst,
   forecasts: benchForecasts,
   guests: benchGuests,
   history: benchHistory,
@@ -138,6 +138,9 @@ async function measureAndRecord(part: Part): Promise<Figure[]> {
   process.stderr.write(`${part} took ${seconds} s, and is in ${FILES.page}\n`);
   return figures;
 }
+
+// Where KVM hangs, each new n3xd would keep a core busy with it for 8 s, in the middle of a measurement.
+process.env['N3X_KVM'] ??= 'no';
 
 const { values } = parseArgs({ options: { only: { type: 'string', multiple: true }, write: { type: 'boolean' } } });
 const wanted = (values.only ?? Object.keys(PARTS)).map((name) =>

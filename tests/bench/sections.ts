@@ -75,9 +75,9 @@ export const SECTIONS = {
     about: 'Three servers and their agents, all real n3xd on one machine.',
   },
   fleet: {
-    title: 'A thousand hosts',
+    title: 'A large cluster',
     about:
-      'Three real n3xd are the servers. The agents run their real transport and loop in two further processes, without disks or guests. They share decoded commands, and make no full garbage collection, which would stop 500 hosts together.',
+      'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. Each fault happens three times. Its row has the longest time from its end until all living agents had the leases that they kept. The end of a lease is needless if the fault did not touch its agent, or if it began after the fault.',
   },
   costs: {
     title: 'What agents cost a server',
@@ -85,14 +85,10 @@ export const SECTIONS = {
       'Processor time of the real transport, for 100 agents and a server that has just started. [The simulator](../internals/decisions/overload.md) takes its costs from here.',
   },
   rollout: {
-    title: 'A rollout over a thousand hosts',
+    title: 'A rollout over a large cluster',
     about:
-      'The same cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores. This part needs 20 GiB of memory.',
+      'Such a cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores.',
     needsGib: 20,
-  },
-  burst: {
-    title: 'A burst on 150 hosts',
-    about: 'Clients write for 20 s to all servers of a smaller cluster of the same kind.',
   },
   placement: {
     title: 'Placement',

@@ -12,23 +12,11 @@ import { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { type DecodedProposal, decodeProposal } from '@n3x/core/machine/proposal-codec';
-import type { StoredState } from '@n3x/core/ports/storage';
 import { IDLE_PORTS } from '@n3x/sim/fleet/idle-ports';
+import { LeaseWatch } from '@n3x/sim/fleet/lease-watch';
 import { timedSystem } from '@n3x/sim/fleet/timed-system';
 import { SharedCodec } from '@n3x/sim/world/shared-codec';
-
-/** The first message from the parent. Each later one asks for an {@link AgentCounts}. */
-export interface FleetOrder {
-  readonly clusterId: string;
-  readonly stored: StoredState;
-  readonly agents: readonly { readonly hostId: number; readonly key: Uint8Array }[];
-}
-
-/** Agents that hold a lease now, and how often a lease has ended. */
-export interface AgentCounts {
-  readonly leased: number;
-  readonly lapses: number;
-}
+import { type AgentCounts, type FleetOrder, machineMs, type Question } from './messages.ts';
 
 /** Longer than in n3xd, because this process has the ticks of hundreds of hosts. */
 const TICK_MS = 200;
@@ -48,12 +36,14 @@ const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING, proposal
 /** Until then, the agents do nothing for a rollout. */
 const systemsStart = Promise.withResolvers<void>();
 const log = (): void => undefined;
-const leases = new Map<number, number>();
-let lapses = 0;
+const leases: LeaseWatch[] = [];
 
 async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key: Uint8Array): Promise<void> {
+  const lease = new LeaseWatch();
+  leases.push(lease);
   let isFlushing = false;
   const handle = (input: LoopInput): void => {
+    if (input.type === 'received') lease.received(input.message);
     loop.clock(performance.now());
     loop.handle(input);
     if (isFlushing) return;
@@ -63,6 +53,7 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
       const { index } = loop.state;
       loop.flush();
       if (loop.state.index !== index) loop.flush();
+      lease.applied(loop.state.index, machineMs());
     });
   };
   const later = (input: LoopInput): void => void setImmediate(handle, input);
@@ -81,12 +72,12 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     onPeer: (id, connected) => handle({ type: 'peer', id, connected }),
   });
   await transport.start();
-  const arm = (deadlineMs: number): void => {
-    const lateMs = Math.ceil(performance.now() - (leases.get(hostId) ?? deadlineMs));
-    if (lateMs > 0 && ++lapses <= 5) process.stderr.write(`host ${hostId} had no lease for ${lateMs} ms\n`);
-    leases.set(hostId, deadlineMs);
-    later({ type: 'fenceArmed', deadlineMs, outcome: { ok: true } });
+  const send = transport.send.bind(transport);
+  transport.send = (to, message) => {
+    lease.sent(message, machineMs());
+    return send(to, message);
   };
+  const arm = (deadlineMs: number): void => later({ type: 'fenceArmed', deadlineMs, outcome: { ok: true } });
   const loop: HostLoop = new HostLoop(
     { ...DEFAULT_LOOP_OPTIONS, tickMs: TICK_MS, hostId, bootId: `boot${hostId}`, bootstrapPeers: [] },
     {
@@ -105,8 +96,15 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
   setTimeout(() => setInterval(tick, TICK_MS), hostId % TICK_MS);
 }
 
-function tell(): void {
-  process.send?.({ leased: [...leases.values()].filter((ms) => ms > performance.now()).length, lapses });
+function tell(fromMs: number): void {
+  const nowMs = machineMs();
+  const leased = leases.filter(({ untilMs }) => untilMs > nowMs);
+  const counts: AgentCounts = {
+    unleased: leases.length - leased.length,
+    sinceMs: Math.max(0, ...leased.map(({ sinceMs }) => sinceMs)),
+    lapses: leases.reduce((sum, lease) => sum + lease.lapses(fromMs, nowMs), 0),
+  };
+  process.send?.(counts);
 }
 
 process.once('disconnect', () => process.exit());
@@ -115,8 +113,8 @@ for (const { hostId, key } of order.agents) {
   await startAgent(order, hostId, key);
   await new Promise(setImmediate);
 }
-process.on('message', ({ startsSystems }: { startsSystems?: true }) => {
+process.on('message', ({ fromMs, startsSystems }: Question) => {
   if (startsSystems) systemsStart.resolve();
-  tell();
+  tell(fromMs);
 });
-tell();
+tell(0);
