@@ -19,7 +19,7 @@ export type Fault = (fleet: Fleet, round: number) => Promise<Hit>;
 
 const BURST_MS = 20_000;
 
-/** Stops other processes in each round, because those of the last one have lost their VMs. */
+/** Stops other processes in each round, because the last round's agents have lost their VMs. */
 function stop({ racks }: Fleet, round: number, count: number): ChildProcess[] {
   const first = (round * count) % racks.length;
   const stopped = [...racks, ...racks].slice(first, first + count);

@@ -17,7 +17,7 @@ const LIMIT_MS = 180_000;
 interface Recovery {
   /** From the end of the fault until the last living agent has got the lease that it kept. */
   readonly seconds: number;
-  /** Ended leases: those of agents that the fault has not touched, and those that began after the fault. */
+  /** Ended leases that began after the fault, or whose agents the fault has not touched. */
   readonly lapses: number;
 }
 

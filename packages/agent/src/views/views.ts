@@ -112,7 +112,7 @@ export function hostView(state: ClusterState, host: Host, leaderId: number): Hos
   const load = state.load(host.id);
   return {
     ...host,
-    // A released n3xctl fails at a trouble that it does not know.
+    // A released n3xctl has no word for the trouble `load`.
     ...(host.trouble === 'load' && { trouble: 'link', overloaded: true }),
     leader: host.id === leaderId,
     capacity,

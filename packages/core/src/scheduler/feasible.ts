@@ -112,7 +112,7 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
     vm.replication === undefined
       ? 'give up its data: n3xctl vm recreate-volumes'
       : 'continue from its replica: n3xctl vm failover';
-  // A mirrored VM that has a host only cannot move.
+  // A mirrored VM with a host has lost no data. It just cannot move.
   const staysWithData = vm.assignment !== null && vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
   const anew = hasData && !staysWithData ? `. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
   const remedy = `${wayOut(closest)}${anew}`;

@@ -11,7 +11,7 @@ import { must, run } from '../../run-command.ts';
 
 const TIMEOUT = { timeoutMs: 600_000 };
 
-/** The rights of each key, by service. The user `n3x` has those of the guide. */
+/** The rights of each key, by service. The user `n3x` has the rights that the guide gives it. */
 const RIGHTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'mon.': { mon: 'allow *' },
   'osd.0': { mon: 'profile osd', mgr: 'profile osd', osd: 'allow *' },

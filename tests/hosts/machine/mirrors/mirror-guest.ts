@@ -19,7 +19,7 @@ export interface Engine {
   hasLetGo(host: string): Promise<boolean>;
 }
 
-/** Boots the hosts. `keys` are those of the pool, and `modules` those of the kernel. The caller destroys the lab. */
+/** Boots the hosts. `keys` configure the pool, and `modules` are kernel modules. The caller destroys the lab. */
 export async function mirrorScene(t: Test, keys: string, modules: string, files: Files = {}): Promise<RecordScene> {
   t.setTimeout(6 * timeout);
   const pool = `[[pools]]\nname = "safe"\npath = "/srv/safe"\nreserve = "16M"\n${keys}\n`;
@@ -100,7 +100,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: RecordScene, engine: Engin
   },
 };
 
-/** Runs the whole trial. Each step builds on those before it, so it ends at the first one that fails. */
+/** Runs the whole trial. Each step builds on the earlier steps, so the first failure ends it. */
 export async function tryMirroredGuest(t: Test, scene: RecordScene, engine: Engine): Promise<void> {
   await scene.cluster.form();
   await scene.ctl('host set n2 --label first=yes');

@@ -1,6 +1,6 @@
 /** Recognises that a tool has failed to load a module of the kernel, which n3xd's unit forbids. */
 
-/** The words of modprobe from kmod. The tools of LVM and Ceph pass them on. */
+/** The words of modprobe from kmod. LVM passes them on. */
 const NOT_LOADED = /modprobe: (?:ERROR: could not insert '([\w-]+)'|(?:FATAL|WARNING): Module ([\w-]+) not found)/g;
 
 /** The message with a way out, if that is why the tool has failed. */
