@@ -25,6 +25,16 @@ for (const workload of ['drbd', 'ceph']) {
       t.ok((result.counts['mirrorFailovers'] ?? 0) > 0, 'it has failed over');
     });
   }
+
+  t.test(`${workload}: guests are frozen without a quorum, and go on where they were`, async (t) => {
+    const request = { seed: 1, hosts: 3, durationMs: 32_000, profile: 'calm', workload };
+    const cutOff = (host: string) => ({ atMs: 12_000, fault: { type: 'isolate', host, forMs: 12_000 } }) as const;
+    const options = { ...resolveRequest(request), faults: ['n1', 'n2', 'n3'].map(cutOff) };
+    const result = simulate(options);
+    t.equal(result.verdict, 'passed', describeResult(options, result, 0));
+    t.ok((result.counts['mirrorThaws'] ?? 0) > 0, 'they were thawed');
+    t.equal(result.counts['mirrorFailovers'], 0);
+  });
 }
 
 t.test('DRBD keeps all acknowledged writes, while hosts, links and disks fail', async (t) => {
@@ -32,8 +42,8 @@ t.test('DRBD keeps all acknowledged writes, while hosts, links and disks fail', 
   holds(t, 'drbd', ['default', 'calm', 'bitrot'], least, 45_000);
 });
 
-t.test('guests on mirrors migrate live, and go on after a freeze', async (t) => {
-  holds(t, 'mirror-live', ['calm', 'calm', 'default'], { mirrorHandOvers: 8, liveGivenUp: 8, mirrorThaws: 1 }, 30_000);
+t.test('guests on mirrors migrate live', async (t) => {
+  holds(t, 'mirror-live', ['calm', 'calm', 'default'], { mirrorHandOvers: 8, liveGivenUp: 8 }, 30_000);
 });
 
 t.test('mirrors grow, and get other peers', async (t) => {
