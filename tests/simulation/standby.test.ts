@@ -15,10 +15,11 @@ t.test('runners follow moves, new hosts and replicas', async (t) => {
 });
 
 t.test('what an agent forges reaches no other host', async (t) => {
+  // About one run in four has such a failover here too.
   holds(
     t,
     'standby-agents',
-    ['default', 'leases'],
+    ['default', ...Array(7).fill('leases')],
     { forgedClaims: 1, buildsOfAgents: 1, failoversToReady: 1 },
     45_000,
   );
