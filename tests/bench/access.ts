@@ -1,5 +1,5 @@
 /**
- * Measures what permissions cost: requests of a member over TLS and on the socket, against root on the socket in the
+ * Measures what permissions cost: requests of a member over TLS and on the socket, rate relative to root on the socket in the
  * same run. First with one user, then with 5,000 users and 50,000 grants, then with a policy.
  */
 import { readFile, writeFile } from 'node:fs/promises';
@@ -86,7 +86,11 @@ async function compare(stage: string, ways: Record<string, Way>, host: Host): Pr
       const label = `${stage}: ${what}, ${name}`;
       figures.push(
         { name: label, value: median(rates), unit: '/s' },
-        { name: `${label}, against root`, value: round(median(rates) / median(results[0]?.rates ?? []), 2), unit: 'x' },
+        {
+          name: `${label}, rate relative to root`,
+          value: round(median(rates) / median(results[0]?.rates ?? []), 2),
+          unit: 'x',
+        },
         { name: `${label}, one at a time`, value: round(median(ms), 2), unit: 'ms' },
       );
     }
@@ -107,15 +111,19 @@ function decisions(): Figure[] {
       if (!decide(principal, need, policies.evaluator(made.state, { via: 'socket' })).allowed)
         throw new Error('refused');
     }
-    return { name: `one decision: ${name}`, value: round(((performance.now() - start) * 1000) / count), unit: 'µs' };
+    return {
+      name: `one check of a permission: ${name}`,
+      value: round(((performance.now() - start) * 1000) / count),
+      unit: 'µs',
+    };
   };
   const plain = time('by roles', 200_000, () => 'p0.web');
   made.apply({ type: 'policySet', name: 'rule', text: POLICY, language: POLICY_LANGUAGE });
   return [
     plain,
-    time('the first with Cedar', 1, () => 'p0.web'),
-    time('with Cedar', 3_000, (at) => `p0.web${at}`),
-    time('with Cedar, asked before', 50_000, () => 'p0.web'),
+    time('the first with a policy, which loads Cedar', 1, () => 'p0.web'),
+    time('with a policy', 3_000, (at) => `p0.web${at}`),
+    time('with a policy, asked before', 50_000, () => 'p0.web'),
   ];
 }
 

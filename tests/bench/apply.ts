@@ -37,10 +37,10 @@ export async function benchApply(cluster: Cluster): Promise<Figure[]> {
     { name: `apply of ${DECLARED_MAX} new VMs`, value: middle(({ first }) => first), unit: 'ms' },
     { name: 'the same apply again', value: middle(({ second }) => second), unit: 'ms' },
     {
-      name: 'time of the apply against one request per VM',
+      name: 'time of that apply, relative to one request for each VM',
       value: middle(({ first, single }) => first / single),
       unit: 'x',
     },
-    { name: 'the leader has changed', value: Number((await cluster.leader()) !== leader), unit: '', aim: '0' },
+    { name: 'changes of the leader meanwhile', value: Number((await cluster.leader()) !== leader), unit: '', aim: '0' },
   ];
 }

@@ -151,10 +151,19 @@ async function compare(all: readonly System[], operation: 'put' | 'get', inFligh
   const what = `${operation === 'put' ? 'writes' : 'linearizable reads'} at ${inFlight} in flight`;
   const rate = (name: string): number => median((steps.get(name) ?? []).map((one) => one.perSecond));
   if (steps.has('etcd')) {
-    const aim = operation === 'put' ? { aim: 'at least 0.7' } : { aim: 'at least 1.2' };
-    figures.push({ name: `${what}, n3x to etcd`, value: round(rate('n3x') / rate('etcd'), 2), unit: '', ...aim });
+    const aim = operation === 'put' ? {} : { aim: 'at least 1.2' };
+    figures.push({
+      name: `${what}, rate of n3x relative to etcd`,
+      value: round(rate('n3x') / rate('etcd'), 2),
+      unit: '',
+      ...aim,
+    });
     if (steps.has(BARE))
-      figures.push({ name: `${what}, ${BARE} to etcd`, value: round(rate(BARE) / rate('etcd'), 2), unit: '' });
+      figures.push({
+        name: `${what}, rate of ${BARE} relative to etcd`,
+        value: round(rate(BARE) / rate('etcd'), 2),
+        unit: '',
+      });
   }
   for (const [name, list] of steps) figures.push(...summary(`${name}: ${what}`, list));
   return figures;

@@ -102,14 +102,14 @@ export async function benchCosts(): Promise<Figure[]> {
         await pause(10);
       }
     });
-    const micros = (name: string, ms: number): Figure => ({ name, value: round(ms * 1_000), unit: 'us' });
+    const micros = (name: string, ms: number): Figure => ({ name, value: round(ms * 1_000), unit: 'µs' });
     return [
-      micros('a new agent: server', handshake.server),
-      micros('a new agent: agent', handshake.agent),
-      micros('a connection that ends before its handshake: server', abandoned.server),
-      micros('a heartbeat with its answer: server', small.server),
-      micros('a KiB of entries: server', (large.server - small.server) / FEED_KIB),
-      micros('a KiB of entries: agent', (large.agent - small.agent) / FEED_KIB),
+      micros("the server's time for a new connection", handshake.server),
+      micros("the agent's time for it", handshake.agent),
+      micros("the server's time for a connection that ends before its handshake", abandoned.server),
+      micros("the server's time for a heartbeat with its answer", small.server),
+      micros("the server's time to send a KiB of the log", (large.server - small.server) / FEED_KIB),
+      micros("the agent's time to receive it", (large.agent - small.agent) / FEED_KIB),
     ];
   } finally {
     child.disconnect();

@@ -25,13 +25,13 @@ export async function benchFaults(): Promise<Figure[]> {
   // With two faults, the time since either one means little.
   const times = results.flatMap(({ faults, moves }) => (faults.length === 1 ? moves.map((one) => one.afterMs) : []));
   const seconds = (p: number) => ({ value: round(quantile(times, p) / 1_000), unit: 's' });
-  const name = `one fault until QEMU starts elsewhere, median of ${times.length}`;
+  const name = `from a host's fault until QEMU starts on another host, median of ${times.length}`;
   const count = (key: 'twice' | 'disturbed') => ({ value: results.flatMap((one) => [...one[key]]).length, unit: '' });
   return [
     { name, ...seconds(0.5) },
     { name: `${name}, least`, ...seconds(0) },
     { name: `${name}, most`, ...seconds(1) },
     { name: `times that a VM ran twice in ${ROUNDS} rounds`, ...count('twice'), aim: '0' },
-    { name: 'disturbed VMs on hosts without a fault', ...count('disturbed'), aim: '0' },
+    { name: 'VMs that were frozen or restarted on hosts without a fault', ...count('disturbed'), aim: '0' },
   ];
 }

@@ -4,6 +4,7 @@ import type { Figure } from './figure.ts';
 
 const CLUSTERS = 200;
 const RUNS = 5;
+const COMMANDS = { scheduler: 'whatif --quick', simulator: 'whatif' };
 
 /** Lets a host die in each cluster. */
 export async function benchForecasts(): Promise<Figure[]> {
@@ -11,10 +12,10 @@ export async function benchForecasts(): Promise<Figure[]> {
   const sum = (key: 'timed' | 'inTime') => trials.reduce((total, { vms }) => total + vms[key], 0);
   return [
     ...(['scheduler', 'simulator'] as const).map((method) => ({
-      name: `${method}: clusters in which every outcome and new host held`,
+      name: `${COMMANDS[method]}: clusters in which the fate and the new host of every VM were as forecast`,
       value: trials.filter((one) => one[method].outcomes.length + one[method].hosts.length === 0).length,
       unit: `of ${CLUSTERS}`,
     })),
-    { name: 'VMs that were ready again within their range', value: sum('inTime'), unit: `of ${sum('timed')}` },
+    { name: 'VMs that were ready again within their forecast times', value: sum('inTime'), unit: `of ${sum('timed')}` },
   ];
 }

@@ -123,17 +123,17 @@ export async function benchHistory(): Promise<Figure[]> {
     const [last] = await host.items<VmUsageHistory>(['top', `vm${VMS - 1}`, '--since', '5m']);
     assert(last?.points.slice(0, -1).every(({ samples }) => samples > 0) === true, 'the VMs were measured');
     const rows = [
-      ['processor time, with its child processes', 'all', '% of a core', 'under 1'],
-      ['processor time of n3xd alone', 'own', '% of a core'],
-      ['own memory, median', 'memory', 'MiB', 'under 10'],
-      ['own memory, highest', 'most', 'MiB'],
-      ['writes to the disk', 'written', 'MiB per day'],
+      ['added processor time, with child processes', 'all', '% of a core', 'under 1'],
+      ['added processor time of n3xd alone', 'own', '% of a core'],
+      ['added unshared memory, median', 'memory', 'MiB', 'under 10'],
+      ['added unshared memory, highest', 'most', 'MiB'],
+      ['added writes to the disk', 'written', 'MiB per day'],
     ] as const;
     const size = files.reduce((sum, { blocks }) => sum + blocks * 512, 0);
     return [
       ...rows.flatMap(([name, key, unit, aim]) => [
         { name, value: round(on[key] - off[key], 2), unit, ...(aim && { aim }) },
-        { name: `${name}: with history`, value: round(on[key], 2), unit },
+        { name: `${name}: in all with the history`, value: round(on[key], 2), unit },
         { name: `${name}: without`, value: round(off[key], 2), unit },
       ]),
       { name: 'files of the history', value: round(size / MIB), unit: 'MiB', aim: 'at most 100' },

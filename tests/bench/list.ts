@@ -103,7 +103,7 @@ export async function benchList(cluster: Cluster): Promise<Figure[]> {
     'vm list -o json': () => cost(process.execPath, [N3XCTL, '--socket', host.socket, 'vm', 'list', '-o', 'json']),
     'vm list -q': () => cost(process.execPath, [N3XCTL, '--socket', host.socket, 'vm', 'list', '-q']),
     'n3xctl version': () => cost(process.execPath, [N3XCTL, '--socket', host.socket, 'version']),
-    'the same answer read from the socket': async () => {
+    'GET /v1/vms without n3xctl': async () => {
       const start = performance.now();
       await get(host.socket, '/v1/vms');
       return { ms: performance.now() - start, mib: Number.NaN };
@@ -119,7 +119,7 @@ export async function benchList(cluster: Cluster): Promise<Figure[]> {
       const one = await way();
       if (i === 0) continue;
       costs.get(name)?.push(one);
-      if (name === 'the same answer read from the socket') serverMs += processCpuMs(host.pid) - before;
+      if (name === 'GET /v1/vms without n3xctl') serverMs += processCpuMs(host.pid) - before;
     }
   }
   const figures: Figure[] = [];

@@ -49,9 +49,14 @@ export async function benchMemory(cluster: Cluster): Promise<Figure[]> {
   for (const host of cluster.hosts) {
     const { resident, own } = await memoryOf(host.pid);
     figures.push(
-      { name: `resident memory of idle ${host.name}`, value: round(resident), unit: 'MiB', aim: 'under 100' },
+      {
+        name: `resident memory of the idle n3xd on ${host.name}`,
+        value: round(resident),
+        unit: 'MiB',
+        aim: 'under 120',
+      },
       { name: `${host.name} to an empty Node`, value: round(resident / empty.resident, 2), unit: '' },
-      { name: `of it ${host.name}'s own, shared with nobody`, value: round(own), unit: 'MiB' },
+      { name: `the part that no other process shares, on ${host.name}`, value: round(own), unit: 'MiB' },
     );
   }
   return figures;

@@ -68,8 +68,8 @@ async function measure(
   }
   return [
     { name, value: round(median(totals)), unit: 'ms' },
-    { name: `${name}: longest turn, median`, value: round(median(turns)), unit: 'ms' },
-    { name: `${name}: longest turn, worst`, value: round(Math.max(...turns)), unit: 'ms' },
+    { name: `${name}: longest hold-up of n3xd, median`, value: round(median(turns)), unit: 'ms' },
+    { name: `${name}: longest hold-up of n3xd, worst`, value: round(Math.max(...turns)), unit: 'ms' },
   ];
 }
 
@@ -141,9 +141,9 @@ export async function benchMetrics(): Promise<Figure[]> {
     const text = String(await write());
     assert(text.match(/^n3x_vm_memory_bytes/gm)?.length === VMS, 'all VMs are measured');
     const peer = peerOf(text);
-    const ours = await measure('text of the VMs', write, () => sleep(20));
+    const ours = await measure('writing the metrics of the VMs', write, () => sleep(20));
     const theirs = await measure(
-      'the same by prom-client',
+      'the same with the library prom-client',
       async () => Buffer.from(await peer.metrics()),
       () => sleep(20),
     );
@@ -169,8 +169,8 @@ export async function benchMetrics(): Promise<Figure[]> {
       ...theirs,
       { name: 'prom-client / n3x', value: round(theirs[0].value / ours[0].value), unit: 'x' },
       ...(await measure('whole scrape', scrape, () => sleep(PAUSE_MS))),
-      ...(await measure('with a new forecast', scrape, change)),
-      ...(await measure('first after a pause', scrape, forget)),
+      ...(await measure('a scrape after a change, which needs a new failover forecast', scrape, change)),
+      ...(await measure('a first scrape, which opens the files of all VMs', scrape, forget)),
       ...(await measure('first after a pause, with a new forecast', scrape, () => Promise.all([forget(), change()]))),
       ...(await measure('with a new forecast, and room for half of the VMs', scrape, shrink)),
     ];

@@ -183,7 +183,7 @@ async function scale(): Promise<Figure[]> {
   const what = `${NETWORKS} networks with ${RULES} rules`;
   return [
     { name: `${what}, until the host has them`, value: round(madeMs / 1_000), unit: 's' },
-    { name: `${what}, one core at rest`, value: round((restMs / REST_MS) * 100), unit: '%' },
+    { name: `${what}, share of a core at rest`, value: round((restMs / REST_MS) * 100), unit: '%' },
     { name: `${what}, until they are gone`, value: round(removedMs / 1_000), unit: 's' },
   ];
 }

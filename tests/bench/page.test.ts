@@ -14,7 +14,7 @@ const RESULT = {
   machine: 'a machine',
   load: 0.1,
   figures: [
-    { name: 'writes at 1 in flight, n3x to etcd', value: 1.25, unit: '', aim: 'at least 1' },
+    { name: 'writes at 1 in flight, rate of n3x relative to etcd', value: 1.25, unit: '', aim: 'at least 1' },
     { name: 'n3x: writes at 1 in flight', value: 1200, unit: '/s' },
     { name: 'n3x: writes at 1 in flight, p99', value: 9.5, unit: 'ms' },
     { name: 'n3x: writes at 16 in flight', value: 3000, unit: '/s' },
@@ -46,14 +46,24 @@ t.test('a part replaces only its section, and the data keeps all its figures', a
     .filter((section, at) => section !== before[at]);
   t.equal(changed.length, 1);
   t.same(changed[0]?.split('\n').slice(6), [
-    '| writes at 1 in flight, n3x to etcd | 1.25 (aim: at least 1) |',
+    '| writes at 1 in flight, rate of n3x relative to etcd | 1.25 (aim: at least 1) |',
     '| n3x: writes at 1 in flight | 1,200/s; p99: 9.5 ms |',
     '| n3x: writes at 16 in flight, failed | 2 |',
     '',
-    '`npm run bench -- --only commits` · a machine · load 0.1 · commit abcd1234',
+    '`npm run bench -- --only commits` · load 0.1 · a machine · commit abcd1234',
     '',
   ]);
   t.same(readResults(root), { ...readResults(ROOT), commits: { ...RESULT, load: '0.1' } });
+});
+
+t.test('the page claims one machine and commit only if all results have them', async (t) => {
+  const result = { ...RESULT, load: '0.1' };
+  const same = pageOf({ commits: result, memory: result });
+  t.match(same, 'one machine and one commit: a machine · commit abcd1234.');
+  t.equal(same.split('abcd1234').length, 2);
+  for (const other of [{ commit: 'ffff0000' }, { machine: 'another' }]) {
+    t.notMatch(pageOf({ commits: result, memory: { ...result, ...other } }), 'one machine and one commit');
+  }
 });
 
 t.test('nothing is written from a busy machine, or without values', async (t) => {

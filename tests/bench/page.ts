@@ -8,6 +8,8 @@ import { type Part, SECTIONS, type Section } from './sections.ts';
 export interface Result {
   readonly commit: string;
   readonly machine: string;
+  /** The program with which the part compares n3x, and its version. */
+  readonly peer?: string;
   /** The cores that other programs kept busy. */
   readonly load: string;
   /** How long the run took. */
@@ -31,12 +33,21 @@ const HEAD = `# Measurements
 root on Debian, and \`etcd\` on \`PATH\`. Without \`--write\` it only prints. \`${FILES.data}\` has more figures.
 
 *Load* is the number of cores that other programs kept busy. The command writes nothing if the load before, during or after
-a part is above ${LOAD_MAX}. Each section ends with its command, machine, load and commit. The machines differ, so compare
-figures only within a section.
+a part is above ${LOAD_MAX}.
 `;
 
+function originOf({ machine, commit }: Result): string {
+  return `${machine} · commit ${commit}`;
+}
+
+/** The machine and commit of all results, if they have the same. */
+function commonOrigin(results: Results): string | undefined {
+  const [first, ...others] = new Set(Object.values(results).flatMap((result) => (result ? [originOf(result)] : [])));
+  return others.length === 0 ? first : undefined;
+}
+
 function valueText({ value, unit, aim }: Figure): string {
-  const number = value.toLocaleString('en-US');
+  const number = value.toLocaleString('en-US', { maximumFractionDigits: Math.abs(value) < 100 ? 2 : 0 });
   const text = /^1?\/s$/.test(unit) ? `${number}/s` : `${number} ${unit}`.trim();
   return aim === undefined ? text : `${text} (aim: ${aim})`;
 }
@@ -53,19 +64,28 @@ function rowsOf(figures: readonly Figure[]): string[] {
   return rows.map(({ name, values }) => `| ${name} | ${values.join('; ')} |`);
 }
 
-function sectionText(part: string, { title, about, hidden }: Section, result: Result | undefined): string {
+function sectionText(part: string, section: Section, result: Result | undefined, namesOrigin: boolean): string {
+  const { title, about, hidden } = section;
   const command = `\`npm run bench -- --only ${part}\``;
   if (result === undefined) return `## ${title}\n\n${about}\n\n${command} has no recorded result.\n`;
-  const { commit, machine, load, figures } = result;
+  const { peer, load, figures } = result;
   const rows = rowsOf(figures.filter(({ name }) => hidden?.test(name) !== true));
   const table = ['| | |', '|---|---|', ...rows].join('\n');
-  return `## ${title}\n\n${about}\n\n${table}\n\n${command} · ${machine} · load ${load} · commit ${commit}\n`;
+  const notes = [command, peer, `load ${load}`, namesOrigin ? originOf(result) : undefined];
+  return `## ${title}\n\n${about}\n\n${table}\n\n${notes.filter((note) => note !== undefined).join(' · ')}\n`;
 }
 
 /** The whole page. */
 export function pageOf(results: Results): string {
-  const sections = Object.entries(SECTIONS).map(([part, section]) => sectionText(part, section, results[part]));
-  return [HEAD, ...sections].join('\n');
+  const origin = commonOrigin(results);
+  const source =
+    origin === undefined
+      ? 'Each section ends with its machine and commit. They differ, so compare figures only within a section.\n'
+      : `All figures come from one machine and one commit: ${origin}.\n`;
+  const sections = Object.entries(SECTIONS).map(([part, section]) =>
+    sectionText(part, section, results[part], origin === undefined),
+  );
+  return [HEAD, source, ...sections].join('\n');
 }
 
 /** The results in the repository at `root`. */

@@ -100,8 +100,13 @@ export function benchPlacement(): Promise<Figure[]> {
       }
       const where = `${hosts} hosts, ${placed} VMs placed`;
       const aim = hosts === 5_000 && placed === 100_000 ? { aim: 'at least 20000' } : {};
-      figures.push({ name: `${where}: placements decided`, value: round(median(decided), 0), unit: '1/s', ...aim });
-      figures.push({ name: `${where}: decided and applied`, value: round(median(both), 0), unit: '1/s', ...aim });
+      figures.push({ name: `${where}: hosts chosen`, value: round(median(decided), 0), unit: '1/s', ...aim });
+      figures.push({
+        name: `${where}: hosts chosen and recorded in the state`,
+        value: round(median(both), 0),
+        unit: '1/s',
+        ...aim,
+      });
     }
   }
   return Promise.resolve(figures);

@@ -147,10 +147,10 @@ export async function benchPlacing(): Promise<Figure[]> {
     return [
       many,
       ...figure(`${VMS} plain writes through the same log, ${IN_FLIGHT} in flight`, writes),
-      ...figure(`${VMS} VMs that wait, from the hosts' opening to all placed`, placed),
+      ...figure(`${VMS} pending VMs, from uncordoning the hosts until all are placed`, placed),
       ...figure(`${VMS} VMs created, ${IN_FLIGHT} in flight, and placed`, created),
       {
-        name: 'placing VMs that wait, as a share of the time of as many plain writes',
+        name: 'time to place pending VMs, relative to as many plain writes',
         value: round(median(placed) / median(writes), 2),
         unit: '',
         aim: 'at most 1',

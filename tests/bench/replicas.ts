@@ -49,11 +49,23 @@ async function measure(path: string, mib: number): Promise<Figure[]> {
     const name = `1 % changed in pieces of ${kib} KiB`;
     const took = await replicate();
     figures.push({ name, value: round(took, 2), unit: 's' });
-    figures.push({ name: `${name}, times faster`, value: round(full / took), unit: '', aim: '20 or more' });
+    figures.push({
+      name: `${name}, times faster than the full copy`,
+      value: round(full / took),
+      unit: '',
+      aim: '20 or more',
+    });
   }
   const copied = await ours.part({ snapshot: `s${last}`, uid: VOLUME.uid });
   await tool('cmp', image, join(copied?.directory ?? path, IMAGE_FILE));
-  return [...figures, { name: 'complete comparison', value: round(await replicate(true), 2), unit: 's' }];
+  return [
+    ...figures,
+    {
+      name: 'a replica that has to read and compare the whole volume',
+      value: round(await replicate(true), 2),
+      unit: 's',
+    },
+  ];
 }
 
 /** Runs the measurement with 10 GiB. Needs root, and up to three times that on the disk. */

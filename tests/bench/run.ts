@@ -12,6 +12,7 @@ import { ROOT } from '../architecture/sources.ts';
 import { Cluster } from '../e2e/cluster.ts';
 import { benchAccess } from './access.ts';
 import { benchApply } from './apply.ts';
+import { benchBoot } from './boot.ts';
 import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
 import { benchCosts } from './costs.ts';
@@ -66,6 +67,7 @@ function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise
 const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   access: benchAccess,
   apply: onCluster(benchApply),
+  boot: onCluster(benchBoot),
   memory: onCluster(benchMemory),
   create: onCluster(benchCreate),
   commits: benchCommits,
@@ -133,8 +135,8 @@ async function measureAndRecord(part: Part): Promise<Figure[]> {
   const figures = await measure(part);
   const seconds = Math.ceil((performance.now() - began) / 1_000);
   const load = Math.max(before, foreignLoad(others, processes(), seconds), await restingLoad());
-  const machine = machineText() + (needsEtcd(part) ? `, etcd ${etcdVersion()}` : '');
-  record(ROOT, part, { commit, machine, load, seconds, figures });
+  const peer = needsEtcd(part) ? { peer: `etcd ${etcdVersion()}` } : {};
+  record(ROOT, part, { commit, machine: machineText(), ...peer, load, seconds, figures });
   process.stderr.write(`${part} took ${seconds} s, and is in ${FILES.page}\n`);
   return figures;
 }

@@ -1,4 +1,4 @@
-/** The parts of the benchmarks, as docs/reference/measurements.md describes them, and in its order. */
+/** The parts of the benchmarks, as docs/reference/measurements.md describes them, and in its order: what guests feel comes first. */
 
 /** The section of one part. */
 export interface Section {
@@ -15,6 +15,16 @@ export interface Section {
 
 /** All sections, by the name of their part. */
 export const SECTIONS = {
+  boot: {
+    title: 'Boot of a VM',
+    about:
+      'The tiny guest, which is Linux with BusyBox and 256 MiB of memory. It is emulated, so its boot takes longer than with KVM. Medians of five.',
+  },
+  create: {
+    title: 'Creating a VM',
+    about: 'The tiny guest, whose runner or template Nix has built before. Medians of seven.',
+    hidden: /in times of/,
+  },
   faults: {
     title: 'Failover of VMs',
     about:
@@ -24,6 +34,64 @@ export const SECTIONS = {
     title: 'Failover to a standby host',
     about: "One power cut in a lab of three containers. The VM's flake takes a minute to build, and is gone.",
   },
+  live: {
+    title: 'Live migration',
+    about:
+      'An idle, emulated guest with 256 MiB of memory and 512 MiB of data migrates between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three.',
+  },
+  pauses: {
+    title: 'Backups of a running VM on ext4',
+    about:
+      "Five backups of the tiny guest, which writes to two of its three volumes. The pool is in a loop file, and the times are QEMU's.",
+  },
+  snapshots: {
+    title: 'Snapshots',
+    about: 'Fragmented images in loop files, compared with `cp --reflink=always` and `sync`.',
+    hidden: /in 10000? fragments|relative to that/,
+  },
+  guests: {
+    title: "Guests with KVM, compared with Proxmox's options",
+    about:
+      "**All of this is nested**: three guests share [an emulated machine with KVM](../internals/lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The third has the page cache and no vhost-net, and only the data file has its figures. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
+    hidden: /old runner/,
+  },
+  networks: {
+    title: 'Networks of VMs',
+    about: 'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15.',
+  },
+  memory: {
+    title: 'Memory',
+    about:
+      "A cluster of three, after a minute without work. Resident memory includes Node's program file, which all Node processes share. Linux counts more of that file if it has read it as a whole, as for a backup.",
+    hidden: /to an empty|shares, on n[23]/,
+  },
+  idle: {
+    title: 'Idle hosts',
+    about: 'Three servers and their agents, all real n3xd on one machine.',
+  },
+  copying: {
+    title: 'Copies of volumes',
+    about:
+      'An image goes between two processes over loopback. rsync does not encrypt. The ping uses the connection of the heartbeats.',
+    hidden: /by chunks|^cp |^rsync |p50|^resident/,
+  },
+  replicas: { title: 'Replicas', about: 'A snapshot is fetched in full, and then with changes. XFS in a loop file.' },
+  zfs: {
+    title: 'Replicas on ZFS',
+    about:
+      'n3x and `zfs send -i` over OpenSSH copy the same snapshots between two pools, in one emulated machine. The changes have 64 KiB each. Medians of five.',
+  },
+  images: {
+    title: 'Images',
+    about:
+      'Two daemons on loopback. VMs start on XFS in a loop file. The large image has 512 MiB of data, and then zeros. The copy has only that data, and includes the check of its SHA-256. The daemon of rsync does not encrypt.',
+  },
+  files: {
+    title: 'One file from a backup',
+    about:
+      'A Debian disk of 20 GiB with 2 GiB of random data. All bytes that restic reads count, and its cache is empty.',
+  },
+  names: { title: 'Names of VMs', about: 'DNS in a lab of three containers. Medians of seven.' },
   failover: {
     title: 'Loss of the leader, compared with etcd',
     about:
@@ -31,17 +99,16 @@ export const SECTIONS = {
     hidden: /waited over/,
     needsEtcd: true,
   },
-  commits: {
-    title: 'Writes and reads, compared with etcd',
+  fleet: {
+    title: 'A large cluster',
     about:
-      'Three members on one machine, values of 256 bytes, every commit synced. "X to etcd" is the rate of X divided by the rate of etcd. "Only HTTP, transport and store" are members with just these parts of n3x, which gives an upper bound. Medians of three.',
-    hidden: /: .* at (16|256) in flight(?!, failed)|^only(?!.*failed)|processor time/,
-    needsEtcd: true,
+      'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. Each fault happens three times, and lost agents are stopped processes. Its row has the longest time from its end until all living agents had the leases that they kept. The end of a lease is needless if the fault did not touch its agent, or if it began after the fault.',
   },
-  create: {
-    title: 'Creating a VM',
-    about: 'The tiny guest, whose runner or template Nix has built before. Medians of seven.',
-    hidden: /in times of/,
+  rollout: {
+    title: 'A rollout over a large cluster',
+    about:
+      'Such a cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores.',
+    needsGib: 20,
   },
   apply: { title: 'Applying a file', about: 'The largest collection of stopped VMs. Medians of five.' },
   flake: {
@@ -59,41 +126,12 @@ export const SECTIONS = {
     about: 'The installed n3xctl, in a cluster with 10,000 VMs. Medians of seven.',
     hidden: / -q|^cat /,
   },
-  turns: {
-    title: 'Longest turns',
+  commits: {
+    title: 'Writes and reads, compared with etcd',
     about:
-      'For how long the first request to a route, or a command that changes something, keeps n3xd from other work, with 5,000 stopped VMs.',
-  },
-  memory: {
-    title: 'Memory',
-    about:
-      "A cluster of three, after a minute without work. Resident memory includes Node's program file, which all Node processes share. Linux counts more of that file if it has read it as a whole, as for a backup.",
-    hidden: /to an empty|n[23]'s own/,
-  },
-  idle: {
-    title: 'Idle hosts',
-    about: 'Three servers and their agents, all real n3xd on one machine.',
-  },
-  fleet: {
-    title: 'A large cluster',
-    about:
-      'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. Each fault happens three times, and lost agents are stopped processes. Its row has the longest time from its end until all living agents had the leases that they kept. The end of a lease is needless if the fault did not touch its agent, or if it began after the fault.',
-  },
-  costs: {
-    title: 'What agents cost a server',
-    about:
-      'Processor time of the real transport, for 100 agents and a server that has just started. [The simulator](../internals/decisions/overload.md) takes its costs from here.',
-  },
-  rollout: {
-    title: 'A rollout over a large cluster',
-    about:
-      'Such a cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores.',
-    needsGib: 20,
-  },
-  placement: {
-    title: 'Placement',
-    about: 'Passes over 1,000 pending VMs on one core, in placements per second of processor time. Medians of five.',
-    hidden: /^1000 hosts| (0|10000) VMs placed/,
+      'Three members on one machine, values of 256 bytes, every commit synced. "In flight" is the number of requests that wait for an answer at a time. Medians of three.',
+    hidden: /: .* at (16|256) in flight(?!, failed)|only HTTP(?!.*failed)|processor time/,
+    needsEtcd: true,
   },
   placing: {
     title: 'Placement through Raft',
@@ -104,81 +142,53 @@ export const SECTIONS = {
   access: {
     title: 'Permissions',
     about: 'A member of one project reads and annotates a VM, compared with root on the socket. Short rounds.',
-    hidden: /(reads|writes), (?!member over TLS, against root)|invitations/,
-  },
-  networks: {
-    title: 'Networks of VMs',
-    about: 'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15.',
-  },
-  names: { title: 'Names of VMs', about: 'DNS in a lab of three containers. Medians of seven.' },
-  images: {
-    title: 'Images',
-    about:
-      'Two daemons on loopback. VMs start on XFS in a loop file. The large image has 512 MiB of data, and then zeros. The copy has only that data, and includes the check of its SHA-256. The daemon of rsync does not encrypt.',
-  },
-  guests: {
-    title: "Guests with KVM, compared with Proxmox's options",
-    about:
-      "**All of this is nested**: three guests share [an emulated machine with KVM](../internals/lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The third has the page cache and no vhost-net, and only the data file has its figures. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
-    hidden: /old runner/,
-  },
-  live: {
-    title: 'Live migration',
-    about:
-      'An idle, emulated guest with 256 MiB of memory and 512 MiB of data migrates between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three.',
-  },
-  copying: {
-    title: 'Copies of volumes',
-    about:
-      'An image goes between two processes over loopback. rsync does not encrypt. The ping uses the connection of the heartbeats.',
-    hidden: /by chunks|^cp |^rsync |p50|^resident/,
-  },
-  replicas: { title: 'Replicas', about: 'A snapshot is fetched in full, and then with changes. XFS in a loop file.' },
-  zfs: {
-    title: 'Replicas on ZFS',
-    about:
-      'n3x and `zfs send -i` over OpenSSH copy the same snapshots between two pools, in one emulated machine. The changes have 64 KiB each. Medians of five.',
-  },
-  files: {
-    title: 'One file from a backup',
-    about:
-      'A Debian disk of 20 GiB with 2 GiB of random data. All bytes that restic reads count, and its cache is empty.',
-  },
-  snapshots: {
-    title: 'Snapshots',
-    about: 'Fragmented images in loop files, compared with `cp --reflink=always` and `sync`.',
-    hidden: /of 10000? fragments|relative to that/,
-  },
-  pauses: {
-    title: 'Backups of a running VM on ext4',
-    about:
-      "Five backups of the tiny guest, which writes to two of its three volumes. The pool is in a loop file, and the times are QEMU's.",
-  },
-  metrics: {
-    title: 'Metrics',
-    about: "Scrapes of a leader with 200 VMs, in processor time of the loop's thread. Medians of 15.",
-    hidden: /longest turn, median|, (with|and) |^prom-client/,
+    hidden: /(reads|writes), (?!member over TLS, rate)|invitations/,
   },
   history: {
     title: 'Usage history',
     about:
-      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. Each row begins with their difference. The VMs are sleeping processes with a month of history. Each n3xd runs near the load at which it lets its heap grow. That may be why the differences are far above the cost of the recorder in the next section, but no profile has shown it.',
+      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. The VMs are sleeping processes with a month of history. Each n3xd runs near the load at which it lets its heap grow. That may be why the differences are far above [the cost of the recorder](#recorder-of-the-usage-history), but no profile has shown it.',
+  },
+  traces: {
+    title: 'Traces',
+    about:
+      'Three clusters take turns at the same writes: without traces, with a collector, and with a collector that never answers.',
+    hidden: /per write|off: processor/,
+  },
+  forecasts: {
+    title: 'Forecasts',
+    about:
+      '`whatif host X dies` in 200 simulated clusters of 2 to 7 hosts, compared with that loss. `n3x-sim forecasts` prints each miss.',
+  },
+  turns: {
+    title: 'Requests that hold n3xd up',
+    about:
+      'For how long the first request to a route, or a command that changes something, keeps n3xd from other work, with 5,000 stopped VMs.',
+  },
+  metrics: {
+    title: 'Metrics',
+    about: "Scrapes of a leader with 200 VMs, in processor time of n3xd's main thread. Medians of 15.",
+    hidden: /n3xd, median|, (with|and) |^prom-client/,
   },
   recorder: {
     title: 'Recorder of the usage history',
     about:
       'The code that samples and saves, without the rest of n3xd: the samples of ten minutes and one save, for 100 sleeping processes with a month of history.',
   },
-  traces: { title: 'Traces', about: 'Three clusters take turns at the same writes.', hidden: /per write|off: against/ },
-  forecasts: {
-    title: 'Forecasts',
+  placement: {
+    title: 'Placement',
+    about: 'Passes over 1,000 pending VMs on one core, per second of processor time. Medians of five.',
+    hidden: /^1000 hosts| (0|10000) VMs placed/,
+  },
+  costs: {
+    title: 'What agents cost a server',
     about:
-      '`whatif host X dies` in 200 simulated clusters of 2 to 7 hosts, compared with that loss. `n3x-sim forecasts` prints each miss.',
+      'Processor time of the real transport, for 100 agents and a server that has just started. [The simulator](../internals/decisions/overload.md) takes its costs from here.',
   },
   simulator: {
     title: 'Simulator',
-    about: 'One thread with all checkers.',
-    hidden: /least|most|wall clock|processor time|at (50|75) %/,
+    about: 'Five hosts with the workload `mixed` and the faults `lossy`, on one thread and with all checkers.',
+    hidden: /least|most|wall clock|: processor time|after (50|75) %/,
   },
 } as const satisfies Record<string, Section>;
 

@@ -81,22 +81,22 @@ export async function benchSimulator(): Promise<Figure[]> {
     collect();
     heapMib.push(process.memoryUsage().heapUsed / MIB);
   });
-  const what = `${RUN_MS / 60_000} virtual min of ${HOSTS} hosts, ${PROFILE}, ${WORKLOAD}`;
+  const what = `${RUN_MS / 60_000} simulated minutes`;
   return [
     ...spread(
-      `${what}: virtual s per s of processor`,
-      's/s',
+      `${what}: simulated seconds per second of processor time`,
+      '',
       runs.map(({ virtualMs, cpuMs }) => virtualMs / cpuMs),
       'at least 500, the machine being idle',
     ),
     ...spread(
-      `${what}: virtual s per s of wall clock`,
-      's/s',
+      `${what}: simulated seconds per second of wall clock`,
+      '',
       runs.map(({ virtualMs, wallMs }) => virtualMs / wallMs),
     ),
     ...spread(
-      `${what}: events per s of processor`,
-      '1/s',
+      `${what}: events per second of processor time`,
+      '',
       runs.map(({ events, cpuMs }) => (events / cpuMs) * 1_000),
     ),
     {
@@ -105,12 +105,12 @@ export async function benchSimulator(): Promise<Figure[]> {
       unit: 's',
     },
     {
-      name: `${LONG_RUN_MS / 3_600_000} virtual h: virtual s per s of processor`,
+      name: `${LONG_RUN_MS / 3_600_000} simulated hours: simulated seconds per second of processor time`,
       value: round(long.virtualMs / long.cpuMs, 0),
-      unit: 's/s',
+      unit: '',
     },
     ...heapMib.map((mib, at) => ({
-      name: `${LONG_RUN_MS / 3_600_000} virtual h: heap after a collection at ${(HEAP_AT[at] ?? 0) * 100} %`,
+      name: `${LONG_RUN_MS / 3_600_000} simulated hours: live heap after ${(HEAP_AT[at] ?? 0) * 100} %`,
       value: round(mib),
       unit: 'MiB',
       ...(at === 0 ? {} : { aim: 'as before' }),

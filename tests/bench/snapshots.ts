@@ -43,7 +43,7 @@ async function byFragments(path: string, type: string, fragments: number): Promi
     );
   }
   await rm(folder, { recursive: true });
-  const name = `snapshot of ${fragments} fragments on ${type}`;
+  const name = `snapshot of an image in ${fragments} fragments on ${type}`;
   return [
     { name, value: round(median(ours) * 1_000), unit: 'ms' },
     { name: `${name}, time relative to cp`, value: round(median(ours) / median(theirs), 2), unit: '' },
@@ -85,12 +85,12 @@ async function pauses(path: string): Promise<Figure[]> {
     const { items } = await host.json<{ items: { pausedMs: number | null }[] }>(['volume', 'snapshot', 'list']);
     return [
       {
-        name: 'pause of a guest, by n3xd',
+        name: 'pause of a guest with two volumes, as n3xd reports it',
         value: median(items.flatMap(({ pausedMs }) => pausedMs ?? [])),
         unit: 'ms',
       },
-      { name: 'slowest answer of the guest during a snapshot', value: round(median(during)), unit: 'ms' },
-      { name: 'slowest answer of the guest without one', value: round(median(without)), unit: 'ms' },
+      { name: 'slowest HTTP answer of that guest during a snapshot', value: round(median(during)), unit: 'ms' },
+      { name: 'slowest HTTP answer of that guest without a snapshot', value: round(median(without)), unit: 'ms' },
       { name: 'slowest answer, relative to that', value: round(median(during) / median(without), 2), unit: '' },
     ];
   } finally {

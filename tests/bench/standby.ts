@@ -14,8 +14,18 @@ export async function benchStandby(): Promise<Figure[]> {
     const { vm, ms } = await failOver(lab, await createSlowVm(lab, FLAKE_SECONDS));
     const traces = await evaluated(lab.host(vm.hostName ?? ''));
     return [
-      { name: 'power cut until the process runs elsewhere', value: round(ms, 0), unit: 'ms', aim: 'at most 8000' },
-      { name: 'store paths there that come from an evaluation', value: traces.length, unit: '', aim: '0' },
+      {
+        name: 'from the power cut until QEMU starts on the standby host',
+        value: round(ms, 0),
+        unit: 'ms',
+        aim: 'at most 8000',
+      },
+      {
+        name: 'Nix store paths which show that this host has evaluated the flake',
+        value: traces.length,
+        unit: '',
+        aim: '0',
+      },
     ];
   } finally {
     await lab.destroy();

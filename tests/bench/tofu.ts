@@ -51,7 +51,7 @@ export async function benchTofu(): Promise<Figure[]> {
       { name: `n3xctl apply of ${VMS} VMs`, value: middle(({ files }) => files), unit: 'ms' },
       { name: `tofu apply of ${VMS} resources that do nothing`, value: middle(({ idle }) => idle), unit: 'ms' },
       {
-        name: 'tofu apply of these VMs, in times of a provider that runs already and does nothing',
+        name: 'time for these VMs, relative to a provider that is running already and does nothing',
         value: middle(({ tofu, floor }) => tofu / floor),
         unit: 'x',
       },

@@ -56,7 +56,7 @@ export async function benchTraces(): Promise<Figure[]> {
     // Wait until the garbage of the start is collected.
     await new Promise((resolve) => setTimeout(resolve, 60_000));
     const figures: Figure[] = sides.map(({ name, cluster }) => ({
-      name: `${name}: idle n3xd`,
+      name: `${name}: memory of an idle n3xd`,
       value: residentMib(cluster),
       unit: 'MiB',
     }));
@@ -68,7 +68,7 @@ export async function benchTraces(): Promise<Figure[]> {
       const cost = median(costs.slice(1));
       figures.push(
         { name: `${name}: processor time per write`, value: round(cost, 0), unit: 'µs' },
-        { name: `${name}: against no traces`, value: round(cost / peer, 2), unit: 'x' },
+        { name: `${name}: processor time of a write, relative to no traces`, value: round(cost / peer, 2), unit: 'x' },
       );
       for (const host of cluster.hosts) await host.kill('SIGTERM');
     }
