@@ -5,14 +5,20 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 /** Most renewals and grants that are remembered. */
 const KEPT = 64;
 
+/** A time for which a host has held its lease without a gap. */
+interface Tenure {
+  readonly sinceMs: number;
+  /** When the host has sent the last renewal that was granted. */
+  askedMs: number;
+}
+
 /** The lease of one host. Times are in ms. */
 export class LeaseWatch {
   /** The end of the latest grant that the host can use. */
   untilMs = Number.NEGATIVE_INFINITY;
-  /** When each time with a lease has begun. */
-  readonly #beginningsMs: number[] = [];
+  readonly #tenures: Tenure[] = [];
   readonly #sentMs = new Map<number, number>();
-  #grants: { readonly index: LogIndex; readonly untilMs: number }[] = [];
+  #grants: { readonly index: LogIndex; readonly askedMs: number; readonly untilMs: number }[] = [];
 
   sent(message: PeerMessage, nowMs: number): void {
     if (message.type === 'leaseRenew') this.#sentMs.set(message.sequence, nowMs).delete(message.sequence - KEPT);
@@ -20,8 +26,9 @@ export class LeaseWatch {
 
   received(message: PeerMessage): void {
     if (message.type !== 'leaseGrant') return;
-    const untilMs = (this.#sentMs.get(message.sequence) ?? Number.NEGATIVE_INFINITY) + message.holdMs;
-    if (this.#grants.push({ index: message.index, untilMs }) > KEPT) this.#grants.shift();
+    const askedMs = this.#sentMs.get(message.sequence) ?? Number.NEGATIVE_INFINITY;
+    this.#grants.push({ index: message.index, askedMs, untilMs: askedMs + message.holdMs });
+    if (this.#grants.length > KEPT) this.#grants.shift();
   }
 
   /** Call this after each flush. A grant counts once the host has applied the log up to its index. */
@@ -29,7 +36,9 @@ export class LeaseWatch {
     if (this.#grants.length === 0) return;
     for (const grant of this.#grants) {
       if (grant.index > index || grant.untilMs <= Math.max(nowMs, this.untilMs)) continue;
-      if (this.untilMs < nowMs) this.#beginningsMs.push(nowMs);
+      const tenure = this.#tenures.at(-1);
+      if (tenure === undefined || this.untilMs < nowMs) this.#tenures.push({ sinceMs: nowMs, askedMs: grant.askedMs });
+      else tenure.askedMs = grant.askedMs;
       this.untilMs = grant.untilMs;
     }
     this.#grants = this.#grants.filter((grant) => grant.index > index);
@@ -37,12 +46,15 @@ export class LeaseWatch {
 
   /** Since when the host has held its last lease without a gap. */
   get sinceMs(): number {
-    return this.#beginningsMs.at(-1) ?? Number.POSITIVE_INFINITY;
+    return this.#tenures.at(-1)?.sinceMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** How many of the leases that the host has got from `fromMs` on have ended. */
+  /**
+   * How many of the leases that the host has asked for and got from `fromMs` on have ended. A host that stood still may find
+   * the answer to an older renewal, which has almost run out.
+   */
   lapses(fromMs: number, nowMs: number): number {
-    const ended = this.untilMs < nowMs ? this.#beginningsMs : this.#beginningsMs.slice(0, -1);
-    return ended.filter((atMs) => atMs >= fromMs).length;
+    const ended = this.untilMs < nowMs ? this.#tenures : this.#tenures.slice(0, -1);
+    return ended.filter(({ sinceMs, askedMs }) => Math.min(sinceMs, askedMs) >= fromMs).length;
   }
 }
