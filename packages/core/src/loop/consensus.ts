@@ -195,6 +195,11 @@ export class Consensus {
     return this.#mirror.entries(index + 1, this.#applied.index + 1, maxBytes);
   }
 
+  /** The lowest index after which the log has at most `bytes` of payload. */
+  indexLeaving(bytes: number): LogIndex {
+    return this.#mirror.indexLeaving(bytes);
+  }
+
   /** Whether a write that replaces all records is not durable yet. */
   get isReplacingState(): boolean {
     return this.#replacing !== undefined || [...this.#writes.values()].some(({ snapshot }) => snapshot !== null);

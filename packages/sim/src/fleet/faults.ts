@@ -2,6 +2,7 @@
 import { assert } from '@n3x/core/base/assert';
 import type { Fleet } from './fleet.ts';
 import type { FleetHost } from './host.ts';
+import { isThin } from './network.ts';
 
 /** A fault of a fleet. */
 export interface FleetFault {
@@ -21,13 +22,16 @@ function leaderOf({ leader }: Fleet): FleetHost {
   return leader;
 }
 
-function burst(fleet: Fleet): readonly FleetHost[] {
+function burst(
+  fleet: Fleet,
+  { largeEvery = BURST.largeEvery, vms = Number.POSITIVE_INFINITY } = {},
+): readonly FleetHost[] {
   const endMs = fleet.time.nowMs + BURST.ms;
   let writes = 0;
   const write = (): void => {
     if (fleet.time.nowMs >= endMs) return;
-    const note = String(++writes).padEnd(writes % BURST.largeEvery === 0 ? BURST.largeBytes : BURST.smallBytes);
-    const name = `vm${fleet.agents[writes % fleet.agents.length]?.id}`;
+    const note = String(++writes).padEnd(writes % largeEvery === 0 ? BURST.largeBytes : BURST.smallBytes);
+    const name = `vm${fleet.agents[writes % Math.min(vms, fleet.agents.length)]?.id}`;
     fleet.command({ type: 'annotate', kind: 'vm', name, set: { note } }, write);
   };
   for (let client = 0; client < BURST.inFlight; client++) write();
@@ -81,6 +85,16 @@ export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
     inflict(fleet) {
       fleet.network.slowdown = 2;
       return burst(fleet);
+    },
+  },
+  'missed-burst': {
+    summary: 'the agents on thin links stand still during a burst of large writes to one VM',
+    inflict(fleet) {
+      const paused = fleet.agents.filter(({ id }) => isThin(id));
+      const processors = new Set(paused.map(({ processor }) => processor));
+      for (const processor of processors) processor.stall(BURST.ms);
+      burst(fleet, { largeEvery: 1, vms: 1 });
+      return fleet.agents.filter(({ processor }) => processors.has(processor));
     },
   },
 };

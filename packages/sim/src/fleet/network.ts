@@ -15,8 +15,13 @@ const THIN: Uplink = { latencyMs: 50, bytesPerMs: 32 };
 /** One of so many hosts has a thin link. */
 const THIN_EVERY = 25;
 
+/** Whether a host is at a remote site. */
+export function isThin(id: NodeId): boolean {
+  return id % THIN_EVERY === 0;
+}
+
 function uplinkOf(id: NodeId): Uplink {
-  return id % THIN_EVERY === 0 ? THIN : LAN;
+  return isThin(id) ? THIN : LAN;
 }
 
 /** The network of one fleet. */

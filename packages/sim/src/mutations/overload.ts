@@ -28,6 +28,12 @@ export const OVERLOAD_MUTATIONS: readonly Mutation[] = [
     replace: 'appliedAfter(after, FEED_BYTES.most)',
   }),
   bug(
+    'backlog-always-replayed',
+    'a relay sends an agent on a thin link all entries that it has missed, although the state is much smaller',
+    { ...THIN, workload: 'missed-burst' },
+    { find: 'const skipped = isOverdue ?', replace: 'const skipped = false ?' },
+  ),
+  bug(
     'grant-hides-failover',
     'an agent whose lease had ended can use the next grant without the entries since',
     { ...THIN, hosts: 130, workload: 'pause' },

@@ -115,3 +115,30 @@ t.test('a relay sends 20 feeds in a tick, in the order in which agents have aske
     Array.from({ length: 40 }, (_, at) => at + 1),
   );
 });
+
+t.test('a snapshot replaces a long backlog only when a grant has waited for it, and the state is small', async (t) => {
+  const secondsUntilSnapshot = (stateKb: number, wait: 'granted' | 'hurry'): number | undefined => {
+    const sent: string[] = [];
+    const feeds = new Feeds({
+      transport: { send: (_to: number, { type }: FeedMessage) => sent.push(type) },
+      journal: { log: () => undefined },
+      state: () => ({ records: () => Array(stateKb).fill(['', data]) }),
+      consensus: {
+        node: { term: 1, firstIndex: 1 },
+        applied: { index: 6_000 },
+        appliedAfter: () => [{ type: 'normal', data }],
+        indexLeaving: (bytes: number) => Math.max(0, 6_000 - bytes / data.length),
+      },
+    } as never);
+    for (let second = 0; second < 30; second++) {
+      feeds.follow(1, { type: 'follow', applied: 3_000 + second, wants: 'next', beat: 0, read: '' });
+      feeds[wait](1, 6_000);
+      feeds.tick(second * 1_000);
+      if (sent.includes('snapshotChunk')) return second;
+    }
+    return undefined;
+  };
+  t.equal(secondsUntilSnapshot(100, 'granted'), 11);
+  t.equal(secondsUntilSnapshot(1_600, 'granted'), undefined, 'the state has more than half of the bytes');
+  t.equal(secondsUntilSnapshot(100, 'hurry'), undefined, 'a read does not cost the agent its lease');
+});

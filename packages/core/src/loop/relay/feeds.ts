@@ -8,6 +8,7 @@ import { entriesSize } from '../../raft/entry-size.ts';
 import type { LogIndex, NodeId } from '../../raft/types.ts';
 import type { FollowMessage, SnapshotAck } from '../../wire/peer-message.ts';
 import { SnapshotSender } from '../snapshot-sender.ts';
+import { Backlog } from './backlog.ts';
 import type { RelayParts } from './parts.ts';
 
 /** The limit for the payload bytes of a feed, unless one entry is larger. It begins with the least. */
@@ -28,6 +29,8 @@ const SNAPSHOTS_MAX = 16;
 const ENCODE_MS = 1_000;
 /** Time in ms after an agent's proposal during which it gets new entries immediately. */
 const PROPOSAL_MS = 250;
+/** Time in ms for which a grant waits for entries before a snapshot may replace them. Its pieces would end a lease on a thin link. */
+const REPLAY_MS = 10_000;
 
 interface Feed {
   applied: LogIndex;
@@ -36,6 +39,9 @@ interface Feed {
   /** Somebody on the agent waits for this index, and for all entries until this time. */
   awaited: LogIndex;
   awaitedUntilMs: number;
+  /** The index that its lease needs, and since when it has lacked such an index. */
+  granted: LogIndex;
+  lacksSinceMs: number;
   /** The end of the log at its last heartbeat. */
   due: LogIndex;
   limitBytes: number;
@@ -55,7 +61,8 @@ interface Line {
 
 function newFeed(applied: LogIndex): Feed {
   const link = { limitBytes: FEED_BYTES.least, flight: undefined, quickestMs: Number.POSITIVE_INFINITY };
-  return { applied, sent: applied, heardMs: 0, awaited: 0, awaitedUntilMs: 0, due: 0, ...link };
+  const needs = { awaited: 0, awaitedUntilMs: 0, granted: 0, lacksSinceMs: 0, due: 0 };
+  return { applied, sent: applied, heardMs: 0, ...needs, ...link };
 }
 
 /** Fits the size of the next feed to the speed at which the last one has arrived. It grows at most to twice that one. */
@@ -82,12 +89,14 @@ export class Feeds {
   };
   readonly #usual: Line = { ids: new Set(), left: FEEDS_PER_TICK, needs: ({ sent, due }) => sent < due };
   readonly #snapshots: SnapshotSender;
+  readonly #backlog: Backlog;
   #bytesLeft = BYTES_PER_TICK;
   #nowMs = 0;
   #encodedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: RelayParts) {
     this.#parts = parts;
+    this.#backlog = new Backlog(parts);
     this.#snapshots = new SnapshotSender({
       send: (to, chunk) => parts.transport.send(to, { ...chunk, isRelayed: true }),
       finished: (to, ok) => {
@@ -132,6 +141,15 @@ export class Feeds {
     if (index === undefined) feed.awaitedUntilMs = this.#nowMs + PROPOSAL_MS;
     else feed.awaited = Math.max(feed.awaited, index);
     if (this.#urgent.needs(feed)) this.#urgent.ids.add(id);
+  }
+
+  /** An agent has got a grant that counts from `index` on. */
+  granted(id: NodeId, index: LogIndex): void {
+    const feed = this.#feeds.get(id);
+    if (feed === undefined) return;
+    if (feed.applied >= feed.granted) feed.lacksSinceMs = this.#nowMs;
+    feed.granted = index;
+    this.hurry(id, index);
   }
 
   /** An agent should get the log up to `index`, but nothing waits for that. */
@@ -189,8 +207,11 @@ export class Feeds {
     const { transport, consensus } = this.#parts;
     const after = feed.sent;
     if (feed.applied < after || after >= consensus.applied.index || this.#bytesLeft <= 0) return false;
+    const isOverdue = after < feed.granted && this.#nowMs - feed.lacksSinceMs > REPLAY_MS;
+    const skipped = isOverdue ? this.#backlog.longBefore(this.#nowMs) : 0;
+    if (after < skipped && this.#sendSnapshot(id, feed, skipped)) return true;
     const entries = consensus.appliedAfter(after, feed.limitBytes);
-    if (entries === undefined) return this.#sendSnapshot(id, feed);
+    if (entries === undefined) return this.#sendSnapshot(id, feed, 0);
     feed.flight = { bytes: entriesSize(entries), sinceMs: this.#nowMs };
     this.#bytesLeft -= feed.flight.bytes;
     transport.send(id, { type: 'feed', term: consensus.node.term, after, entries });
@@ -200,10 +221,10 @@ export class Feeds {
     return true;
   }
 
-  #sendSnapshot(to: NodeId, feed: Feed): boolean {
+  #sendSnapshot(to: NodeId, feed: Feed, leastIndex: LogIndex): boolean {
     if (this.#snapshots.size >= SNAPSHOTS_MAX) return false;
     const { applied, node } = this.#parts.consensus;
-    const shared = this.#snapshots.share(to, node.firstIndex - 1, this.#nowMs);
+    const shared = this.#snapshots.share(to, Math.max(leastIndex, node.firstIndex - 1), this.#nowMs);
     if (shared === undefined) {
       if (this.#nowMs - this.#encodedMs < ENCODE_MS) return false;
       this.#encodedMs = this.#nowMs;

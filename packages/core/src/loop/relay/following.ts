@@ -267,8 +267,8 @@ export class Following {
   }
 
   /**
-   * Two relays can fail within one lease. After that there is no hurry, and the servers may be busy. In a crowd, the first
-   * heartbeat to the next relay takes the place of a regular one.
+   * Two relays can fail within one lease, if few agents then dial a third. After that there is no hurry, and the servers may be
+   * busy. In a crowd, the first heartbeat to the next relay takes the place of a regular one.
    */
   get #patienceMs(): number {
     const usualMs = backoffDelay(this.#failures - 2, [this.#everyMs * (this.isInCrowd ? 1 : 0.7), 2 * BEAT_MS]);

@@ -220,7 +220,7 @@ export class Relays {
   #passOn({ grants }: GrantsMessage): void {
     for (const { to, grant } of grants) {
       this.#parts.transport.send(to, grant);
-      this.#feeds.hurry(to, grant.index);
+      this.#feeds.granted(to, grant.index);
     }
   }
 
