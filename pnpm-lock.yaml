@@ -94,11 +94,8 @@ importers:
       '@cedar-policy/cedar-wasm':
         specifier: 4.13.0
         version: 4.13.0
-      '@chainsafe/as-chacha20poly1305':
-        specifier: ^0.1.0
-        version: 0.1.0
       '@chainsafe/libp2p-noise':
-        specifier: ^17.0.0
+        specifier: 17.0.0
         version: 17.0.0
       '@libp2p/crypto':
         specifier: ^5.1.23
@@ -110,10 +107,10 @@ importers:
         specifier: ^6.0.15
         version: 6.0.15
       '@libp2p/tcp':
-        specifier: ^11.0.28
+        specifier: 11.0.28
         version: 11.0.28
       '@libp2p/utils':
-        specifier: ^7.4.1
+        specifier: 7.4.1
         version: 7.4.1
       '@multiformats/multiaddr':
         specifier: ^13.0.3

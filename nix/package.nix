@@ -43,7 +43,7 @@ stdenvNoCC.mkDerivation {
       ../CONTRIBUTING.md
       ../docs
       ../scripts/build.ts
-      ../scripts/lean-modules.ts
+      ../scripts/library-internals.ts
       ../scripts/page.ts
       (lib.fileset.fileFilter (file: !(tests file)) ../scripts/manual)
       (lib.fileset.fileFilter (file: !(tests file)) ../packages)

@@ -8,7 +8,7 @@ import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promi
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
-import { lean } from './lean-modules.ts';
+import { checkLibraryInternals } from './library-internals.ts';
 import { buildManual } from './manual/site.ts';
 import { bundlePage } from './page.ts';
 
@@ -40,6 +40,8 @@ function escaped(code: string): string {
   return code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
+checkLibraryInternals();
+
 for (const { folder, program, threads, options } of [
   {
     folder: 'agent',
@@ -64,7 +66,6 @@ for (const { folder, program, threads, options } of [
     platform: 'node',
     target: 'node20',
     external: EXTERNAL,
-    plugins: [lean],
     // Keep names, for stack traces, and lines short enough to locate them.
     minifyWhitespace: true,
     minifySyntax: true,

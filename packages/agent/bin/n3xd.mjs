@@ -1,10 +1,8 @@
 #!/usr/bin/env node
 import { launch } from '../../core/launch.mjs';
-import { keepCodeFast } from './compiled-code.mjs';
-import { keepHeapSmallWhileIdle } from './small-heap.mjs';
 import { startFileThreads } from './threads.mjs';
+import { setV8Flags } from './v8-flags.mjs';
 
-keepHeapSmallWhileIdle();
-keepCodeFast();
+setV8Flags();
 await startFileThreads();
 await launch(new URL('../', import.meta.url), 'n3xd');

@@ -30,7 +30,7 @@ const ANSWER_MARGIN_MS = 250;
 /** The monotonic time at which `performance.now` began. That function needs no BigInt. */
 const ORIGIN_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
 
-/** Tells `bin/small-heap.mjs` of each tick under load, with its length in ms. */
+/** Tells `bin/v8-flags.mjs` of each tick under load, with its length in ms. */
 const LOAD = channel('n3xd.load');
 
 /** Monotonic time in ms. */

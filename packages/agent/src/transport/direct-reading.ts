@@ -5,6 +5,14 @@
 import type { MessageStream } from '@libp2p/interface';
 import type { AbstractMessageStream } from '@libp2p/utils';
 
+/** An array of bytes, or one of libp2p's lists of them. */
+export type Bytes = Uint8Array | { subarray(): Uint8Array };
+
+/** The bytes in one array. Only a list of several parts is copied. */
+export function joined(bytes: Bytes): Uint8Array {
+  return bytes instanceof Uint8Array ? bytes : bytes.subarray();
+}
+
 /** Takes the next bytes of a stream. It may keep them, but must not change them. */
 export type Receiver = (bytes: Uint8Array) => void;
 

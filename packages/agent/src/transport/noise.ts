@@ -1,5 +1,5 @@
 /**
- * Secures connections with noise. The library does the handshake, and keeps keys and nonces. A {@link SecureStream} then
+ * Secures connections with noise. The library does the handshake and all cryptography. A {@link SecureStream} then
  * carries its messages, in place of the library's own stream.
  */
 import { Socket } from 'node:net';
@@ -9,7 +9,6 @@ import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, Secur
 import { peerIdFromPublicKey } from '@libp2p/peer-id';
 import { lpStream } from '@libp2p/utils';
 import { assert } from '@n3x/core/base/assert';
-import { NOISE_CRYPTO } from './cipher.ts';
 import { LENGTH_BYTES, MESSAGE_BYTES_MAX, SecureStream, type Session } from './secure-stream.ts';
 
 /** A finished handshake. The library has checked the signature of the peer's identity, and that it is the expected one. */
@@ -50,7 +49,7 @@ const HANDSHAKE_MESSAGES: Parameters<typeof lpStream>[1] = {
 
 /** The encrypter for libp2p. It secures only connections of `@libp2p/tcp`. */
 export function noiseEncrypter(components: NoiseComponents): ConnectionEncrypter {
-  const library = noise({ crypto: NOISE_CRYPTO })(components);
+  const library = noise()(components);
   assert(isHandshaker(library), 'noise has the methods for its handshake');
   const secure = async (
     side: Side,

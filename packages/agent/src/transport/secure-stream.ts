@@ -8,14 +8,15 @@ import type { AbortOptions, MessageStream } from '@libp2p/interface';
 import { AbstractMessageStream, type SendResult } from '@libp2p/utils';
 import { FrameDecoder } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
-import { type Bytes, joined, TAG_BYTES } from './cipher.ts';
-import { type DirectSource, deliver, type Receiver, receive } from './direct-reading.ts';
+import { type Bytes, type DirectSource, deliver, joined, type Receiver, receive } from './direct-reading.ts';
 import { asError } from './error-text.ts';
 
 /** Bytes in the length of a message. */
 export const LENGTH_BYTES = 2;
 /** Most bytes of an encrypted message. */
 export const MESSAGE_BYTES_MAX = 0xffff;
+/** Bytes that encryption adds to a message. */
+const TAG_BYTES = 16;
 const PLAIN_BYTES_MAX = MESSAGE_BYTES_MAX - TAG_BYTES;
 
 /** The ciphers of a connection. Both throw when their nonces are used up, and `decrypt` for a forged message. */

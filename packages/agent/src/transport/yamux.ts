@@ -5,8 +5,7 @@
 import type { AbortOptions, MessageStream, StreamMuxerFactory } from '@libp2p/interface';
 import { AbstractStreamMuxer } from '@libp2p/utils';
 import { assert } from '@n3x/core/base/assert';
-import { type Bytes, joined } from './cipher.ts';
-import { deliver } from './direct-reading.ts';
+import { type Bytes, deliver, joined } from './direct-reading.ts';
 import { SecureStream } from './secure-stream.ts';
 import { encodeFrame, FLAG, FRAME, FrameReader, type FrameSink, type Header, YAMUX_VERSION } from './yamux-frames.ts';
 import { type StreamCarrier, YamuxStream } from './yamux-stream.ts';
