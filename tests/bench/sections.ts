@@ -102,7 +102,7 @@ export const SECTIONS = {
   fleet: {
     title: 'A large cluster',
     about:
-      'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. Each fault happens three times, and lost agents are stopped processes. Its row has the longest time from its end until all living agents had the leases that they kept. The end of a lease is needless if the fault did not touch its agent, or if it began after the fault.',
+      'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. Each fault happens three times, and lost agents are stopped processes. Its row has the longest time from its end until all living agents had the leases that they kept. The end of a lease is needless if the fault did not touch its agent, or if the agent asked for it after the fault.',
   },
   rollout: {
     title: 'A rollout over a large cluster',
