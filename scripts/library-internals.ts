@@ -26,7 +26,7 @@ const REVIEWED: Digests = {
 
 const AGENT = new URL('../packages/agent/package.json', import.meta.url);
 
-/** Throws if an installed file differs from the one that a maintainer has read. */
+/** Throws if an installed file differs from its reviewed version. */
 export function checkLibraryInternals(reviewed = REVIEWED): void {
   for (const [library, files] of Object.entries(reviewed)) {
     const folder = join(dirname(findPackageJSON(library, AGENT) ?? ''), 'dist/src');
