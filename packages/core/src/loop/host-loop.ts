@@ -341,7 +341,7 @@ export class HostLoop {
     const { state } = this;
     const { isLeader } = this.#consensus;
     this.#relays.run(this.#leader);
-    if (isLeader) this.#control.run(state, this.#consensus, this.#nowMs, this.#wallMs);
+    if (isLeader) this.#control.run(state, this.#consensus, this.#nowMs, this.#wallMs, this.#relays.isCongested);
     const current = this.#current === 'yes';
     if (this.#quorum.isThere) this.#alone.led();
     const alone = !current && this.#alone.mayAct;
@@ -373,7 +373,7 @@ export class HostLoop {
     const { proposalRetryMs, noQuorumGraceMs } = this.#options;
     this.#commands.proposeAgain(nowMs - proposalRetryMs);
     this.#reads.askAgain(nowMs - proposalRetryMs);
-    this.#own.expire(nowMs - 2 * proposalRetryMs);
+    this.#own.expire((this.#relays.following?.caughtUpMs ?? nowMs) - 2 * proposalRetryMs);
     const refusal = this.#own.refusals.review(this.state, this.#options.hostId, nowMs);
     if (refusal !== undefined && this.#current === 'yes') this.#own.offer(refusal.type, refusal, nowMs);
     this.#introductions.tick(this.state, nowMs);

@@ -124,13 +124,13 @@ export class LeaderControl {
 
   /**
    * Decides and proposes. Waits until everything that earlier leaders committed is applied, so that it decides on the
-   * latest state.
+   * latest state. `isCongested` says that most agents lag.
    */
-  run(state: ClusterState, consensus: Consensus, nowMs: number, wallMs: number): void {
+  run(state: ClusterState, consensus: Consensus, nowMs: number, wallMs: number, isCongested: boolean): void {
     if (!this.#dirty || consensus.applied.term !== consensus.node.term) return;
     // Most controllers look at every host. In a large cluster or under load, that must not happen for every change.
     if (this.#ticks === 0 && (state.hostCount > this.#options.directHosts || consensus.load.isHigh)) return;
-    if (!this.#pace.begin(nowMs)) return;
+    if (!this.#pace.begin(nowMs, isCongested)) return;
     this.#dirty = false;
     this.#ticks = 0;
     // A leader that was suspended received nothing meanwhile, so the silence of others in that time means nothing.

@@ -22,6 +22,19 @@ function leaderOf({ leader }: Fleet): FleetHost {
   return leader;
 }
 
+function pause(fleet: Fleet): readonly FleetHost[] {
+  const paused = fleet.agents.filter(({ id }) => id % 2 === 1);
+  const ms = between(fleet, 5_000, 20_000);
+  for (const processor of new Set(paused.map(({ processor }) => processor))) processor.stall(ms);
+  fleet.run(ms);
+  return paused;
+}
+
+function narrowed(fleet: Fleet): Fleet {
+  for (const { id } of fleet.agents) fleet.network.narrow.add(id);
+  return fleet;
+}
+
 function burst(
   fleet: Fleet,
   { largeEvery = BURST.largeEvery, vms = Number.POSITIVE_INFINITY } = {},
@@ -50,16 +63,7 @@ export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
       return fleet.agents;
     },
   },
-  pause: {
-    summary: 'half of the agents stand still for 5 to 20 s',
-    inflict(fleet) {
-      const paused = fleet.agents.filter(({ id }) => id % 2 === 1);
-      const ms = between(fleet, 5_000, 20_000);
-      for (const processor of new Set(paused.map(({ processor }) => processor))) processor.stall(ms);
-      fleet.run(ms);
-      return paused;
-    },
-  },
+  pause: { summary: 'half of the agents stand still for 5 to 20 s', inflict: pause },
   rack: {
     summary: 'three in ten hosts lose their power, all of them agents',
     inflict(fleet) {
@@ -86,6 +90,14 @@ export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
       fleet.network.slowdown = 2;
       return burst(fleet);
     },
+  },
+  'narrow-pause': {
+    summary: 'like pause, while all agents have 40 kbit/s',
+    inflict: (fleet) => pause(narrowed(fleet)),
+  },
+  'narrow-burst': {
+    summary: 'like burst with small writes, while all agents have 40 kbit/s',
+    inflict: (fleet) => burst(narrowed(fleet), { largeEvery: Number.POSITIVE_INFINITY }),
   },
   'missed-burst': {
     summary: 'the agents on thin links stand still during a burst of large writes to one VM',

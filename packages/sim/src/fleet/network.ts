@@ -12,6 +12,8 @@ interface Uplink {
 const LAN: Uplink = { latencyMs: 0.2, bytesPerMs: 125_000 };
 /** A remote site with 256 kbit/s. */
 const THIN: Uplink = { latencyMs: 50, bytesPerMs: 32 };
+/** One agent's share of a link that all of them use, as with 1,000 agents and servers behind 40 Mbit/s. */
+const NARROW: Uplink = { latencyMs: 10, bytesPerMs: 5 };
 /** One of so many hosts has a thin link. */
 const THIN_EVERY = 25;
 
@@ -20,16 +22,14 @@ export function isThin(id: NodeId): boolean {
   return id % THIN_EVERY === 0;
 }
 
-function uplinkOf(id: NodeId): Uplink {
-  return isThin(id) ? THIN : LAN;
-}
-
 /** The network of one fleet. */
 export class FleetNetwork<Transport> {
   /** The running daemons. */
   readonly transports = new Map<NodeId, Transport>();
   /** Hosts that neither send nor receive. */
   readonly cutOff = new Set<NodeId>();
+  /** Hosts whose links have 40 kbit/s. */
+  readonly narrow = new Set<NodeId>();
   /** How many times slower than usual the thin links are. */
   slowdown = 1;
   readonly #time: Timeline;
@@ -42,13 +42,18 @@ export class FleetNetwork<Transport> {
   /** Sends a packet at `atMs`. `arrive` runs in the kernel of the receiver. */
   carry(from: NodeId, to: NodeId, atMs: number, bytes: number, arrive: () => void): void {
     if (this.cutOff.has(from) || this.cutOff.has(to)) return;
-    const uplink = uplinkOf(to);
+    const uplink = this.#uplinkOf(to);
     let sentMs = atMs;
     // The turns of different senders overlap, so a fast link must not put their packets into one order.
     if (uplink !== LAN) {
       sentMs = Math.max(atMs, this.#busyUntilMs.get(to) ?? 0) + (bytes * this.slowdown) / uplink.bytesPerMs;
       this.#busyUntilMs.set(to, sentMs);
     }
-    this.#time.at(sentMs + uplinkOf(from).latencyMs + uplink.latencyMs, arrive);
+    this.#time.at(sentMs + this.#uplinkOf(from).latencyMs + uplink.latencyMs, arrive);
+  }
+
+  #uplinkOf(id: NodeId): Uplink {
+    if (this.narrow.has(id)) return NARROW;
+    return isThin(id) ? THIN : LAN;
   }
 }

@@ -34,6 +34,18 @@ export const OVERLOAD_MUTATIONS: readonly Mutation[] = [
     { find: 'const skipped = isOverdue ?', replace: 'const skipped = false ?' },
   ),
   bug(
+    'congestion-ignored',
+    'the leader takes the changes of users at its least rate, although most agents lag',
+    { ...THIN, hosts: 75, workload: 'narrow-burst' },
+    { find: 'return lagging > Math.max(FEW_AGENTS, counted / 2);', replace: 'return false;' },
+  ),
+  bug(
+    'lagging-agents-repeat-reports',
+    'an agent proposes its reports again while they are among the entries that it lacks',
+    { ...THIN, hosts: 400, workload: 'narrow-pause' },
+    { find: 'this.#relays.following?.caughtUpMs ?? nowMs', replace: 'nowMs' },
+  ),
+  bug(
     'grant-hides-failover',
     'an agent whose lease had ended can use the next grant without the entries since',
     { ...THIN, hosts: 130, workload: 'pause' },

@@ -99,8 +99,9 @@ t.test('feeds grow on a fast link, however distant, and stay small on a thin one
     }
     return sent.map(([, { entries }]) => entries.length);
   };
-  t.ok(Math.min(...sizes(900, 100_000).slice(5)) > 250);
+  t.ok(Math.min(...sizes(900, 100_000).slice(7)) > 250);
   t.ok(Math.max(...sizes(100, 32)) <= 33, 'none takes much more than a second');
+  t.ok(Math.max(...sizes(100, 5)) <= 8, 'nor two seconds at 40 kbit/s');
 });
 
 t.test('a relay sends 20 feeds in a tick, in the order in which agents have asked', async (t) => {

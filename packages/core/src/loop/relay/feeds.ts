@@ -12,7 +12,7 @@ import { Backlog } from './backlog.ts';
 import type { RelayParts } from './parts.ts';
 
 /** The limit for the payload bytes of a feed, unless one entry is larger. It begins with the least. */
-const FEED_BYTES = { least: 8 * 1024, most: 256 * 1024 };
+const FEED_BYTES = { least: 2 * 1024, usual: 8 * 1024, most: 256 * 1024 };
 /** Time in ms that a feed should take on its link. Grants and confirmations wait behind it. */
 const LINK_MS = 300;
 /** Most feeds of each {@link Line} in one tick. A relay whose ticks come late thus sends fewer, and keeps its time for leases. */
@@ -71,9 +71,11 @@ function arrived(feed: Feed, nowMs: number): void {
   const { bytes, sinceMs } = feed.flight;
   feed.flight = undefined;
   feed.quickestMs = Math.min(feed.quickestMs, nowMs - sinceMs);
-  const fitting = (bytes * LINK_MS) / Math.max(1, nowMs - sinceMs - feed.quickestMs);
-  const limitBytes = Math.min(fitting, Math.max(feed.limitBytes, 2 * bytes), FEED_BYTES.most);
-  feed.limitBytes = Math.max(FEED_BYTES.least, limitBytes);
+  const tookMs = Math.max(1, nowMs - sinceMs - feed.quickestMs);
+  const fitting = Math.min((bytes * LINK_MS) / tookMs, Math.max(feed.limitBytes, 2 * bytes), FEED_BYTES.most);
+  // The time of a small feed says little about speed, so only late feeds keep the limit below the usual one.
+  const floor = Math.min(FEED_BYTES.usual, feed.limitBytes * (tookMs > LINK_MS ? 0.5 : 2));
+  feed.limitBytes = Math.max(FEED_BYTES.least, floor, fitting);
 }
 
 /** The feeds of one relay. Times are monotonic, in ms. */

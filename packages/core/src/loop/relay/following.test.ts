@@ -149,3 +149,15 @@ t.test('in a crowd, an agent without answers sends no more heartbeats than one w
   t.same([beats(1_000, true), beats(1_000, false)], [10, 10]);
   t.ok(beats(30, false) > 10, 'few agents ask again sooner');
 });
+
+t.test('an agent counts as caught up until a relay confirms entries that it lacks', async (t) => {
+  const { following, run, applied, beat } = returning(1_000, 2);
+  run(1_500, false);
+  const { caughtUpMs } = following;
+  following.confirmed(2, { type: 'confirm', beat: beat(), read: '', index: 5, leader: LEADER });
+  run(3_000, false);
+  t.equal(following.caughtUpMs, caughtUpMs);
+  applied.index = 5;
+  run(100, false);
+  t.equal(following.caughtUpMs, caughtUpMs + 3_100);
+});

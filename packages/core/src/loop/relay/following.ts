@@ -37,6 +37,8 @@ const BEATS_KEPT = 32;
 /** One agent, for as long as it follows relays. Times are monotonic, in ms. */
 export class Following {
   readonly choice: RelayChoice;
+  /** When it last had all entries that a relay had confirmed. Later proposals may be among the entries that it lacks. */
+  caughtUpMs: number;
   readonly #parts: RelayParts;
   readonly #connected: ReadonlySet<NodeId>;
   readonly #sentMs = new Map<number, number>();
@@ -67,6 +69,7 @@ export class Following {
     this.#leader = leader;
     this.#nowMs = nowMs;
     this.#confirmedMs = nowMs;
+    this.caughtUpMs = nowMs;
     this.choice = new RelayChoice(parts.hostId);
   }
 
@@ -110,6 +113,7 @@ export class Following {
     // After a pause, timers run before input is read, so the confirmation may be here already. That excuses only one tick in a row.
     this.#hasPaused = !this.#hasPaused && nowMs - this.#nowMs >= PAUSE_MS;
     this.#nowMs = nowMs;
+    if (this.#parts.consensus.applied.index >= this.#confirmedIndex) this.caughtUpMs = nowMs;
     if (nowMs >= this.#spareMs) {
       this.#spareMs = nowMs + SPARE_MS;
       for (const id of this.choice.linked) if (id !== this.choice.relay) this.#follow(id, { wants: 'nothing' });

@@ -197,6 +197,11 @@ export class Relays {
     this.following?.setRelays(relays);
   }
 
+  /** On the leader: whether most agents lag. */
+  get isCongested(): boolean {
+    return this.intake?.window.isCongested === true;
+  }
+
   /** The leader can be a relay too. */
   #deliver(to: NodeId, message: RelayMessage): void {
     if (to === this.#parts.hostId) this.#handle(to, message);

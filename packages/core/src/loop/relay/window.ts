@@ -10,8 +10,12 @@ import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 const SPAN_MS = 1_000;
 /** The window of a quiet cluster. */
 const LEAST_BYTES = 16 * 1024;
-/** The rate that no agent can prevent, however slow it is or claims to be. `control/pace.ts` leaves room for it. */
+/** The rate that no single agent can prevent, however slow it is or claims to be. `control/pace.ts` leaves room for it. */
 const LEAST_BYTES_PER_MS = 24;
+/** An agent lags if it lacks an entry that is so many ms old. */
+const LAG_MS = CONTROL_OPTIONS.lostAfterMs;
+/** Most agents that may lag without slowing the others down, even if they are the majority. */
+const FEW_AGENTS = 8;
 /** Time in ms for which an unused part of that rate is kept, to bridge two ticks. */
 const SAVED_MS = 100;
 /** Time in ms after which an agent that is silent or stuck no longer counts. */
@@ -28,7 +32,11 @@ interface Portion {
 export class Window {
   /** The agent that was furthest behind at the last tick with entries on their way. */
   slowest: NodeId = NONE;
-  readonly #agents = new Map<NodeId, { applied: LogIndex; movedMs: number }>();
+  /** Whether most agents lag. They then share a bottleneck, and each further entry keeps them longer from their leases. */
+  isCongested = false;
+  readonly #agents = new Map<NodeId, { applied: LogIndex; movedMs: number; heardMs: number }>();
+  /** The last entry that has been on its way for `LAG_MS`. */
+  #overdue: LogIndex = 0;
   #portions: Portion[] = [];
   #roomBytes = LEAST_BYTES;
   #tickBytes = 0;
@@ -40,12 +48,12 @@ export class Window {
     this.#nowMs = nowMs;
     this.#freeMs = nowMs;
     // Stands for the agents that a new leader has not heard yet.
-    this.#agents.set(NONE, { applied: 0, movedMs: nowMs - STUCK_MS / 2 });
+    this.#agents.set(NONE, { applied: 0, movedMs: nowMs - STUCK_MS / 2, heardMs: Number.NEGATIVE_INFINITY });
   }
 
   /** Counts an entry if there is room. Any room is enough, so that a large entry does not wait forever. */
   admits(bytes: number): boolean {
-    if (this.#tickBytes >= this.#roomBytes && this.#nowMs < this.#freeMs) return false;
+    if (this.#tickBytes >= this.#roomBytes && (this.isCongested || this.#nowMs < this.#freeMs)) return false;
     const fromMs = Math.min(this.#nowMs, Math.max(this.#freeMs, this.#nowMs - SAVED_MS));
     this.#freeMs = fromMs + Math.min(bytes / LEAST_BYTES_PER_MS, CONTROL_OPTIONS.lostAfterMs);
     this.count(bytes);
@@ -58,23 +66,36 @@ export class Window {
   }
 
   reported(id: NodeId, applied: LogIndex, committed: LogIndex): void {
-    const agent = this.#agents.get(id);
-    if (agent === undefined) this.#agents.set(id, { applied, movedMs: this.#nowMs });
-    else if (applied >= committed || applied !== agent.applied) {
-      agent.applied = applied;
-      agent.movedMs = this.#nowMs;
-    }
+    const agent = this.#agents.get(id) ?? { applied, movedMs: this.#nowMs, heardMs: 0 };
+    if (applied >= committed || applied !== agent.applied) agent.movedMs = this.#nowMs;
+    agent.applied = applied;
+    agent.heardMs = this.#nowMs;
+    this.#agents.set(id, agent);
   }
 
   tick(nowMs: number, lastIndex: LogIndex): void {
     if (this.#tickBytes > 0) this.#portions.push({ index: lastIndex, bytes: this.#tickBytes, atMs: this.#nowMs });
     this.#tickBytes = 0;
     this.#nowMs = nowMs;
-    if (this.#portions.length === 0) return;
+    if (this.#portions.length === 0 && !this.isCongested) return;
+    this.#overdue = this.#portions.findLast(({ atMs }) => nowMs - atMs >= LAG_MS)?.index ?? this.#overdue;
+    this.isCongested = this.#doMostLag();
     const applied = this.#appliedByAll();
     this.#portions = this.#portions.filter(({ index, atMs }) => nowMs - atMs <= (index > applied ? STUCK_MS : SPAN_MS));
     this.#roomBytes = LEAST_BYTES;
     for (const { index, bytes } of this.#portions) this.#roomBytes += index > applied ? -bytes : bytes;
+  }
+
+  /** Agents that are silent or stuck do not count, because fewer entries would not help them. */
+  #doMostLag(): boolean {
+    let counted = 0;
+    let lagging = 0;
+    for (const { applied, movedMs, heardMs } of this.#agents.values()) {
+      if (this.#nowMs - heardMs > LAG_MS || this.#nowMs - movedMs > STUCK_MS) continue;
+      counted++;
+      if (applied < this.#overdue) lagging++;
+    }
+    return lagging > Math.max(FEW_AGENTS, counted / 2);
   }
 
   #appliedByAll(): LogIndex {
