@@ -19,6 +19,14 @@ interface Recovery {
   readonly seconds: number;
   /** Ended leases that began after the fault, or whose agents the fault has not touched. */
   readonly lapses: number;
+  /** How busy the machine was from the start of the fault until the end of the trial, in percent. */
+  readonly load: number;
+}
+
+/** The time for which the machine's cores have been idle, as a mean. */
+function idleMs(): number {
+  const cores = cpus();
+  return cores.reduce((sum, { times }) => sum + times.idle, 0) / cores.length;
 }
 
 async function atRest({ cluster, racks, smallKib }: Fleet): Promise<Figure[]> {
@@ -43,6 +51,7 @@ async function atRest({ cluster, racks, smallKib }: Fleet): Promise<Figure[]> {
 
 async function recoveryFrom(fault: Fault, fleet: Fleet, number: number): Promise<Recovery> {
   const before = await Promise.all(fleet.racks.map((rack) => countsOf([rack], { fromMs: 0 })));
+  const began = { atMs: machineMs(), idleMs: idleMs() };
   const { touched = [], lost = [] } = await fault(fleet, number);
   const endedMs = machineMs();
   const living = fleet.racks.filter((rack) => !lost.includes(rack));
@@ -52,6 +61,7 @@ async function recoveryFrom(fault: Fault, fleet: Fleet, number: number): Promise
     const { unleased, sinceMs } = await countsOf(living, { fromMs: endedMs });
     leasedMs = unleased > 0 ? machineMs() : Math.max(endedMs, sinceMs);
   } while (machineMs() < Math.min(leasedMs + KEPT_MS, endedMs + LIMIT_MS));
+  const load = round(100 - (100 * (idleMs() - began.idleMs)) / (machineMs() - began.atMs));
 
   let { lapses } = await countsOf(touched, { fromMs: endedMs });
   for (const [at, rack] of fleet.racks.entries()) {
@@ -61,7 +71,7 @@ async function recoveryFrom(fault: Fault, fleet: Fleet, number: number): Promise
   for (const rack of lost) rack.kill('SIGCONT');
   if (fleet.cluster.hosts.some(({ running }) => !running)) await fleet.startServers();
   await fleet.settle();
-  return { seconds: (leasedMs - endedMs) / 1_000, lapses };
+  return { seconds: (leasedMs - endedMs) / 1_000, lapses, load };
 }
 
 /** Inflicts each fault three times on one cluster. */
@@ -80,6 +90,7 @@ export async function benchFleet(): Promise<Figure[]> {
     figures.push(
       { name, value: round(Math.max(...all.map(({ seconds }) => seconds))), unit: 's', aim: 'at most 60' },
       { name: `${name}, needless ends of leases`, value: lapses, unit: '', aim: '0' },
+      { name: `${name}, load`, value: Math.max(...all.map(({ load }) => load)), unit: '% of the machine' },
     );
   }
   return figures;
