@@ -65,18 +65,20 @@ await t.test('a host that cannot mark its directory says so, and works in the ol
 
   await rmdir(obstacle);
   await restart(N3XD);
-  await until('the next start changes the format', 60_000, async () => (await format()) === '2');
+  await until('the next start changes the format', 60_000, async () => (await format()) === '3');
   all.push(...(await create('c')));
   t.same(await names(), all);
 });
 
-await t.test('the released n3xd refuses the new format, and changes nothing', async (t) => {
+await t.test('each released n3xd refuses the new format, and changes nothing', async (t) => {
   await host.kill('SIGKILL');
   const before = await contents();
-  const refused = await run(process.execPath, [released.n3xd, '--config', host.config]);
-  t.not(refused.code, 0);
-  t.match(refused.stderr, /in format 2, .* or newer on this host/);
-  t.same(await contents(), before);
+  for (const build of [released, await ReleasedBuild.unpack('e5356626', host.directory)]) {
+    const refused = await run(process.execPath, [build.n3xd, '--config', host.config]);
+    t.not(refused.code, 0);
+    t.match(refused.stderr, /in format 3, .* or newer on this host/);
+    t.same(await contents(), before);
+  }
   await host.start();
   t.same(await names(), all, 'this build still has the VMs of all three starts');
 });

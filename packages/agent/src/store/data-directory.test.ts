@@ -171,12 +171,12 @@ t.test('a damaged identity is refused without showing the key', async (t) => {
 t.test('a directory from a newer n3x, or with an invalid format, is refused', async (t) => {
   const path = await newPath(t);
   await (await open(path)).close();
-  await writeFile(join(path, 'FORMAT'), '3 n3x 3.4.5\n');
+  await writeFile(join(path, 'FORMAT'), '9 n3x 3.4.5\n');
   const before = await readFile(join(path, 'identity.json'), 'utf8');
   t.match(await refusal(path), {
     code: 'N3X_VERSION',
-    message: /written by n3x 3\.4\.5 in format 3.*install n3x 3\.4\.5 or newer/,
-    details: { format: 3, writtenBy: '3.4.5' },
+    message: /written by n3x 3\.4\.5 in format 9.*install n3x 3\.4\.5 or newer/,
+    details: { format: 9, writtenBy: '3.4.5' },
   });
   t.equal(await readFile(join(path, 'identity.json'), 'utf8'), before);
   await writeFile(join(path, 'FORMAT'), '0 n3x 0.0.1\n');
@@ -264,4 +264,13 @@ t.test('a path that cannot be a directory is a storage error', async (t) => {
   const path = await newPath(t);
   await (await open(path)).close();
   t.match(await refusal(join(path, 'FORMAT')), { code: 'N3X_STORAGE', message: /FORMAT cannot be used/ });
+});
+
+t.test('command format 7 gives a directory format 3, which 0.3.0 refuses as newer', async (t) => {
+  const path = await newPath(t);
+  const data = await open(path);
+  for (const commandFormat of [6, 7, 6]) await data.raiseFormat(commandFormat);
+  await data.close();
+  t.equal(await readFile(join(path, 'FORMAT'), 'utf8'), '3 n3x 0.1.0\n');
+  await t.resolves(open(path).then((again) => again.close()));
 });

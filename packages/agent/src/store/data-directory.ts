@@ -28,6 +28,7 @@ import { join } from 'node:path';
 import type { PrivateKey } from '@libp2p/interface';
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import { syncDirectory, writeFileAtomically } from '../base/atomic-file.ts';
 import { mkdir, readdir, readFile } from '../base/disk.ts';
@@ -49,6 +50,11 @@ import { nameSwitch } from './switch-name.ts';
 const FORMATS = { first: 1, runs: 2 };
 /** Every build that reads this command format also reads runs. */
 const RUNS_SINCE = 6;
+
+/** From runs on, each command format has its own number. An older n3xd would take the newer records for damage. */
+function formatFor(commandFormat: number): number {
+  return Math.max(FORMATS.first, FORMATS.runs + commandFormat - RUNS_SINCE);
+}
 
 /** Name of the database of a host that never changed its cluster. */
 const DATABASE = 'db';
@@ -249,12 +255,12 @@ class OpenDataDirectory implements DataDirectory {
   }
 
   async raiseFormat(commandFormat: number): Promise<void> {
-    if (this.#format < FORMATS.runs) {
-      if (commandFormat < RUNS_SINCE) return;
-      await asStorageError(this.path, () => writeFormat(this.path, FORMATS.runs, this.#options.n3xVersion));
-      this.#format = FORMATS.runs;
+    const format = formatFor(commandFormat);
+    if (this.#format < format) {
+      await asStorageError(this.path, () => writeFormat(this.path, format, this.#options.n3xVersion));
+      this.#format = format;
     }
-    this.#store.joinValues();
+    if (this.#format >= FORMATS.runs) this.#store.joinValues();
   }
 
   async close(): Promise<void> {
@@ -303,11 +309,12 @@ async function readFormat(path: string, n3xVersion: string): Promise<number> {
   if (match === null) throw corruptStore(path, 'FORMAT', 'is not a format number');
   const format = Number(match[1]);
   if (format < FORMATS.first) throw corruptStore(path, 'FORMAT', `names the unknown format ${format}`);
-  if (format > FORMATS.runs) {
+  const newest = formatFor(COMMAND_FORMATS[1]);
+  if (format > newest) {
     throw new N3xError(
       'N3X_VERSION',
       `${path} was written by n3x ${match[2]} in format ${format}, but this n3x ${n3xVersion} reads formats up to ` +
-        `${FORMATS.runs}; install n3x ${match[2]} or newer on this host`,
+        `${newest}; install n3x ${match[2]} or newer on this host`,
       { details: { directory: path, format, writtenBy: match[2] } },
     );
   }
