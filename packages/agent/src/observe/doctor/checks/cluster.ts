@@ -97,7 +97,7 @@ const quorum = ofMember((member) => {
   const revive = down[0] && `ssh ${down[0].name} systemctl start n3xd`;
   if (!hasQuorum) {
     const alone = member.local.runsAlone === true ? '; it runs its VMs alone, as an operator has ordered' : '';
-    const text = `this host has no quorum, and reaches ${up} of ${voters.length} voters${alone}`;
+    const text = `this host has no quorum, ${spare < 0 ? 'and' : 'although it'} reaches ${up} of ${voters.length} voters${alone}`;
     return [bad(text, revive ?? 'journalctl -e -u n3xd')];
   }
   if (spare > 0) return [ok(`${up} of ${voters.length} voters are up, and ${spare} may fail`)];
