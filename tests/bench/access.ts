@@ -123,7 +123,7 @@ function decisions(): Figure[] {
     plain,
     time('the first with a policy, which loads Cedar', 1, () => 'p0.web'),
     time('with a policy', 3_000, (at) => `p0.web${at}`),
-    time('with a policy, asked before', 50_000, () => 'p0.web'),
+    time('with a policy, cached', 50_000, () => 'p0.web'),
   ];
 }
 

@@ -102,12 +102,12 @@ export const SECTIONS = {
   fleet: {
     title: 'A large cluster',
     about:
-      'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. Each fault happens three times, and lost agents are stopped processes. Its row has the longest time from its end until all living agents had the leases that they kept. The end of a lease is needless if the fault did not touch its agent, or if the agent asked for it after the fault. The load is the highest mean of one trial, from the fault until 30 s after the recovery.',
+      'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. Each fault happens three times, and lost agents are stopped processes. Its time is the longest from the end of the fault until every surviving agent had a lease and kept it. The end of a lease is needless if the fault did not touch its agent, or if the agent asked for it after the fault. The load is the highest mean of one trial, from the fault until 30 s after the recovery.',
   },
   rollout: {
     title: 'A rollout over a large cluster',
     about:
-      'Such a cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The rollout is part of their first state, because all agents would create its records on the same two cores.',
+      'Such a cluster updates its agents, four at a time. They run no Nix: a build takes 10 to 50 s, and each other step half a second. The agents start with the rollout already recorded, because they would all create its records on the same two cores.',
     needsGib: 12,
   },
   apply: { title: 'Applying a file', about: 'The largest collection of stopped VMs. Medians of five.' },
@@ -167,7 +167,8 @@ export const SECTIONS = {
   },
   metrics: {
     title: 'Metrics',
-    about: "Scrapes of a leader with 200 VMs, in processor time of n3xd's main thread. Medians of 15.",
+    about:
+      "Scrapes of a leader with 200 VMs, in processor time of n3xd's main thread. A hold-up is one stretch in which n3xd does nothing else. Medians of 15.",
     hidden: /n3xd, median|, (with|and) |^prom-client/,
   },
   recorder: {

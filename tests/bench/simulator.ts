@@ -113,7 +113,7 @@ export async function benchSimulator(): Promise<Figure[]> {
       name: `${LONG_RUN_MS / 3_600_000} simulated hours: live heap after ${(HEAP_AT[at] ?? 0) * 100} %`,
       value: round(mib),
       unit: 'MiB',
-      ...(at === 0 ? {} : { aim: 'as before' }),
+      ...(at === 0 ? {} : { aim: 'no growth' }),
     })),
   ];
 }

@@ -21,7 +21,7 @@ export async function benchStandby(): Promise<Figure[]> {
         aim: 'at most 8000',
       },
       {
-        name: 'Nix store paths which show that this host has evaluated the flake',
+        name: 'Nix store paths from an evaluation of the flake on the standby host',
         value: traces.length,
         unit: '',
         aim: '0',
