@@ -12,17 +12,19 @@ const { setV8Flags } = await import(import.meta.resolve('../../packages/agent/bi
 const START = [90, 10, 1];
 const FORMING = [30, 22, 49, 10];
 
-/** The flags that are set during these seconds, each of which has `loadMs` under load. */
-function flagsAfter(percents: readonly number[], loadMs = 0, youngMib = 1): string[] {
+/** The flags that are set during these seconds, each of which has `loadMs` under load. All work takes `slowdown` times as long. */
+function flagsAfter(percents: readonly number[], loadMs = 0, youngMib = 1, slowdown = 1): string[] {
   const flags = mock.method(v8, 'setFlagsFromString', () => undefined);
   mock.method(v8, 'getHeapSpaceStatistics', () => [{ space_name: 'new_space', space_size: youngMib * 2 ** 20 }]);
   const usage = mock.method(process, 'cpuUsage');
+  const loop = mock.method(performance, 'eventLoopUtilization');
   const subscribe = mock.method(channels, 'subscribe', () => undefined);
   mock.timers.enable({ apis: ['setInterval'] });
   syncBuiltinESMExports();
   setV8Flags();
   for (const percent of percents) {
     usage.mock.mockImplementation(() => ({ user: percent * 10_000, system: 0 }));
+    loop.mock.mockImplementation(() => ({ utilization: Math.min(1, (percent * slowdown) / 100) }));
     subscribe.mock.calls[0]?.arguments[1]?.(loadMs, 'n3xd.load');
     mock.timers.tick(1_000);
   }
@@ -42,6 +44,12 @@ t.test('four busy seconds are, and so is load that takes little of a core', asyn
   t.equal(compiles(Array(9).fill(90)), true, 'also if they follow the start without a pause');
   t.equal(compiles([5], 500), true);
   t.equal(compiles([5, 5, 5, 5, 5], 100), false);
+});
+
+t.test('so is work that fills the event loop, on a host that leaves n3xd a tenth of a core', async (t) => {
+  const starved = (percent: number) => flagsAfter([...START, ...Array(4).fill(percent)], 0, 1, 10);
+  t.ok(starved(10).includes('--turbofan'));
+  t.notOk(starved(5).includes('--turbofan'));
 });
 
 t.test('the young generation grows only during work, and up to its limit', async (t) => {

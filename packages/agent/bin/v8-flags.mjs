@@ -35,6 +35,8 @@ const YOUNG_BYTES = 24 * 1024 * 1024;
 const SAMPLE_MS = 1_000;
 /** Share of a core from which on n3xd counts as busy. An idle leader of a few hosts takes 5 %. */
 const BUSY = 0.2;
+/** Share of the time for which its event loop is at work then, if the host gives n3xd less of a core than that. */
+const STARVED = 0.6;
 /** The start does not count as work. It ends with the first quiet sample, or after so many. */
 const START_SAMPLES = 5;
 /** Busy samples in a row that count as lasting work. Forming a cluster takes fewer. */
@@ -51,6 +53,7 @@ export function setV8Flags() {
   if (Number.parseInt(process.versions.node, 10) < 24) return;
   setFlagsFromString([...ALWAYS, ...COMPILERS.off, GROWTH.off].join(' '));
   let before = process.cpuUsage();
+  let loopBefore = performance.eventLoopUtilization();
   let startSamples = START_SAMPLES;
   let busySamples = 0;
   let loadMs = 0;
@@ -62,9 +65,11 @@ export function setV8Flags() {
   const sample = () => {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
+    const { utilization } = performance.eventLoopUtilization(loopBefore);
+    loopBefore = performance.eventLoopUtilization();
     const isLoaded = loadMs >= LOAD_MS;
     loadMs = 0;
-    const works = isLoaded || user + system > BUSY * SAMPLE_MS * 1_000;
+    const works = isLoaded || utilization > STARVED || user + system > BUSY * SAMPLE_MS * 1_000;
     busySamples = works && startSamples === 0 ? busySamples + 1 : 0;
     startSamples = works ? Math.max(0, startSamples - 1) : 0;
     if (!compiles && (isLoaded || busySamples >= LASTING_SAMPLES)) {
