@@ -12,6 +12,8 @@ const RETRY_MS = 2_000;
 const PATIENCE_MS = 5_000;
 /** Time in ms between two complaints in the journal. */
 const COMPLAINT_MS = 60_000;
+/** Share of the time from which on a busy event loop explains a late write. Each step of a write needs one of its turns. */
+const OVERLOADED = 0.9;
 
 /** The text of a line. It is printable ASCII, whatever users have written. */
 export function lineText(line: AuditLine | AuditedChange): string {
@@ -65,11 +67,9 @@ export class Batches {
     this.#timer = undefined;
     if (this.#isClosed) return Promise.resolve();
     this.#next ??= new Promise((resolve) => {
+      const began = performance.eventLoopUtilization();
       const patience = setTimeout(() => {
-        this.#failed(
-          `the disk did not answer within ${PATIENCE_MS / 1000} s`,
-          'reduce the load on the disk, or repair it',
-        );
+        this.#timedOut(performance.eventLoopUtilization(began).utilization);
         resolve();
       }, PATIENCE_MS);
       this.#running = this.#running.then(async () => {
@@ -98,6 +98,15 @@ export class Batches {
       this.#failed(describeError(error), 'free some space or repair the disk');
       this.soon(RETRY_MS);
     }
+  }
+
+  #timedOut(utilization: number): void {
+    if (utilization > OVERLOADED) this.#failed('n3xd gets too little processor time', 'reduce the load on this host');
+    else
+      this.#failed(
+        `the disk did not answer within ${PATIENCE_MS / 1000} s`,
+        'reduce the load on the disk, or repair it',
+      );
   }
 
   #failed(why: string, advice: string): void {
