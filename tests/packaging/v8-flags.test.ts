@@ -24,7 +24,8 @@ function flagsAfter(percents: readonly number[], loadMs = 0, youngMib = 1, slowd
   setV8Flags();
   for (const percent of percents) {
     usage.mock.mockImplementation(() => ({ user: percent * 10_000, system: 0 }));
-    loop.mock.mockImplementation(() => ({ utilization: Math.min(1, (percent * slowdown) / 100) }));
+    const active = Math.min(1_000, percent * slowdown * 10);
+    loop.mock.mockImplementation(() => ({ active, idle: 1_000 - active, utilization: active / 1_000 }));
     subscribe.mock.calls[0]?.arguments[1]?.(loadMs, 'n3xd.load');
     mock.timers.tick(1_000);
   }
