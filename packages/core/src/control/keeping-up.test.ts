@@ -56,10 +56,10 @@ t.test('the agent of a relay may lag for a minute while it advances, unless it b
   );
 });
 
-t.test('an overloaded leader does not blame the links of others for a minute', async (t) => {
+t.test('under an overloaded server, the links of others are not blamed for a minute', async (t) => {
   const hosts = new KeepingUp();
   const verdicts = [0, 60_000, 61_000].map((nowMs) =>
-    hosts.judge(2, 10, 11, true, nowMs, { isLeaderOverloaded: true }),
+    hosts.judge(2, 10, 11, true, nowMs, { isServerOverloaded: true }),
   );
   t.same(verdicts, [undefined, undefined, false]);
 });

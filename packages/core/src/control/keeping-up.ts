@@ -26,7 +26,8 @@ interface Goal {
 export interface Patience {
   /** The lease of such an agent does not wait for entries, so it is enough that it advances. */
   readonly isRelayed?: boolean;
-  readonly isLeaderOverloaded?: boolean;
+  /** A server through which its entries may come is overloaded: the leader, or a relay. */
+  readonly isServerOverloaded?: boolean;
 }
 
 /** What one leader has seen. Times are monotonic, in ms. */
@@ -84,7 +85,7 @@ export class KeepingUp {
   #isExcused(id: NodeId, { sinceMs, advancedMs }: Goal, nowMs: number, patience: Patience): boolean {
     if (this.#troubles.get(id) === 'disk' || nowMs - sinceMs > LAG_MS) return false;
     return (
-      patience.isLeaderOverloaded === true || (patience.isRelayed === true && nowMs - advancedMs <= AGENT_STUCK_MS)
+      patience.isServerOverloaded === true || (patience.isRelayed === true && nowMs - advancedMs <= AGENT_STUCK_MS)
     );
   }
 

@@ -1,10 +1,11 @@
 /**
- * Every entry goes to every host. In a large cluster, the leader must not decide faster than relays can pass its entries on.
- * Else the loss of some hosts would make all others fall far behind.
+ * Every entry goes to every host. In a large cluster, the leader must not decide faster than relays can pass its entries on,
+ * or than most agents take them. Else the loss of some hosts would make all others fall far behind.
  */
 
 import type { Command } from '../machine/command.ts';
 import { encodeValue } from '../machine/state/record-codec.ts';
+import type { LogIndex } from '../raft/types.ts';
 
 /** Bytes per ms for all hosts together: what two relays send, less a reserve for the changes of users. */
 const BYTES_PER_MS = 56_000;
@@ -14,38 +15,67 @@ const ENVELOPE_BYTES = 80;
 const COPIES_PER_PASS = 128_000;
 /** Longest rest in ms. A much longer one would look like a suspension of the leader. */
 const REST_MAX_MS = 1_000;
-/** Commands of one type in one pass while most agents lag. The VMs of a single lost host must still fail over. */
-const CONGESTED_COMMANDS = 4;
+/** Commands of one type that most agents may lack in any case. That is enough for the VMs of a single lost host. */
+const LEAST_AHEAD = 32;
+/** Time in ms for which commands allow as many more, once most agents have them. It covers two heartbeats of an agent. */
+const SPAN_MS = 3_000;
 
 /** Most commands of one type in one pass. A controller that remembers its position must stop there. */
 export function commandsPerPass(hosts: number): number {
   return Math.floor(COPIES_PER_PASS / hosts);
 }
 
+/** How far the log has got. */
+export interface LogProgress {
+  readonly lastIndex: LogIndex;
+  /** The last entry that most agents have applied. */
+  readonly appliedByMost: LogIndex;
+}
+
+/** The commands of one pass by their type. Their entries are at `index` or before. */
+interface Pass {
+  readonly counts: ReadonlyMap<Command['type'], number>;
+  readonly atMs: number;
+  readonly index: LogIndex;
+}
+
 /** The pace of one leader. A decision that gets no room is made again in a later pass. */
 export class Pace {
   /** Each type has its own room, so that a mass of failovers does not keep their VMs from being placed. */
-  readonly #counts = new Map<Command['type'], number>();
+  #counts = new Map<Command['type'], number>();
+  /** The passes that most agents lack, or have taken quickly and lately. */
+  #earlier: Pass[] = [];
+  #appliedByMost: LogIndex = 0;
   #passMs = 0;
   #restMs = 0;
-  #isCongested = false;
 
-  /** Begins a pass, unless the entries of the last one need more time. `isCongested` says that most agents lag. */
-  begin(nowMs: number, isCongested: boolean): boolean {
+  /** Begins a pass, unless the entries of the last one need more time. */
+  begin(nowMs: number, { lastIndex, appliedByMost }: LogProgress): boolean {
     if (nowMs < this.#passMs + Math.min(REST_MAX_MS, this.#restMs)) return false;
-    this.#counts.clear();
+    if (this.#counts.size > 0) {
+      this.#earlier.push({ counts: this.#counts, atMs: this.#passMs, index: lastIndex });
+      this.#counts = new Map();
+    }
+    this.#earlier = this.#earlier.filter(({ index, atMs }) => index > appliedByMost || nowMs - atMs <= SPAN_MS);
+    this.#appliedByMost = appliedByMost;
     this.#passMs = nowMs;
-    this.#restMs = isCongested ? REST_MAX_MS : 0;
-    this.#isCongested = isCongested;
+    this.#restMs = 0;
     return true;
   }
 
   /** Whether this pass has room for one more command. */
   admits(command: Command, hosts: number): boolean {
     const count = this.#counts.get(command.type) ?? 0;
-    if (count >= (this.#isCongested ? CONGESTED_COMMANDS : commandsPerPass(hosts))) return false;
+    if (count >= Math.min(commandsPerPass(hosts), this.#roomFor(command.type))) return false;
     this.#counts.set(command.type, count + 1);
     this.#restMs += (hosts * (encodeValue(command).length + ENVELOPE_BYTES)) / BYTES_PER_MS;
     return true;
+  }
+
+  #roomFor(type: Command['type']): number {
+    let room = LEAST_AHEAD;
+    for (const { counts, index } of this.#earlier)
+      room += (index > this.#appliedByMost ? -1 : 1) * (counts.get(type) ?? 0);
+    return room;
   }
 }

@@ -341,7 +341,7 @@ export class HostLoop {
     const { state } = this;
     const { isLeader } = this.#consensus;
     this.#relays.run(this.#leader);
-    if (isLeader) this.#control.run(state, this.#consensus, this.#nowMs, this.#wallMs, this.#relays.isCongested);
+    if (isLeader) this.#control.run(state, this.#consensus, this.#nowMs, this.#wallMs, this.#relays.appliedByMost);
     const current = this.#current === 'yes';
     if (this.#quorum.isThere) this.#alone.led();
     const alone = !current && this.#alone.mayAct;

@@ -124,13 +124,13 @@ export class LeaderControl {
 
   /**
    * Decides and proposes. Waits until everything that earlier leaders committed is applied, so that it decides on the
-   * latest state. `isCongested` says that most agents lag.
+   * latest state. `appliedByMost` is the last entry that most agents have.
    */
-  run(state: ClusterState, consensus: Consensus, nowMs: number, wallMs: number, isCongested: boolean): void {
+  run(state: ClusterState, consensus: Consensus, nowMs: number, wallMs: number, appliedByMost: LogIndex): void {
     if (!this.#dirty || consensus.applied.term !== consensus.node.term) return;
     // Most controllers look at every host. In a large cluster or under load, that must not happen for every change.
     if (this.#ticks === 0 && (state.hostCount > this.#options.directHosts || consensus.load.isHigh)) return;
-    if (!this.#pace.begin(nowMs, isCongested)) return;
+    if (!this.#pace.begin(nowMs, { lastIndex: consensus.node.lastIndex, appliedByMost })) return;
     this.#dirty = false;
     this.#ticks = 0;
     // A leader that was suspended received nothing meanwhile, so the silence of others in that time means nothing.
@@ -152,13 +152,16 @@ export class LeaderControl {
     const { matches: progress, committed, leadTransferee } = consensus.node;
     const peers = new Map<NodeId, PeerView>();
     const { confState } = consensus.applied;
+    const isRelayOverloaded = [...progress.keys()].some(
+      (id) => this.#isHeard(id, nowMs) && this.keepingUp.troubleOf(id) === 'load',
+    );
     for (const id of [...progress.keys(), ...confState.learners.filter((one) => !progress.has(one))]) {
       if (id === this.#options.hostId) continue;
       const match = progress.get(id)?.match ?? this.relayed.applied.get(id) ?? 0;
       const lastHeardMs = this.#heard.at(id);
-      const isHeard = lastHeardMs !== null && nowMs - lastHeardMs <= CONTROL_OPTIONS.lostAfterMs;
-      const patience = { isRelayed: !progress.has(id), isLeaderOverloaded: this.#overload.isOn };
-      const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs, patience);
+      const isServerOverloaded = this.#overload.isOn || (isRelayOverloaded && !progress.has(id));
+      const patience = { isRelayed: !progress.has(id), isServerOverloaded };
+      const keepsUp = this.keepingUp.judge(id, match, committed, this.#isHeard(id, nowMs), nowMs, patience);
       const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
       // The host may have reported through a relay in an earlier term, or directly before it became an agent.
       const mayBeRelayed = this.relayed.applied.has(id) || state.hostCount > this.#options.directHosts;
@@ -190,6 +193,10 @@ export class LeaderControl {
       isInOutage: (id) => this.relayed.isInOutage(state, id, nowMs),
       inFlight: this.#own.keys(),
     };
+  }
+
+  #isHeard(id: NodeId, nowMs: number): boolean {
+    return nowMs - (this.#heard.at(id) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs;
   }
 
   #carryOut(decision: Decision, state: ClusterState, consensus: Consensus, nowMs: number): void {

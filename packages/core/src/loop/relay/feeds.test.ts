@@ -84,6 +84,22 @@ function relay() {
   return { feeds, sent, ask };
 }
 
+t.test('a limit that no feed has tried for 5 s falls back to 8 KiB', async (t) => {
+  const sizeAfter = (idleMs: number) => {
+    const { feeds, sent, ask } = relay();
+    let applied = 0;
+    for (let tick = 1; tick <= 10; tick++) {
+      ask(1, applied);
+      feeds.tick(tick * 50);
+      applied += sent.at(-1)?.[1].entries.length ?? 0;
+    }
+    ask(1, applied);
+    feeds.tick(500 + idleMs);
+    return sent.at(-1)?.[1].entries.length;
+  };
+  t.same([sizeAfter(5_000), sizeAfter(5_050)], [262, 8]);
+});
+
 t.test('feeds grow on a fast link, however distant, and stay small on a thin one', async (t) => {
   const sizes = (delayMs: number, kbPerSecond: number): number[] => {
     const { feeds, sent, ask } = relay();

@@ -15,6 +15,8 @@ import type { RelayParts } from './parts.ts';
 const FEED_BYTES = { least: 2 * 1024, usual: 8 * 1024, most: 256 * 1024 };
 /** Time in ms that a feed should take on its link. Grants and confirmations wait behind it. */
 const LINK_MS = 300;
+/** Time in ms without a large feed after which a high limit no longer holds. Others may share the link by then. */
+const STALE_MS = 5_000;
 /** Most feeds of each {@link Line} in one tick. A relay whose ticks come late thus sends fewer, and keeps its time for leases. */
 const FEEDS_PER_TICK = 20;
 /** Payload bytes of all feeds in one tick. */
@@ -45,6 +47,8 @@ interface Feed {
   /** The end of the log at its last heartbeat. */
   due: LogIndex;
   limitBytes: number;
+  /** When the last feed arrived that could raise the limit above the usual one. */
+  largeMs: number;
   /** The entries in flight. */
   flight: { readonly bytes: number; readonly sinceMs: number } | undefined;
   /** The shortest time until entries were acknowledged. That much is the delay of the link, and not its speed. */
@@ -60,7 +64,7 @@ interface Line {
 }
 
 function newFeed(applied: LogIndex): Feed {
-  const link = { limitBytes: FEED_BYTES.least, flight: undefined, quickestMs: Number.POSITIVE_INFINITY };
+  const link = { limitBytes: FEED_BYTES.least, largeMs: 0, flight: undefined, quickestMs: Number.POSITIVE_INFINITY };
   const needs = { awaited: 0, awaitedUntilMs: 0, granted: 0, lacksSinceMs: 0, due: 0 };
   return { applied, sent: applied, heardMs: 0, ...needs, ...link };
 }
@@ -70,6 +74,7 @@ function arrived(feed: Feed, nowMs: number): void {
   if (feed.flight === undefined) return;
   const { bytes, sinceMs } = feed.flight;
   feed.flight = undefined;
+  if (2 * bytes > FEED_BYTES.usual) feed.largeMs = nowMs;
   feed.quickestMs = Math.min(feed.quickestMs, nowMs - sinceMs);
   const tookMs = Math.max(1, nowMs - sinceMs - feed.quickestMs);
   const fitting = Math.min((bytes * LINK_MS) / tookMs, Math.max(feed.limitBytes, 2 * bytes), FEED_BYTES.most);
@@ -212,6 +217,7 @@ export class Feeds {
     const isOverdue = after < feed.granted && this.#nowMs - feed.lacksSinceMs > REPLAY_MS;
     const skipped = isOverdue ? this.#backlog.longBefore(this.#nowMs) : 0;
     if (after < skipped && this.#sendSnapshot(id, feed, skipped)) return true;
+    if (this.#nowMs - feed.largeMs > STALE_MS) feed.limitBytes = Math.min(feed.limitBytes, FEED_BYTES.usual);
     const entries = consensus.appliedAfter(after, feed.limitBytes);
     if (entries === undefined) return this.#sendSnapshot(id, feed, 0);
     feed.flight = { bytes: entriesSize(entries), sinceMs: this.#nowMs };

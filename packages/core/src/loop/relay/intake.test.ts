@@ -6,8 +6,8 @@ import { Intake } from './intake.ts';
 
 const AGENT = 4;
 
-/** A leader with one agent. A payload is `user/request`, padded to its size. */
-function leader() {
+/** A leader with agents that all report the same. A payload is `user/request`, padded to its size. */
+function leader(agents = 1) {
   const log: string[] = [];
   const lines: object[] = [];
   const textOf = (data: Uint8Array) => Buffer.from(data).toString().trim();
@@ -37,7 +37,8 @@ function leader() {
     const before = log.length;
     for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 50) {
       for (let open = sent - log.length; clients > 0 && open < clients; open++) send(`ann/${sent++}`);
-      intake.window.reported(AGENT, applied(), log.length);
+      const index = applied();
+      for (let at = 0; at < agents; at++) intake.window.reported(AGENT + at, index, log.length);
       intake.tick(nowMs);
     }
     return log.length - before;
@@ -78,6 +79,17 @@ t.test('users take turns, hosts do not wait, and a repeated change keeps its pla
   run(2_000, () => 0);
   t.same(log.slice(2), ['ann/1', 'bob/1', 'ann/2']);
   t.same(lines, [{ event: 'relay.changesWait', bytes: 2_000, slowest: 'n4' }]);
+});
+
+t.test('the leader warns once a minute while most agents lag', async (t) => {
+  const { lines, send, run } = leader(20);
+  for (let at = 0; at < 200; at++) send(`/report${at}`);
+  let reports = 0;
+  const crawling = () => Math.floor(reports++ / 20);
+  run(3_000, crawling);
+  t.same(lines, []);
+  run(70_000, crawling);
+  t.match(lines, { length: 2, 0: { event: 'relay.agentsLag', entries: 197 }, 1: { entries: 137 } });
 });
 
 t.test('a change without a client is dropped, and one user cannot fill the queue', async (t) => {

@@ -19,7 +19,7 @@ const REPEAT_MS = 2_000;
 /** A lock may expire within a second, so these have their own bytes per second. */
 const LOCKING: ReadonlySet<Command['type']> = new Set(['lockAcquire', 'lockRenew', 'lockRelease']);
 const LOCKING_BYTES = 8 * 1024;
-/** Least time in ms between two lines in the journal. */
+/** Least time in ms between two equal warnings in the journal. */
 const QUIET_MS = 60_000;
 
 interface Change {
@@ -45,7 +45,7 @@ export class Intake {
   #lockingBytes = LOCKING_BYTES;
   #bytes = 0;
   #nowMs: number;
-  #loggedMs = Number.NEGATIVE_INFINITY;
+  readonly #loggedMs = { waiting: Number.NEGATIVE_INFINITY, lagging: Number.NEGATIVE_INFINITY };
 
   constructor(parts: RelayParts, nowMs: number) {
     this.#parts = parts;
@@ -96,6 +96,7 @@ export class Intake {
     }
     this.#nowMs = nowMs;
     this.window.tick(nowMs, consensus.node.lastIndex);
+    if (this.window.isCongested) this.#warnOfLag();
     const payloads: Uint8Array[] = [];
     for (const [name, lane] of this.#lanes) {
       const [first] = lane.changes;
@@ -112,6 +113,16 @@ export class Intake {
       if (lane.changes.size > 0) this.#lanes.set(name, lane);
     }
     if (payloads.length > 0) consensus.propose(payloads);
+  }
+
+  #warnOfLag(): void {
+    if (this.#nowMs - this.#loggedMs.lagging < QUIET_MS) return;
+    this.#loggedMs.lagging = this.#nowMs;
+    const { journal, consensus } = this.#parts;
+    journal.log('warn', 'relay.agentsLag', {
+      entries: consensus.node.lastIndex - this.window.appliedByMost,
+      message: "most agents lag, so changes and failovers wait for them: check the servers' link and load",
+    });
   }
 
   /** A server may have been removed, or made an agent, while its change was waiting. */
@@ -133,8 +144,8 @@ export class Intake {
     lane.changes.set(key, { data: new Uint8Array(data), senders, seenMs: this.#nowMs });
     this.#grow(lane, moreBytes);
     this.#lanes.set(name, lane);
-    if (before === undefined || this.#nowMs - this.#loggedMs < QUIET_MS) return;
-    this.#loggedMs = this.#nowMs;
+    if (before === undefined || this.#nowMs - this.#loggedMs.waiting < QUIET_MS) return;
+    this.#loggedMs.waiting = this.#nowMs;
     const slowest = this.#parts.state().host(this.window.slowest)?.name;
     this.#parts.journal.log('warn', 'relay.changesWait', { bytes: this.#bytes, ...(slowest && { slowest }) });
   }

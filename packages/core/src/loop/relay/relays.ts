@@ -197,9 +197,9 @@ export class Relays {
     this.following?.setRelays(relays);
   }
 
-  /** On the leader: whether most agents lag. */
-  get isCongested(): boolean {
-    return this.intake?.window.isCongested === true;
+  /** On the leader: the last entry that most agents have applied. */
+  get appliedByMost(): LogIndex {
+    return this.intake?.window.appliedByMost ?? Number.POSITIVE_INFINITY;
   }
 
   /** The leader can be a relay too. */

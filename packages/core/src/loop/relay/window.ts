@@ -32,8 +32,8 @@ interface Portion {
 export class Window {
   /** The agent that was furthest behind at the last tick with entries on their way. */
   slowest: NodeId = NONE;
-  /** Whether most agents lag. They then share a bottleneck, and each further entry keeps them longer from their leases. */
-  isCongested = false;
+  /** The last entry that most agents have. Infinite while none is on its way. */
+  appliedByMost: LogIndex = Number.POSITIVE_INFINITY;
   readonly #agents = new Map<NodeId, { applied: LogIndex; movedMs: number; heardMs: number }>();
   /** The last entry that has been on its way for `LAG_MS`. */
   #overdue: LogIndex = 0;
@@ -49,6 +49,11 @@ export class Window {
     this.#freeMs = nowMs;
     // Stands for the agents that a new leader has not heard yet.
     this.#agents.set(NONE, { applied: 0, movedMs: nowMs - STUCK_MS / 2, heardMs: Number.NEGATIVE_INFINITY });
+  }
+
+  /** Whether most agents lag. They then share a bottleneck, and each further entry keeps them longer from their leases. */
+  get isCongested(): boolean {
+    return this.appliedByMost < this.#overdue;
   }
 
   /** Counts an entry if there is room. Any room is enough, so that a large entry does not wait forever. */
@@ -77,9 +82,12 @@ export class Window {
     if (this.#tickBytes > 0) this.#portions.push({ index: lastIndex, bytes: this.#tickBytes, atMs: this.#nowMs });
     this.#tickBytes = 0;
     this.#nowMs = nowMs;
-    if (this.#portions.length === 0 && !this.isCongested) return;
+    if (this.#portions.length === 0 && !this.isCongested) {
+      this.appliedByMost = Number.POSITIVE_INFINITY;
+      return;
+    }
     this.#overdue = this.#portions.findLast(({ atMs }) => nowMs - atMs >= LAG_MS)?.index ?? this.#overdue;
-    this.isCongested = this.#doMostLag();
+    this.appliedByMost = this.#median();
     const applied = this.#appliedByAll();
     this.#portions = this.#portions.filter(({ index, atMs }) => nowMs - atMs <= (index > applied ? STUCK_MS : SPAN_MS));
     this.#roomBytes = LEAST_BYTES;
@@ -87,15 +95,12 @@ export class Window {
   }
 
   /** Agents that are silent or stuck do not count, because fewer entries would not help them. */
-  #doMostLag(): boolean {
-    let counted = 0;
-    let lagging = 0;
+  #median(): LogIndex {
+    const indexes: LogIndex[] = [];
     for (const { applied, movedMs, heardMs } of this.#agents.values()) {
-      if (this.#nowMs - heardMs > LAG_MS || this.#nowMs - movedMs > STUCK_MS) continue;
-      counted++;
-      if (applied < this.#overdue) lagging++;
+      if (this.#nowMs - heardMs <= LAG_MS && this.#nowMs - movedMs <= STUCK_MS) indexes.push(applied);
     }
-    return lagging > Math.max(FEW_AGENTS, counted / 2);
+    return Float64Array.from(indexes).sort()[Math.max(FEW_AGENTS, indexes.length >> 1)] ?? Number.POSITIVE_INFINITY;
   }
 
   #appliedByAll(): LogIndex {
