@@ -159,7 +159,8 @@ for (const part of wanted) {
 if (values.write) {
   const changed = git('diff', '--name-only', 'HEAD', '--', 'packages', 'scripts', 'tests', `:!${FILES.data}`);
   if (changed !== '') refuse(`the page names a commit, so commit ${changed.split('\n', 1)} first`);
-  const shortened = Object.keys(process.env).find((name) => /^(N3X_)?BENCH_/.test(name));
+  // The size of the large cluster must fit the machine, and its figures state it.
+  const shortened = Object.keys(process.env).find((name) => /^(N3X_)?BENCH_/.test(name) && name !== 'BENCH_HOSTS');
   if (shortened !== undefined) refuse(`the page describes whole runs, so unset ${shortened}`);
   if (wanted.some(needsEtcd) && etcdVersion() === undefined) refuse("etcd is not on PATH: Debian's etcd-server has it");
 }

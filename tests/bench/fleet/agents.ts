@@ -1,6 +1,6 @@
 /**
  * A process with many agents. Each has its own libp2p node, transport and loop. Their disks store nothing, and their
- * drivers do nothing. They share the decoded records of their first state and the decoded commands, to fit on one machine.
+ * drivers do nothing. They share the decoded records of their first state and the entries of the log, to fit on one machine.
  */
 
 import { once } from 'node:events';
@@ -11,7 +11,8 @@ import { SeededRandom } from '@n3x/core/base/random';
 import { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
-import { type DecodedProposal, decodeProposal } from '@n3x/core/machine/proposal-codec';
+import type { Entry, LogIndex } from '@n3x/core/raft/types';
+import type { FeedMessage } from '@n3x/core/wire/peer-message';
 import { IDLE_PORTS } from '@n3x/sim/fleet/idle-ports';
 import { LeaseWatch } from '@n3x/sim/fleet/lease-watch';
 import { timedSystem } from '@n3x/sim/fleet/timed-system';
@@ -23,16 +24,27 @@ const TICK_MS = 200;
 const buildMs = (hostId: number): number => 10_000 + (hostId % 41) * 1_000;
 
 const NOTHING = new Uint8Array();
-const decoded = new Map<string, DecodedProposal>();
+const entries = new Map<LogIndex, Entry>();
 
-function proposal(bytes: Uint8Array): DecodedProposal {
-  const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
-  const found = decoded.get(key) ?? decodeProposal(bytes);
-  decoded.set(key, found);
-  return found;
+/** Feeds have only committed entries, so the first copy of each can stand for all later ones. */
+function withSharedEntries(message: FeedMessage): FeedMessage {
+  for (const entry of message.entries) if (!entries.has(entry.index)) entries.set(entry.index, entry);
+  return { ...message, entries: message.entries.map((entry) => entries.get(entry.index) ?? entry) };
 }
 
-const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING, proposal });
+const waitingFeeds: (() => void)[] = [];
+
+function takeFeed(): void {
+  waitingFeeds.shift()?.();
+  if (waitingFeeds.length > 0) setImmediate(takeFeed);
+}
+
+/** One feed per turn of the event loop. On real hosts, no renewal or grant waits while other hosts apply their entries. */
+function inTurn(take: () => void): void {
+  if (waitingFeeds.push(take) === 1) setImmediate(takeFeed);
+}
+
+const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING });
 /** Until then, the agents do nothing for a rollout. */
 const systemsStart = Promise.withResolvers<void>();
 const log = (): void => undefined;
@@ -68,7 +80,11 @@ async function startAgent({ clusterId, stored }: FleetOrder, hostId: number, key
     clusterId,
     hostId,
     log,
-    onMessage: (from, message, peerId) => handle({ type: 'received', from, peerId, message }),
+    onMessage: (from, message, peerId) => {
+      if (message.type !== 'feed') return handle({ type: 'received', from, peerId, message });
+      const shared = withSharedEntries(message);
+      inTurn(() => handle({ type: 'received', from, peerId, message: shared }));
+    },
     onPeer: (id, connected) => handle({ type: 'peer', id, connected }),
   });
   await transport.start();

@@ -9,7 +9,7 @@ import { Cluster, until } from '../../e2e/cluster.ts';
 import { addAgents } from './first-state.ts';
 import { type AgentCounts, type FleetOrder, machineMs, type Question } from './messages.ts';
 
-/** The size of the cluster. Its faults should leave about half of the machine free. Their work grows with its square. */
+/** The size of the cluster. Its faults should leave about half of the machine free, so a slow one needs fewer hosts. */
 export const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 600);
 /** The agents among them. */
 export const AGENTS = HOSTS - 3;
