@@ -53,6 +53,8 @@ export interface LeaderView {
   readonly awaitsHost?: (vm: Vm) => boolean;
   /** Whether a lost agent keeps its VMs for now, because most others were lost with it. */
   readonly isInOutage?: (id: NodeId) => boolean;
+  /** How many more commands of a type this pass takes. A controller that remembers its position must stop there. */
+  readonly roomFor?: (type: Command['type']) => number;
   /** Keys of decisions that were carried out but neither applied nor refused yet. */
   readonly inFlight: ReadonlySet<string>;
 }

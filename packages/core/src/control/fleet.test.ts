@@ -11,7 +11,6 @@ import type { VmSpecInput } from '../model/vm.ts';
 import { searchesPerPass } from '../scheduler/effort.ts';
 import type { Decision } from './decision.ts';
 import { planMoves } from './moves.ts';
-import { commandsPerPass } from './pace.ts';
 import { planPlacement } from './placement.ts';
 import { Rollouts } from './rollouts.ts';
 import { SnapshotControl } from './snapshots.ts';
@@ -230,6 +229,8 @@ t.test('a pass over snapshots stops where the pace would drop its decisions, and
   for (const number of range(1, 190))
     state.put({ kind: 'snapshot', id: `s${number}`, purpose: 'move', parts: [], holders: [], targets: [] } as never);
   const control = new SnapshotControl();
-  const counts = [0, 1].map((nowMs) => control.plan(state, nowMs, { wallMs: 0 }).length);
-  t.same(counts, [commandsPerPass(700), 190 - commandsPerPass(700)]);
+  const counts = [32, 0, 64, 128].map(
+    (room, nowMs) => control.plan(state, nowMs, { wallMs: 0, roomFor: () => room }).length,
+  );
+  t.same(counts, [32, 0, 64, 94]);
 });

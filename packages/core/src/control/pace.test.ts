@@ -41,3 +41,25 @@ t.test('its decisions double with each heartbeat of the agents', async (t) => {
 t.test('while most agents lag, they lack at most 32 decisions of each type', async (t) => {
   t.same(flood(4_000, 9, [SMALL, LARGE]), [64, 0, 0, 0, 64, 0, 0, 0, 64]);
 });
+
+t.test('agents that never catch up still leave 32 decisions in 30 s', async (t) => {
+  const seconds = flood(Number.POSITIVE_INFINITY, 61);
+  t.same(
+    [...seconds.entries()].filter(([, count]) => count > 0),
+    [
+      [0, 32],
+      [30, 32],
+      [60, 32],
+    ],
+  );
+});
+
+t.test('no VM goes to a lost host whose loss has found no room yet', async (t) => {
+  const pace = new Pace();
+  pace.begin(0, { lastIndex: 0, appliedByMost: 0 });
+  for (let hostId = 1; hostId <= 33; hostId++) pace.admits({ type: 'hostReachable', hostId, reachable: false }, 100);
+  const places = (hostId: number) => pace.admits({ type: 'vmAssign', hostId } as Command, 100);
+  t.same([places(33), places(34)], [false, true]);
+  pace.begin(1_000, { lastIndex: 33, appliedByMost: 0 });
+  t.ok(places(33), 'the host is back');
+});

@@ -5,7 +5,7 @@
 
 import type { Command } from '../machine/command.ts';
 import { encodeValue } from '../machine/state/record-codec.ts';
-import type { LogIndex } from '../raft/types.ts';
+import type { LogIndex, NodeId } from '../raft/types.ts';
 
 /** Bytes per ms for all hosts together: what two relays send, less a reserve for the changes of users. */
 const BYTES_PER_MS = 56_000;
@@ -19,11 +19,8 @@ const REST_MAX_MS = 1_000;
 const LEAST_AHEAD = 32;
 /** Time in ms for which commands allow as many more, once most agents have them. It covers two heartbeats of an agent. */
 const SPAN_MS = 3_000;
-
-/** Most commands of one type in one pass. A controller that remembers its position must stop there. */
-export function commandsPerPass(hosts: number): number {
-  return Math.floor(COPIES_PER_PASS / hosts);
-}
+/** Time in ms after which commands no longer count, so that faulty agents cannot stop all decisions. */
+const GIVE_UP_MS = 30_000;
 
 /** How far the log has got. */
 export interface LogProgress {
@@ -45,6 +42,8 @@ export class Pace {
   #counts = new Map<Command['type'], number>();
   /** The passes that most agents lack, or have taken quickly and lately. */
   #earlier: Pass[] = [];
+  /** Lost hosts that this pass had no room to mark as unreachable. A VM that is placed there would have to fail over again. */
+  readonly #unmarked = new Set<NodeId>();
   #appliedByMost: LogIndex = 0;
   #passMs = 0;
   #restMs = 0;
@@ -56,26 +55,33 @@ export class Pace {
       this.#earlier.push({ counts: this.#counts, atMs: this.#passMs, index: lastIndex });
       this.#counts = new Map();
     }
-    this.#earlier = this.#earlier.filter(({ index, atMs }) => index > appliedByMost || nowMs - atMs <= SPAN_MS);
+    this.#earlier = this.#earlier.filter(
+      ({ index, atMs }) => nowMs - atMs <= (index > appliedByMost ? GIVE_UP_MS : SPAN_MS),
+    );
+    this.#unmarked.clear();
     this.#appliedByMost = appliedByMost;
     this.#passMs = nowMs;
     this.#restMs = 0;
     return true;
   }
 
-  /** Whether this pass has room for one more command. */
-  admits(command: Command, hosts: number): boolean {
-    const count = this.#counts.get(command.type) ?? 0;
-    if (count >= Math.min(commandsPerPass(hosts), this.#roomFor(command.type))) return false;
-    this.#counts.set(command.type, count + 1);
-    this.#restMs += (hosts * (encodeValue(command).length + ENVELOPE_BYTES)) / BYTES_PER_MS;
-    return true;
+  /** How many more commands of a type this pass takes. */
+  roomFor(type: Command['type'], hosts: number): number {
+    let ahead = LEAST_AHEAD;
+    for (const { counts, index } of this.#earlier)
+      ahead += (index > this.#appliedByMost ? -1 : 1) * (counts.get(type) ?? 0);
+    return Math.min(Math.floor(COPIES_PER_PASS / hosts), ahead) - (this.#counts.get(type) ?? 0);
   }
 
-  #roomFor(type: Command['type']): number {
-    let room = LEAST_AHEAD;
-    for (const { counts, index } of this.#earlier)
-      room += (index > this.#appliedByMost ? -1 : 1) * (counts.get(type) ?? 0);
-    return room;
+  /** Counts a command if this pass has room for it. */
+  admits(command: Command, hosts: number): boolean {
+    const isUnfit = command.type === 'vmAssign' && this.#unmarked.has(command.hostId);
+    if (isUnfit || this.roomFor(command.type, hosts) <= 0) {
+      if (command.type === 'hostReachable' && !command.reachable) this.#unmarked.add(command.hostId);
+      return false;
+    }
+    this.#counts.set(command.type, (this.#counts.get(command.type) ?? 0) + 1);
+    this.#restMs += (hosts * (encodeValue(command).length + ENVELOPE_BYTES)) / BYTES_PER_MS;
+    return true;
   }
 }

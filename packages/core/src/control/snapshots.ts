@@ -18,7 +18,6 @@ import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '.
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { type Effort, searchesPerPass } from '../scheduler/effort.ts';
 import type { Decision, LeaderView } from './decision.ts';
-import { commandsPerPass } from './pace.ts';
 import { chooseReplicaHosts } from './replica-hosts.ts';
 
 /** Time in ms between the starts of two passes over all VMs and snapshots. */
@@ -153,7 +152,7 @@ export class SnapshotControl {
   #passMs = Number.NEGATIVE_INFINITY;
 
   /** The next decisions. `nowMs` is monotonic. */
-  plan(state: ClusterState, nowMs: number, { wallMs }: Pick<LeaderView, 'wallMs'>): Decision[] {
+  plan(state: ClusterState, nowMs: number, { wallMs, roomFor }: Pick<LeaderView, 'wallMs' | 'roomFor'>): Decision[] {
     if (!inForce(state, 5)) return [];
     if (this.#looks.length === 0 && nowMs - this.#passMs >= PASS_MS) {
       this.#passMs = nowMs;
@@ -161,11 +160,17 @@ export class SnapshotControl {
     }
     const effort = { searches: searchesPerPass(state) };
     const decisions: Decision[] = [];
-    const room = commandsPerPass(state.hostCount);
-    for (let left = LOOKS_PER_CALL; left > 0 && effort.searches > 0 && decisions.length < room; left--) {
-      const planner = this.#looks.pop();
-      if (planner === undefined) break;
-      decisions.unshift(...planner(state, wallMs, effort));
+    const counts = new Map<Command['type'], number>();
+    const isFull = (type: Command['type']): boolean =>
+      roomFor !== undefined && (counts.get(type) ?? 0) >= roomFor(type);
+    for (let left = LOOKS_PER_CALL; left > 0 && effort.searches > 0; left--) {
+      const found = this.#looks.at(-1)?.(state, wallMs, effort);
+      if (found === undefined) break;
+      const types = found.flatMap((one) => (one.type === 'command' ? one.command.type : []));
+      if (types.some(isFull)) break;
+      for (const type of types) counts.set(type, (counts.get(type) ?? 0) + 1);
+      this.#looks.pop();
+      decisions.unshift(...found);
     }
     return decisions;
   }

@@ -191,8 +191,13 @@ export class LeaderControl {
       peers,
       awaitsHost: (vm) => this.relayed.awaitsHost(state, vm, nowMs),
       isInOutage: (id) => this.relayed.isInOutage(state, id, nowMs),
+      roomFor: (type) => (this.#isPaced(state) ? this.#pace.roomFor(type, state.hostCount) : Number.POSITIVE_INFINITY),
       inFlight: this.#own.keys(),
     };
+  }
+
+  #isPaced(state: ClusterState): boolean {
+    return state.hostCount > this.#options.directHosts;
   }
 
   #isHeard(id: NodeId, nowMs: number): boolean {
@@ -204,7 +209,7 @@ export class LeaderControl {
       case 'command':
         if (this.#own.mustWait(decision.key, decision.command, nowMs)) return;
         if (this.relayed.isTooEarly(state, decision.command, nowMs)) return;
-        if (state.hostCount <= this.#options.directHosts || this.#pace.admits(decision.command, state.hostCount))
+        if (!this.#isPaced(state) || this.#pace.admits(decision.command, state.hostCount))
           this.#own.offer(decision.key, decision.command, nowMs);
         return;
       case 'confChange':

@@ -43,7 +43,7 @@ export const OVERLOAD_MUTATIONS: readonly Mutation[] = [
     'decisions-outrun-agents',
     'the leader decides as fast as its relays can send, although most agents lack its last decisions',
     { ...THIN, hosts: 1_000, workload: 'narrow-pause' },
-    { find: 'this.#roomFor(command.type)', replace: 'Infinity' },
+    { find: 'let ahead = LEAST_AHEAD;', replace: 'let ahead = Infinity;' },
   ),
   bug(
     'feed-limit-never-expires',
