@@ -129,7 +129,8 @@ for (const { hostId, key } of order.agents) {
   await startAgent(order, hostId, key);
   await new Promise(setImmediate);
 }
-process.on('message', ({ fromMs, startsSystems }: Question) => {
+process.on('message', ({ fromMs, startsSystems, collectsGarbage }: Question) => {
+  if (collectsGarbage) globalThis.gc?.();
   if (startsSystems) systemsStart.resolve();
   tell(fromMs);
 });

@@ -17,6 +17,11 @@ const PROCESSES = 10;
 /** Long enough for two reviews of each agent's relay, and for the end of unused connections. */
 const SETTLE_MS = 20_000 + HOSTS * 105;
 const LIMIT_MS = 120_000;
+/**
+ * A full garbage collection stops all agents of a process. On a busy machine that takes seconds, which no single host would
+ * need. So these processes get room for a whole trial, and collect between the trials.
+ */
+const AGENT_FLAGS = ['--expose-gc', '--initial-old-space-size=1024', '--no-memory-reducer'];
 
 /** The resident memory of a process. */
 export function residentKib(pid: number): number {
@@ -45,13 +50,15 @@ export class Fleet implements AsyncDisposable {
   readonly racks: readonly ChildProcess[];
   /** Resident memory of the leader before it had agents. */
   smallKib = 0;
-  /** When a server has last come back. */
+  /** When a server or lost agents have last come back. */
   returnedMs = 0;
 
   private constructor(cluster: Cluster) {
     this.cluster = cluster;
     const script = join(import.meta.dirname, 'agents.ts');
-    this.racks = Array.from({ length: PROCESSES }, () => fork(script, { serialization: 'advanced' }));
+    this.racks = Array.from({ length: PROCESSES }, () =>
+      fork(script, { serialization: 'advanced', execArgv: AGENT_FLAGS }),
+    );
   }
 
   /** Resolves when the cluster is at rest. `command` is the last part of its first state. */
@@ -82,6 +89,7 @@ export class Fleet implements AsyncDisposable {
       return true;
     });
     await pause(Math.max(0, this.returnedMs + SETTLE_MS - machineMs()));
+    for (const rack of this.racks) await ask(rack, { fromMs: 0, collectsGarbage: true });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

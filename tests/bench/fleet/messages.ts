@@ -13,6 +13,7 @@ export interface Question {
   readonly fromMs: number;
   /** Lets the agents begin their part of a rollout. */
   readonly startsSystems?: true;
+  readonly collectsGarbage?: true;
 }
 
 /** The answer to each message. */

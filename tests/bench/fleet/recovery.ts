@@ -69,6 +69,7 @@ async function recoveryFrom(fault: Fault, fleet: Fleet, number: number): Promise
     lapses += (await countsOf([rack], { fromMs: 0 })).lapses - (before[at]?.lapses ?? 0);
   }
   for (const rack of lost) rack.kill('SIGCONT');
+  if (lost.length > 0) fleet.returnedMs = machineMs();
   if (fleet.cluster.hosts.some(({ running }) => !running)) await fleet.startServers();
   await fleet.settle();
   return { seconds: (leasedMs - endedMs) / 1_000, lapses, load };
