@@ -101,6 +101,7 @@ export const SECTIONS = {
   },
   fleet: {
     title: 'A large cluster',
+    needsGib: 8,
     about:
       'Three real n3xd are the servers. The agents run their real transport and loop in ten further processes, with one VM each and without disks or guests. The agents of a process take turns to apply entries, and their renewals and grants do not wait for that. They collect their garbage between the faults. Each fault happens three times, and lost agents are stopped processes. Its time is the longest from the end of the fault until every surviving agent had a lease and kept it. The end of a lease is needless if the fault did not touch its agent, or if the agent asked for it after the fault. The load is the highest mean of one trial, from the fault until 30 s after the recovery.',
   },

@@ -10,7 +10,7 @@ import { addAgents } from './first-state.ts';
 import { type AgentCounts, type FleetOrder, machineMs, type Question } from './messages.ts';
 
 /** The size of the cluster. Its faults should leave about half of the machine free, so a slow one needs fewer hosts. */
-export const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 600);
+export const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 500);
 /** The agents among them. */
 export const AGENTS = HOSTS - 3;
 const PROCESSES = 10;
