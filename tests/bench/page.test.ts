@@ -39,8 +39,11 @@ t.test('the page is what its data gives', async (t) => {
 
 t.test('a part replaces only its section, and the data keeps all its figures', async (t) => {
   const { root, text } = copy(t);
+  // The first result from another machine makes every section name its own.
+  record(root, 'memory', RESULT);
+  const before = text(FILES.page).split('\n## ');
+  const results = readResults(root);
   record(root, 'commits', RESULT);
-  const before = read(FILES.page).split('\n## ');
   const changed = text(FILES.page)
     .split('\n## ')
     .filter((section, at) => section !== before[at]);
@@ -53,7 +56,7 @@ t.test('a part replaces only its section, and the data keeps all its figures', a
     '`npm run bench -- --only commits` · load 0.1 · a machine · commit abcd1234',
     '',
   ]);
-  t.same(readResults(root), { ...readResults(ROOT), commits: { ...RESULT, load: '0.1' } });
+  t.same(readResults(root), { ...results, commits: { ...RESULT, load: '0.1' } });
 });
 
 t.test('the page claims one machine and commit only if all results have them', async (t) => {

@@ -42,7 +42,7 @@ export const SECTIONS = {
   pauses: {
     title: 'Backups of a running VM on ext4',
     about:
-      "Five backups of the tiny guest, which writes to two of its three volumes. The pool is in a loop file, and the times are QEMU's.",
+      "Five backups of the tiny guest, which writes to two of its three volumes. The pool is in a loop file, and the times are QEMU's. Debian 12 has QEMU 7.2, which also [pauses when the copy starts](../internals/decisions/live-copies.md). That pause is much longer than the pause at the end, and the table has the longer one. From QEMU 9 on, a guest pauses only at the end.",
   },
   snapshots: {
     title: 'Snapshots',
@@ -79,7 +79,7 @@ export const SECTIONS = {
   zfs: {
     title: 'Replicas on ZFS',
     about:
-      'n3x and `zfs send -i` over OpenSSH copy the same snapshots between two pools, in one emulated machine. The changes have 64 KiB each. Medians of five.',
+      'n3x and `zfs send -i` over OpenSSH copy the same snapshots between two pools, in one emulated machine. The changes have 64 KiB each, and their times are medians of five. The full copy runs once.',
   },
   images: {
     title: 'Images',
@@ -148,7 +148,7 @@ export const SECTIONS = {
   history: {
     title: 'Usage history',
     about:
-      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. The VMs are sleeping processes with a month of history. Each n3xd runs near the load at which it lets its heap grow. That may be why the differences are far above [the cost of the recorder](#recorder-of-the-usage-history), but no profile has shown it.',
+      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. The VMs are sleeping processes with a month of history. Each n3xd runs near the load at which it lets its heap grow, so their memory can differ by 20 MiB between runs. [The cost of the recorder](#recorder-of-the-usage-history) has less noise.',
   },
   traces: {
     title: 'Traces',
@@ -175,7 +175,7 @@ export const SECTIONS = {
   recorder: {
     title: 'Recorder of the usage history',
     about:
-      'The code that samples and saves, without the rest of n3xd: the samples of ten minutes and one save, for 100 sleeping processes with a month of history.',
+      'The code that samples and saves, without the rest of n3xd: the samples of ten minutes and one save, for 100 sleeping processes with a month of history. The memory is the difference of two readings of the heap, so a small amount can appear as negative.',
   },
   placement: {
     title: 'Placement',
