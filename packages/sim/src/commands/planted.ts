@@ -7,7 +7,6 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { MUTATIONS } from '../mutations/mutants.ts';
 import type { Mutation } from '../mutations/mutation.ts';
 import type { Rewrite } from '../mutations/rewrite.ts';
-import { THREAD_LIMITS } from '../mutations/thread-limits.ts';
 import type { ProgramOutput } from './program-output.ts';
 
 /** Start data of a thread with a planted bug. */
@@ -43,7 +42,6 @@ export function plantedData({ name, rewrites = [] }: Mutation): PlantedData {
 export function runPlanted(args: readonly string[], mutation: Mutation, { out, err }: ProgramOutput): Promise<number> {
   const worker = new Worker(new URL('./planted-thread.ts', import.meta.url), {
     workerData: { ...plantedData(mutation), args },
-    resourceLimits: THREAD_LIMITS,
   });
   return new Promise((resolve, reject) => {
     worker.on('message', (message: PlantedMessage) => {

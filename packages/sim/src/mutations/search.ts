@@ -2,17 +2,13 @@
 import { Worker } from 'node:worker_threads';
 import type { Hunt } from './hunt.ts';
 import type { Mutation } from './mutation.ts';
-import { THREAD_LIMITS } from './thread-limits.ts';
 
 /**
  * Searches for one planted bug from each of `firsts`, one search at a time. Rejects when the planted code does not run.
  */
 export async function search(mutation: Mutation, firsts: readonly number[]): Promise<readonly Hunt[]> {
   const { name, rewrites = [] } = mutation;
-  const worker = new Worker(new URL('./search-thread.ts', import.meta.url), {
-    workerData: { name, rewrites },
-    resourceLimits: THREAD_LIMITS,
-  });
+  const worker = new Worker(new URL('./search-thread.ts', import.meta.url), { workerData: { name, rewrites } });
   try {
     const hunts: Hunt[] = [];
     for (const first of firsts) hunts.push(await huntOn(worker, first));
