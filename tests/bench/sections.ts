@@ -148,7 +148,7 @@ export const SECTIONS = {
   history: {
     title: 'Usage history',
     about:
-      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. The VMs are sleeping processes with a month of history. Each n3xd runs near the load at which it lets its heap grow, so their memory can differ by 20 MiB between runs. [The cost of the recorder](#recorder-of-the-usage-history) has less noise.',
+      'Two hosts with 100 VMs each run side by side for ten minutes, and one records. The VMs are sleeping processes with a month of history. The added memory varies by up to 20 MiB between runs. Each n3xd runs near the load at which it lets its heap grow, but no profile has shown that this is the cause. [The cost of the recorder](#recorder-of-the-usage-history) has less noise.',
   },
   traces: {
     title: 'Traces',

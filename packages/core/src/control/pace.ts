@@ -15,7 +15,7 @@ const ENVELOPE_BYTES = 80;
 const COPIES_PER_PASS = 128_000;
 /** Longest rest in ms. A much longer one would look like a suspension of the leader. */
 const REST_MAX_MS = 1_000;
-/** Commands of one type that most agents may lack in any case. So many VMs fail over without waiting for them. */
+/** Commands of one type that most agents may lack in any case. Up to 32 VMs fail over without waiting for them. */
 const LEAST_AHEAD = 32;
 /** Time in ms for which commands allow as many more, once most agents have them. It covers two heartbeats of an agent. */
 const SPAN_MS = 3_000;
