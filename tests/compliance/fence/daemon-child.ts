@@ -21,6 +21,8 @@ export type Order =
   /** Starts a fenced VM with a helper in another session, and lists it for freezing. */
   | { readonly type: 'startFreezable'; readonly name: string; readonly graceMs: number }
   | { readonly type: 'thaw'; readonly name: string; readonly untilMs: number }
+  /** From now on, each turn of its event loop takes this long, as on a busy host. */
+  | { readonly type: 'slowDown'; readonly turnMs: number }
   /** Takes over what runs, or hands it back. */
   | { readonly type: 'adopt' | 'release'; readonly name: string }
   | { readonly type: 'close'; readonly fencedRun: boolean };
@@ -106,8 +108,13 @@ process.on('message', (order: Order) => {
         await directory.keepFreezing(name, { ...(await processOf(name)), id: runOf(name), graceMs });
         break;
       }
-      case 'thaw':
-        await frozen.thaw(order.name, { id: runOf(order.name), pid: (await processOf(order.name)).pid }, order.untilMs);
+      case 'thaw': {
+        const { name, untilMs } = order;
+        await frozen.thaw(name, async () => ({ id: runOf(name), pid: (await processOf(name)).pid }), untilMs);
+        break;
+      }
+      case 'slowDown':
+        setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, order.turnMs), 1);
         break;
       case 'adopt':
         await adopt(order.name);

@@ -1,4 +1,6 @@
 /** What a real switch does with VMs that are listed for freezing, and who can thaw them. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { signalGroup } from '@n3x/agent/base/exec';
@@ -6,6 +8,7 @@ import t, { type Test } from 'tap';
 import type { RealHost } from './real-host.ts';
 
 const SOON_MS = 500;
+const LEASE_MS = 5_000;
 const LATER_MS = 600_000;
 
 /** Runs the tests on hosts from `make`. Each begins with the freezable VM `a`. */
@@ -48,6 +51,17 @@ export function frozenProcesses(name: string, make: () => Promise<RealHost>): vo
     await host.arm(host.now() + LATER_MS);
     await thaw(host, host.now() - 1);
     t.ok(await isWhollyFrozen(host, 'a'), 'the lease of the decision is over');
+  });
+
+  test('a slow daemon thaws within a lease, however many processes the host has', async (t, host) => {
+    const crowd = spawn('sh', ['-c', 'for i in $(seq 200); do sleep 1000 & done; echo; wait'], { detached: true });
+    t.teardown(() => void signalGroup(crowd.pid, 'SIGKILL'));
+    await once(crowd.stdout, 'data');
+    await freeze(host);
+    await host.arm(host.now() + LATER_MS);
+    await host.order({ type: 'slowDown', turnMs: 20 });
+    for (let leases = 0; leases < 3 && (await host.isFrozen('a')); leases++) await thaw(host, host.now() + LEASE_MS);
+    t.same([await host.isFrozen('a'), await host.isFrozen('a-helper')], [false, false]);
   });
 
   test('a VM is still thawed after the directory of the switch was removed', async (t, host) => {

@@ -88,15 +88,6 @@ export async function findMarkedProcess(
   return oldest;
 }
 
-/** The processes of a run: those with its id as the value of any variable. That includes systemd's `INVOCATION_ID`. */
-export async function findProcessesOfRun(id: string): Promise<number[]> {
-  const found: number[] = [];
-  for (const name of id === '' ? [] : await readdir('/proc')) {
-    if (/^\d+$/.test(name) && (await readProc(`/proc/${name}/environ`))?.includes(`=${id}`)) found.push(Number(name));
-  }
-  return found;
-}
-
 /** Whether a process has this variable in its environment, if that is readable. */
 export async function carries(pid: number, variable: string, id: string): Promise<boolean> {
   return hasMark((await readProc(`/proc/${pid}/environ`)) ?? '', variable, id);

@@ -361,18 +361,25 @@ export class FenceDirectory {
   }
 
   /**
-   * Continues the group of a VM's process, and its `others`. False when `untilMs` on the boot clock or the deadline of the
-   * switch came first.
+   * Continues the group of a VM's process, and the other processes of its run. False when `untilMs` on the boot clock or
+   * the deadline of the switch came first. The script searches for those processes: on a busy host, n3xd would need longer
+   * than a lease. Rejects if it hangs or cannot search.
    */
-  async thaw(name: string, pid: number, others: readonly number[], untilMs: number): Promise<boolean> {
-    const pids = [...others.filter((other) => other !== pid), -pid].map(String);
+  async thaw(name: string, { id, pid }: Pick<FreezableRun, 'id' | 'pid'>, untilMs: number): Promise<boolean> {
     // The notes go in the same process. Removed later, they might be those of the next freeze.
     const notes = [join(this.path, FROZEN, name), join(this.#places.state, name, FROZEN_LINK)];
-    const { code } = await exec(this.gated([...THAW, String(hundredths(untilMs)), ...notes, ...pids]), {
+    // Their disk may hang, so this does not wait for their removal.
+    const continued = Promise.withResolvers<true>();
+    const ended = exec(this.gated([...THAW, String(hundredths(untilMs)), ...notes, String(pid), id]), {
       timeoutMs: THAW_MS,
       env: childEnvironment(this.environment),
+      onOutput: (_chunk, stream) => stream === 'stdout' && continued.resolve(true),
     });
-    return code === 0;
+    const result = await Promise.race([continued.promise, ended]);
+    if (result === true) return true;
+    if (result.timedOut) throw new Error(`the search for its processes did not end within ${THAW_MS / 1000} s`);
+    if (result.code === 2) throw new Error('grep could not search for its processes');
+    return false;
   }
 
   /** Whether a unit, or a process of `name`, was registered since this directory was opened. */

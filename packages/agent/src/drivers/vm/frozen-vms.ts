@@ -1,8 +1,16 @@
 /** The VMs that the dead-man's switch has frozen: finds them, thaws them, and counts the time that they have lost. */
 import { bootMs } from '../../base/boot-clock.ts';
-import { findProcessesOfRun, readProcess } from '../../base/process-identity.ts';
+import { readProcess } from '../../base/process-identity.ts';
+import { Slots } from '../../base/slots.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
 import type { Run } from '../microvm/marker.ts';
+
+/** Thaws at a time. Each must end within a lease, so they must not slow each other down. */
+const THAWS_MAX = 4;
+
+type Fence = Pick<FenceDirectory, 'hasFrozen' | 'thaw'>;
+/** Reads the current run of a VM. */
+type ReadRun = () => Promise<Pick<Run, 'id' | 'pid'> | null>;
 
 /** The freezes of one process. Times are in ms on the boot clock. */
 interface Freezes {
@@ -14,12 +22,22 @@ interface Freezes {
   pastMs: number;
 }
 
+/** The newest request for a thaw. */
+interface Asked {
+  /** The end of its lease, on the boot clock. */
+  untilMs: number;
+  isTried: boolean;
+}
+
 /** The frozen VMs of a host. */
 export class FrozenVms {
-  readonly #fence: () => FenceDirectory;
+  readonly #fence: () => Fence;
   readonly #freezes = new Map<string, Freezes>();
+  readonly #slots = new Slots(THAWS_MAX);
+  /** The VMs whose thaw is under way. */
+  readonly #asked = new Map<string, Asked>();
 
-  constructor(fence: () => FenceDirectory) {
+  constructor(fence: () => Fence) {
     this.#fence = fence;
   }
 
@@ -56,9 +74,36 @@ export class FrozenVms {
     return pastMs + (sinceMs === undefined ? 0 : bootMs() - sinceMs);
   }
 
-  /** Resumes a frozen run, unless `untilMs` passes first. Returns whether it did. */
-  async thaw(name: string, { id, pid }: Pick<Run, 'id' | 'pid'>, untilMs: number): Promise<boolean> {
-    if (pid === null || !(await this.poll(name, pid))) return false;
-    return await this.#fence().thaw(name, pid, await findProcessesOfRun(id), untilMs);
+  /**
+   * Resumes a frozen run, unless `untilMs` passes first. Returns whether this call did. Each renewal of the lease asks again.
+   * While a thaw is under way, such a call only gives it the new time, so a slow host piles up no attempts that come too late.
+   */
+  async thaw(name: string, readRun: ReadRun, untilMs: number): Promise<boolean> {
+    const underWay = this.#asked.get(name);
+    if (underWay !== undefined) {
+      underWay.untilMs = untilMs;
+      underWay.isTried = false;
+      return false;
+    }
+    const asked = { untilMs, isTried: false };
+    this.#asked.set(name, asked);
+    try {
+      while (!asked.isTried) if (await this.#tryThaw(name, readRun, asked)) return true;
+      return false;
+    } finally {
+      this.#asked.delete(name);
+    }
+  }
+
+  async #tryThaw(name: string, readRun: ReadRun, asked: Asked): Promise<boolean> {
+    asked.isTried = true;
+    const run = await readRun();
+    if (run?.pid == null) return false;
+    const { id, pid } = run;
+    return await this.#slots.run(async () => {
+      if (!(await this.poll(name, pid))) return false;
+      asked.isTried = true;
+      return await this.#fence().thaw(name, { id, pid }, asked.untilMs);
+    });
   }
 }

@@ -412,8 +412,7 @@ export class MicrovmDriver implements DriverPort {
   thaw(name: string, untilMs: number): void {
     const { journal } = this.#options;
     const thaw = async (): Promise<void> => {
-      const { run } = await this.#marker(name);
-      if (run === null || !(await this.#frozen.thaw(name, run, untilMs))) return;
+      if (!(await this.#frozen.thaw(name, async () => (await this.#marker(name)).run, untilMs))) return;
       journal.log('info', 'microvm.thawed', { vm: name, frozenMs: Math.round(this.#frozen.lostMs(name)) });
       // A snapshot may have paused the guest just before the freeze, and given up waiting for it.
       this.#recoverGuests();

@@ -1,0 +1,54 @@
+/** Thaws whose programs fail or hang. `tests/compliance/fence` has those that work. */
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import t, { type Test } from 'tap';
+import { bootMs } from '../../base/boot-clock.ts';
+import { readProcess } from '../../base/process-identity.ts';
+import { scratch } from '../../base/test-scratch.ts';
+import { FenceDirectory } from './fence-directory.ts';
+import { hundredths } from './switch.ts';
+
+const LATER_MS = 600_000;
+
+/** A stopped process under a switch with a lease, on a host where `program` is this script. */
+async function stopped(t: Test, program: string, script: string) {
+  const base = await scratch(t);
+  await mkdir(join(base, 'bin'));
+  await writeFile(join(base, 'bin', program), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  const { PATH } = process.env;
+  process.env['PATH'] = `${base}/bin:${PATH}`;
+  const child = spawn('sleep', ['1000'], { detached: true });
+  t.teardown(() => {
+    process.env['PATH'] = PATH;
+    child.kill('SIGKILL');
+  });
+  const pid = child.pid ?? 0;
+  const isStopped = async () => (await readProcess(pid))?.state === 'T';
+  child.kill('SIGSTOP');
+  while (!(await isStopped())) await sleep(5);
+  const directory = await FenceDirectory.open(join(base, 'run'), join(base, 'vms'));
+  await directory.write('deadline', String(hundredths(bootMs() + LATER_MS)));
+  const thaw = (leaseMs = LATER_MS) => directory.thaw('db', { id: 'its-run', pid }, bootMs() + leaseMs);
+  return { base, thaw, isStopped };
+}
+
+t.test('nothing goes on after a failed search, which may have missed a helper', async (t) => {
+  const { thaw, isStopped } = await stopped(t, 'grep', 'exit 2');
+  await t.rejects(thaw(), /grep could not search/);
+  t.ok(await isStopped());
+});
+
+t.test('nothing goes on if the lease ends during the search', async (t) => {
+  const { thaw, isStopped } = await stopped(t, 'grep', 'sleep 1; echo /proc/self/cmdline');
+  t.equal(await thaw(500), false);
+  t.ok(await isStopped());
+});
+
+t.test('a thaw does not wait for the disk with its notes', async (t) => {
+  const { base, thaw, isStopped } = await stopped(t, 'rm', 'while [ -e "$0" ]; do sleep 0.1; done');
+  t.equal(await thaw(), true);
+  t.notOk(await isStopped());
+  t.match(execFileSync('pgrep', ['-f', `${base}/run`], { encoding: 'utf8' }), /\d/, 'the script still runs');
+});
