@@ -115,3 +115,24 @@ await t.test('no host keeps a runner of a deleted VM', async (t) => {
     });
   }
 });
+
+await t.test('the only server hangs for longer than its lease, and its guest goes on afterwards', async (t) => {
+  const alone = await Cluster.formed(1);
+  t.teardown(() => alone.destroy());
+  const host = alone.host(0);
+  await alone.takesVms();
+  const flags = '--memory 128M --net user --ready process --failover restart --wait --timeout 120s';
+  const made = await host.ctl(`vm create solo ${flags}`.split(' '), { timeoutMs: 130_000 });
+  t.equal(made.code, 0, made.stderr);
+  const first = (await host.vm('solo')).status.pid ?? 0;
+  await host.kill('SIGSTOP');
+  await until('its process is frozen', LEASE_MS, () => isFrozen(first));
+  // The leader counts the lease for longer than the watchdog does.
+  const start = performance.now();
+  await until('the lease has run out for the leader too', LEASE_MS, async () => performance.now() - start > 4_000);
+  await host.kill('SIGCONT');
+  await until('it runs', BOOT_MS, async () => !(await isFrozen(first)) && (await host.vm('solo')).phase === 'running');
+  t.match((await host.ctl(['events', '--kind', 'vm', '--name', 'solo'])).stdout, /FailedOver/, 'the log had taken it');
+  t.notMatch(await host.log(), '"action":"stop"');
+  t.equal((await host.vm('solo')).status.pid, first, 'with the same process');
+});

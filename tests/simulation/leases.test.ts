@@ -1,8 +1,10 @@
 /** Leases in the simulator: nothing runs twice while clocks are as right as they are said to be, and what happens when they are not. */
+import { chooseMutants } from '@n3x/sim/commands/mutants';
 import { PROFILES } from '@n3x/sim/profiles/profile';
 import { simulate } from '@n3x/sim/simulator';
 import { WORKLOADS } from '@n3x/sim/workloads/workloads';
 import t from 'tap';
+import { finds } from './finds.ts';
 
 const leases = PROFILES['leases'];
 const drifting = PROFILES['leases-drift'];
@@ -24,6 +26,14 @@ t.test('hosts are lost and come back, and no VM ever runs twice', async (t) => {
     }
   }
   t.ok(moves > 0, `${moves} times a VM began on another host`);
+});
+
+t.test('the only server is stalled beyond its lease, and ends no guest for that', async (t) => {
+  for (let seed = 1; seed <= 70; seed++) {
+    const { violation } = simulate({ ...base, seed, hosts: 1, durationMs: 45_000, profile: leases });
+    t.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
+  }
+  for (const mutation of chooseMutants(['unseen-freeze-ends-vm'])) await finds(t, mutation);
 });
 
 t.test('with clocks that are wrong by more than leases bear, a VM runs twice, and the checker sees it', async (t) => {

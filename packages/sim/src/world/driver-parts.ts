@@ -89,6 +89,8 @@ export interface DriverMachine {
   onFrozen(uid: string, isFrozen: boolean): void;
   /** Whether the dead-man's switch is armed, so that VMs under it may start. */
   mayStart(): boolean;
+  /** Whether the daemon is stalled. It then learns of a freeze only at its next poll. */
+  isStalled(): boolean;
   readonly disks: DriverDisks;
 }
 
@@ -98,6 +100,7 @@ export const BARE_MACHINE: DriverMachine = {
   onCourse: () => undefined,
   onFrozen: () => undefined,
   mayStart: () => true,
+  isStalled: () => false,
   disks: { open: () => undefined, write: () => undefined },
 };
 

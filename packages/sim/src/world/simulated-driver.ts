@@ -43,6 +43,8 @@ const WRITE_MS: readonly [number, number] = [300, 3_000];
 
 /** Time in ms between two regular checks of the host. */
 const POLL_MS = 5_000;
+/** Longest time in ms from the end of a stall until a poll that was due in it. */
+const OVERDUE_POLL_MS = 250;
 const SHUTDOWN_POLL_MS = 250;
 
 /** The VMs of one host, and their driver. */
@@ -171,7 +173,7 @@ export class SimulatedDriver {
       if (vm.freezes) this.#freeze(vm, true);
       else this.#order(vm, { cutShort: 'switch' });
     }
-    if (due.length > 0) this.#tell();
+    if (due.length > 0 && !this.#machine.isStalled()) this.#tell();
     return due.length < running.length;
   }
 
@@ -333,8 +335,9 @@ export class SimulatedDriver {
 
   #inspect(incarnation: number): void {
     if (incarnation !== this.#incarnation) return;
-    this.#tell();
-    this.#time.after(POLL_MS, () => this.#inspect(incarnation));
+    const isStalled = this.#machine.isStalled();
+    if (!isStalled) this.#tell();
+    this.#time.after(isStalled ? OVERDUE_POLL_MS : POLL_MS, () => this.#inspect(incarnation));
   }
 
   #tell(): void {

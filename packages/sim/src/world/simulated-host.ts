@@ -104,6 +104,7 @@ export class SimulatedHost implements ObservedHost {
         onCourse: (course) => parts.observer.course?.(this, course),
         onFrozen: (uid, isFrozen) => parts.observer.frozen?.(this, uid, isFrozen),
         mayStart: () => this.fence.holds,
+        isStalled: () => this.isStalled,
         disks: this.volumes,
       },
     );

@@ -44,10 +44,10 @@ export function reconcileObserved(pass: Pass, found: ObservedVm): void {
 
 /** Stops an orphan and removes its files, unless they may still be needed. */
 export function clearOrphan(pass: Pass, found: ObservedVm): void {
-  const { state, hostId, inFlight, backoff, nowMs } = pass.input;
+  const { state, hostId, inFlight, backoff, nowMs, lease } = pass.input;
   if (found.managed === undefined || inFlight.has(found.name) || backoff.stale(found.name)) return;
   // While the log is being replayed, the state may not have the VM's assignment yet.
-  if (found.managed.epoch > state.index || awaitsReturn(state, hostId, found)) return;
+  if (found.managed.epoch > state.index || awaitsReturn(state, hostId, found, lease)) return;
   if (isKeptForLostChanges(pass, found)) return;
   if (isLeftOver(state, found)) {
     keepLeftOver(pass, found);
