@@ -9,15 +9,17 @@ const AXE = readFileSync(new URL(import.meta.resolve('axe-core/axe.min.js')), 'u
 /** Longest wait for a condition on a busy machine, in ms. */
 export const PATIENCE_MS = 90_000;
 
-/** Starts the Chromium that `N3X_CHROMIUM` names, or the one on `PATH`. */
-export function launch(): Promise<Browser> {
+/** The Chromium that `N3X_CHROMIUM` names, or the one on `PATH`. */
+export function findChromium(): string {
   const { N3X_CHROMIUM: named, PATH = '' } = process.env;
   const names = named ? [named] : ['chromium-headless-shell', 'chromium'];
-  const executablePath = names
-    .flatMap((name) => PATH.split(delimiter).map((folder) => resolve(folder, name)))
-    .find(existsSync);
-  if (executablePath === undefined)
-    throw new Error(`cannot find ${names.join(' or ')}: install it, or set N3X_CHROMIUM`);
+  const path = names.flatMap((name) => PATH.split(delimiter).map((folder) => resolve(folder, name))).find(existsSync);
+  if (path === undefined) throw new Error(`cannot find ${names.join(' or ')}: install it, or set N3X_CHROMIUM`);
+  return path;
+}
+
+/** Starts Chromium, or a program that becomes it. */
+export function launch(executablePath = findChromium()): Promise<Browser> {
   return chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] });
 }
 
