@@ -28,13 +28,13 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     'return-not-awaited',
     'a host ends a frozen VM that no other host has taken',
     { ...AWAY, workload: 'crowded' },
-    { find: ' || awaitsReturn(state, hostId, found, lease)) return;', replace: ') return;' },
+    { find: ' || awaitsReturn(pass, found)) return;', replace: ') return;' },
   ),
   bug(
     'unseen-freeze-ends-vm',
     'a leader that was stalled ends its own VMs before it sees that they are frozen',
     { ...AWAY, hosts: 1 },
-    { find: ' || (process !== undefined && lease.isBroken !== true);', replace: ';' },
+    { find: 'return nowMs - sinceMs < SEEN_FROZEN_MS;', replace: 'return false;' },
   ),
   bug('leader-keeps-hanging-disk', 'a leader whose disk hangs stays in office', SINGLE, {
     find: 'return isLeader && isDiskSlow &&',

@@ -60,17 +60,11 @@ export function mayThaw(vm: Vm, { frozen, managed }: ObservedVm, { nowMs, untilM
 /** Rules that a host which has just returned meets soon. */
 const PASSING: ReadonlySet<string> = new Set(['unreachable', 'restarting', 'fence']);
 
-/**
- * Whether a frozen process is kept although its VM has no host: no other host has taken it, and it may come back here.
- * The log takes a VM only after the end of its lease. So a working switch has frozen it, even if a daemon that was stalled
- * has not seen that yet.
- */
-export function awaitsReturn(state: ClusterState, hostId: number, found: ObservedVm, lease: LeaseState): boolean {
-  const { name, frozen, managed, process } = found;
-  const isFrozen = frozen === true || (process !== undefined && lease.isBroken !== true);
+/** Whether a VM without a host may come back to its process here, because no other host has taken it. */
+export function mayReturn(state: ClusterState, hostId: number, { name, managed }: ObservedVm): boolean {
   const vm = state.vm(name);
   const host = state.host(hostId);
-  if (!isFrozen || vm === undefined || vm.uid !== managed?.uid || host === undefined) return false;
+  if (vm === undefined || vm.uid !== managed?.uid || host === undefined) return false;
   if (formerEpoch(vm, hostId) !== managed.epoch) return false;
   return misfits(vm, host, state.indexes).every(({ rule }) => PASSING.has(rule));
 }

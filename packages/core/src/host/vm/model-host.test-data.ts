@@ -18,6 +18,7 @@ export class Host {
   backoff = new Backoff();
   readonly inFlight = new Map<string, DriverAction>();
   readonly order = new OrderWaits();
+  freezeWaits = new Map<string, number>();
   readonly log: string[] = [];
   /** Its `nix.nixpkgs` and `nix.microvm`. */
   configured: SourceRefs | undefined;
@@ -46,7 +47,7 @@ export class Host {
     const { backoff, inFlight, nowMs, lease } = this;
     const volumes = { observed: new Map(), copies: new Map(), failure: () => undefined };
     const clocks = { nowMs, bootMs: nowMs, wallMs: nowMs + this.aheadMs, isAlone };
-    const host = { hostId: 1, configured: this.configured, ...this.order };
+    const host = { hostId: 1, configured: this.configured, freezeWaits: this.freezeWaits, ...this.order };
     const result = reconcile({
       state,
       ...host,
@@ -59,6 +60,7 @@ export class Host {
       lease,
     });
     this.order.remember(result, state, 1, observed);
+    this.freezeWaits = new Map(result.freezeWaits);
     return result;
   }
 

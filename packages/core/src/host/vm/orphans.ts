@@ -5,7 +5,7 @@ import { isLostIndex } from '../../model/cluster.ts';
 import { moveTargetId } from '../../model/move.ts';
 import { isFenced, type Vm } from '../../model/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
-import { awaitsReturn } from './lease-lost.ts';
+import { mayReturn } from './lease-lost.ts';
 import { isKeptForLostChanges } from './lost-changes.ts';
 import type { Pass } from './pass.ts';
 import { ownerOf } from './renamed.ts';
@@ -15,6 +15,8 @@ import { stepToGone } from './want.ts';
 
 /** Seconds that a VM gets to stop when the cluster no longer says how long it may take. */
 const ORPHAN_STOP_SECONDS = 60;
+/** Time in ms for a few polls of the driver, which show a freeze. */
+const SEEN_FROZEN_MS = 10_000;
 
 /** The status of a VM whose name is taken by an orphan that {@link isLeftOver}. */
 export const LEFT_OVER: Seen = {
@@ -44,10 +46,10 @@ export function reconcileObserved(pass: Pass, found: ObservedVm): void {
 
 /** Stops an orphan and removes its files, unless they may still be needed. */
 export function clearOrphan(pass: Pass, found: ObservedVm): void {
-  const { state, hostId, inFlight, backoff, nowMs, lease } = pass.input;
+  const { state, hostId, inFlight, backoff, nowMs } = pass.input;
   if (found.managed === undefined || inFlight.has(found.name) || backoff.stale(found.name)) return;
   // While the log is being replayed, the state may not have the VM's assignment yet.
-  if (found.managed.epoch > state.index || awaitsReturn(state, hostId, found, lease)) return;
+  if (found.managed.epoch > state.index || awaitsReturn(pass, found)) return;
   if (isKeptForLostChanges(pass, found)) return;
   if (isLeftOver(state, found)) {
     keepLeftOver(pass, found);
@@ -59,6 +61,19 @@ export function clearOrphan(pass: Pass, found: ObservedVm): void {
   const keepsFiles = owner?.assignment === null;
   if (action === undefined || (keepsFiles && action.type === 'remove')) return;
   pass.result.actions.push(action);
+}
+
+/**
+ * Whether a process is kept for the return of its VM. It must be frozen. A daemon that was stalled may not have seen the
+ * freeze yet, so it waits for a few polls. A process that still executes then has escaped the dead-man's switch.
+ */
+function awaitsReturn({ input, result }: Pass, found: ObservedVm): boolean {
+  const { state, hostId, nowMs, freezeWaits } = input;
+  if (found.process === undefined || !mayReturn(state, hostId, found)) return false;
+  if (found.frozen === true) return true;
+  const sinceMs = freezeWaits?.get(found.name) ?? nowMs;
+  result.freezeWaits.push([found.name, sinceMs]);
+  return nowMs - sinceMs < SEEN_FROZEN_MS;
 }
 
 /** Seconds that an orphan gets to shut down. `owner` is its VM in the state. */

@@ -48,6 +48,8 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly restarting?: ReadonlyMap<string, string>;
   /** The `stopWaits` of the last result. */
   readonly stopWaits?: ReadonlyMap<string, number>;
+  /** The `freezeWaits` of the last result. */
+  readonly freezeWaits?: ReadonlyMap<string, number>;
 }
 
 /** `vmDataFound`. */
@@ -80,6 +82,8 @@ export interface Reconciliation {
   readonly restarting: readonly (readonly [string, string])[];
   /** VMs whose stop waits or has waited for successors: the uid, and the monotonic time at which it became due. */
   readonly stopWaits: readonly (readonly [string, number])[];
+  /** VMs that the log has taken, and whose freeze no poll has shown yet: the name, and since which monotonic time. */
+  readonly freezeWaits: readonly (readonly [string, number])[];
 }
 
 /** What the steps of a reconciliation share. */
@@ -133,6 +137,7 @@ export function beginPass(input: ReconcileInput): Pass {
     startWaits: [],
     restarting: [],
     stopWaits: [],
+    freezeWaits: [],
   };
   return { input, observed, misnamed, lost: lostChanges(input), startHold, result };
 }

@@ -217,13 +217,28 @@ t.test('a process of an earlier epoch ends before the VM is started at its own',
   t.end();
 });
 
+t.test('a VM that the log has taken is stopped if no poll shows its freeze within 10 s', (t) => {
+  const host = new Host();
+  host.run('web', { failover: 'restart' });
+  host.settle();
+  const { name, uid, assignment } = host.vm();
+  host.cluster.apply({ type: 'vmFailover', name, uid, hostId: 1, epoch: assignment?.epoch ?? 0, term: 1 });
+  t.match(host.vm(), { assignment: null, takenFrom: { hostId: 1 } });
+  t.same(host.settle(), []);
+  host.nowMs += 9_999;
+  t.same(host.settle(), []);
+  host.nowMs += 1;
+  t.same(host.settle(), ['stop web']);
+  t.end();
+});
+
 t.test('reports are made once', (t) => {
   const host = new Host();
   host.run();
   host.settle();
   const told = { reports: [], removed: [], built: [], back: [], ports: [], sources: [], live: [] };
   const order = { startWaits: [], restarting: [], stopWaits: [] };
-  t.same(host.look(), { ...told, ...order, actions: [], thaw: [], unwanted: [] });
+  t.same(host.look(), { ...told, ...order, actions: [], thaw: [], freezeWaits: [], unwanted: [] });
   t.end();
 });
 

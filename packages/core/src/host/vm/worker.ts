@@ -78,6 +78,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   #info: HostSelf | null = null;
   /** The deadline with which the driver was last asked to thaw each VM that is still frozen. */
   #thawing = new Map<string, number>();
+  #freezeWaits: ReadonlyMap<string, number> = new Map();
   protected override readonly schedule: Schedule = { runsAlone: true };
   #watched: readonly Watched[] = [];
   /** Most VMs stay the same when one changes. */
@@ -170,9 +171,11 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       startWaits: this.#order.startWaits,
       restarting: this.#order.restarting,
       stopWaits: this.#order.stopWaits,
+      freezeWaits: this.#freezeWaits,
     });
     const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = result;
     this.#order.remember(result, state, this.host.id, observed);
+    if (result.freezeWaits.length + this.#freezeWaits.size > 0) this.#freezeWaits = new Map(result.freezeWaits);
     this.#thaw(thaw, lease.untilMs);
     if (!current) {
       for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action);
