@@ -125,14 +125,19 @@ await t.test('the only server hangs for longer than its lease, and its guest goe
   const made = await host.ctl(`vm create solo ${flags}`.split(' '), { timeoutMs: 130_000 });
   t.equal(made.code, 0, made.stderr);
   const first = (await host.vm('solo')).status.pid ?? 0;
-  await host.kill('SIGSTOP');
-  await until('its process is frozen', LEASE_MS, () => isFrozen(first));
-  // The leader counts the lease for longer than the watchdog does.
-  const start = performance.now();
-  await until('the lease has run out for the leader too', LEASE_MS, async () => performance.now() - start > 4_000);
-  await host.kill('SIGCONT');
-  await until('it runs', BOOT_MS, async () => !(await isFrozen(first)) && (await host.vm('solo')).phase === 'running');
-  t.match((await host.ctl(['events', '--kind', 'vm', '--name', 'solo'])).stdout, /FailedOver/, 'the log had taken it');
+  // When it wakes, it either takes the VM or first grants itself a lease. That depends on where it was stopped.
+  await until('the log has taken the VM once', 3 * BOOT_MS, async () => {
+    await host.kill('SIGSTOP');
+    await until('its process is frozen', LEASE_MS, () => isFrozen(first));
+    // The leader counts the lease for longer than the watchdog does.
+    const start = performance.now();
+    await until('the lease has run out for the leader too', LEASE_MS, async () => performance.now() - start > 4_000);
+    await host.kill('SIGCONT');
+    await until('it runs', BOOT_MS, async () => {
+      return !(await isFrozen(first)) && (await host.vm('solo')).phase === 'running';
+    });
+    return (await host.ctl(['events', '--kind', 'vm', '--name', 'solo'])).stdout.includes('FailedOver');
+  });
   t.notMatch(await host.log(), '"action":"stop"');
   t.equal((await host.vm('solo')).status.pid, first, 'with the same process');
 });
