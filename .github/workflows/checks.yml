@@ -33,6 +33,8 @@ jobs:
       - name: Require KVM
         run: test -c /dev/kvm && chmod 666 /dev/kvm
       - run: .ci/run
+      # Too slow for the gate where guests are emulated.
+      - run: npm test -- tests/e2e/microvm.test.ts
 
   list:
     name: List the checks of the flake

@@ -5,6 +5,8 @@ import { ROOT } from './suites.ts';
 import type { FileResult } from './tap-reader.ts';
 
 const CRUISED = ['packages', 'tests', 'scripts'];
+/** Checks run side by side already, and each further thread of tsc works out the shared types again. */
+const TSC = ['tsc', '--noEmit', '--singleThreaded', '-p'];
 
 /** The command of each check, by its name. */
 export const CHECKS: Readonly<Record<string, readonly string[]>> = {
@@ -16,10 +18,10 @@ export const CHECKS: Readonly<Record<string, readonly string[]>> = {
     'err',
     ...CRUISED,
   ],
-  'tsc: types': ['tsc', '--noEmit', '-p', 'tsconfig.json'],
+  'tsc: types': [...TSC, 'tsconfig.json'],
   'biome: format and lint': ['biome', 'check', '.'],
-  'tsc: types of the page': ['tsc', '--noEmit', '-p', 'packages/sim/src/viewer/page/tsconfig.json'],
-  'tsc: types of the web page': ['tsc', '--noEmit', '-p', 'packages/web/tsconfig.json'],
+  'tsc: types of the page': [...TSC, 'packages/sim/src/viewer/page/tsconfig.json'],
+  'tsc: types of the web page': [...TSC, 'packages/web/tsconfig.json'],
 };
 
 /** Runs a command in the root. It counts as one test, which passes if the command exits with 0. */

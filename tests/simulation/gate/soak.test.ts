@@ -1,14 +1,15 @@
-/** Every workload once and every profile at least once, with fixed seeds. The nightly suite runs all pairs with new ones. */
+/** Every profile once, with fixed seeds. These are the first runs of `../soak.test.ts`, which has every workload. */
+import { PROFILES } from '@n3x/sim/profiles/profile';
 import t from 'tap';
-import { coversAll, everyWorkload, type Pair, soak } from '../soak.ts';
+import { everyWorkload, soak } from '../soak.ts';
 
-t.setTimeout(30 * 60_000);
+const pairs = everyWorkload(0);
 
-const done: Pair[] = [];
-for (const [at, pair] of everyWorkload(0).entries()) {
-  await t.test(`workload ${pair.workload}, profile ${pair.profile}`, async (t) => {
-    done.push(soak(t, at + 1, pair));
+for (const profile of Object.keys(PROFILES)) {
+  await t.test(`profile ${profile}`, async (t) => {
+    const at = pairs.findIndex((pair) => pair.profile === profile);
+    const pair = pairs[at];
+    if (pair === undefined) throw new Error(`no workload has its turn with the profile ${profile}`);
+    soak(t, at + 1, pair);
   });
 }
-
-await t.test('all were run', async (t) => coversAll(t, done));

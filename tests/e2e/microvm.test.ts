@@ -3,8 +3,8 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { testPort } from '@n3x/agent/transport/test-port';
 import t from 'tap';
-import { Cluster, GUEST, type Host, until } from '../cluster.ts';
-import { commandOf, type ProcessIdentity, processesIn, processOf } from '../processes.ts';
+import { Cluster, GUEST, type Host, until } from './cluster.ts';
+import { commandOf, type ProcessIdentity, processesIn, processOf } from './processes.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
