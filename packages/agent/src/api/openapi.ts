@@ -105,7 +105,7 @@ const ANSWERS: Readonly<Record<string, z.ZodType>> = {
 };
 const REQUESTS: Readonly<Record<string, z.ZodType>> = { VmCreateRequest: vmCreateRequestSchema };
 
-/** The document for the build with this `version`. That takes seconds, so other work gets a turn after each route. */
+/** The document for the build with this `version`. That takes long, so other work gets a turn after each route. */
 export async function openApiDocument(version: string): Promise<OpenApiDocument> {
   const paths: Record<string, Record<string, Operation>> = {};
   for (const [id, route] of Object.entries<Route>(ROUTES)) {
@@ -269,8 +269,13 @@ function named(schemas: Readonly<Record<string, z.ZodType>>, direction: Directio
 function schemaOf(schema: z.core.$ZodType, direction: Direction): JsonSchema {
   const metadata = registries[direction];
   if (metadata.has(schema)) return { $ref: `#/components/schemas/${metadata.get(schema)?.id}` };
+  // zod converts every schema of a registry, so this one gets only the named schemas that occur.
   const wrapper = z.registry<{ id: string }>();
-  for (const [id, known] of Object.entries(direction === 'output' ? ANSWERS : REQUESTS)) wrapper.add(known, { id });
+  const include = ({ zodSchema }: { readonly zodSchema: z.core.$ZodType }): void => {
+    const name = metadata.has(zodSchema) ? metadata.get(zodSchema) : undefined;
+    if (name !== undefined) wrapper.add(zodSchema, name);
+  };
+  z.toJSONSchema(schema, { io: direction, override: include });
   wrapper.add(schema, { id: 'it' });
   const made = z.toJSONSchema(wrapper, { io: direction, uri: (id) => `#/components/schemas/${id}` });
   return plain(made.schemas['it']);
