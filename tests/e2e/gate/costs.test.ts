@@ -65,8 +65,18 @@ async function send(request: (number: number) => readonly [line: string, body?: 
   if (answers.match(/HTTP\/1.1 20[01]/g)?.length !== BATCH) throw new Error(answers.slice(0, 1_000));
 }
 
+const annotate = (vm: number, note: string) =>
+  [`POST /v1/vms/vm${vm}/annotations`, { set: { note: note.padEnd(256, 'v') } }] as const;
+
+/**
+ * The changes of a VM follow each other directly. A host stores only an object's last change within a second, so
+ * changes that are spread over all batches would be stored more often on a slow machine.
+ */
 const write = (round: number) =>
-  send((vm) => [`POST /v1/vms/vm${vm}/annotations`, { set: { note: String(round).padEnd(256, 'v') } }]);
+  send((number) => {
+    const change = round * BATCH + number;
+    return annotate(Math.floor(change / BATCHES), String(change));
+  });
 const read = () => send((vm) => [`GET /v1/vms/vm${vm}/annotations`]);
 
 /** The work since the last count, and during so many further ticks of each host. */
@@ -86,7 +96,7 @@ function within(t: Test, limits: Work, found: (kind: keyof Work) => number): voi
 }
 
 await send((vm) => ['POST /v1/vms', { name: `vm${vm}`, power: 'stopped', spec: { source: { kind: 'inline' } } }]);
-await write(0);
+await send((vm) => annotate(vm, 'first'));
 await read();
 await afterTicks(30);
 const idle = await afterTicks(70);
@@ -99,7 +109,7 @@ for (const [name, batch] of [
 ] as const) {
   await t.test(`a ${name}`, async (t) => {
     await counted();
-    for (let round = 1; round <= BATCHES; round++) await batch(round);
+    for (let round = 0; round < BATCHES; round++) await batch(round);
     // The audit log and the applied state reach the disks later.
     const all = await (name === 'write' ? afterTicks(30) : counted());
     within(t, LIMITS[name], (kind) => (all[kind] - (idle[kind] * all.ticks) / idle.ticks) / BATCH / BATCHES);
