@@ -102,7 +102,7 @@ export function bridge(request: IncomingMessage, socket: Duplex, head: Buffer, w
     noServer: true,
     clientTracking: false,
     maxPayload: FRAME_BYTES_MAX,
-    // One frame in each turn of the event loop. Unmasking many in a row can outlast a busy leader's election timeout.
+    // One message in each turn of the event loop. Handling many in a row can outlast a busy leader's election timeout.
     allowSynchronousEvents: false,
     handleProtocols: (offered) => protocols.find((protocol) => offered.has(protocol)) ?? false,
   }).handleUpgrade(request, socket, head, (page) => void join(page, way));
