@@ -11,7 +11,7 @@ import { whilePaused } from '../guests/guest-pause.ts';
 import type { RunningGuest } from '../guests/running-guests.ts';
 import { eventually, inlineVm, TestHost } from '../vm/test-host.ts';
 import { readClock } from './clock.ts';
-import { agentAnswers, withAgent } from './port.ts';
+import { agentAnswers, leaveAgent, withAgent } from './port.ts';
 
 t.setTimeout(600_000);
 const WAIT_MS = 120_000;
@@ -23,7 +23,8 @@ t.teardown(async () => {
   await host[Symbol.asyncDispose]();
 });
 const made = await inlineVm('db', {
-  modules: '{ microvm.kernelParams = [ "tiny.agent" "tiny.ignore-shutdown" ]; }',
+  // Without `tsc=reliable`, a kernel on two emulated vCPUs counts timer ticks, and misses some on a busy machine.
+  modules: '{ microvm.kernelParams = [ "tiny.agent" "tiny.ignore-shutdown" "tsc=reliable" ]; }',
   volumes: [{ name: 'data', sizeMib: 16, mountPoint: '/data' }],
   readiness: { type: 'agent' },
   health: { intervalSeconds: 1, failures: 2 },
@@ -102,6 +103,8 @@ t.test('the guest tells about itself, without control characters', async (t) => 
 });
 
 t.test('its clock is right after twenty pauses, and after a pause in a freeze', async (t) => {
+  const source = await inGuest('cat /sys/devices/system/clocksource/clocksource0/current_clocksource');
+  t.notMatch(source, /jiffies/, 'its clock does not fall behind without a pause');
   const isRight = async () => {
     await sleep(200);
     const { offsetMs, errorMs } = await withAgent(guest, WAIT_MS, readClock);
@@ -121,6 +124,8 @@ t.test('a long pause for a snapshot does not make it unhealthy', async (t) => {
   await host.until('db', ({ unhealthy }) => unhealthy === undefined);
   await holding((running) =>
     whilePaused(running, async () => {
+      // An attempt at the clock may have reached the agent just before the pause, and probes would count its answer.
+      leaveAgent(guest.pid);
       // As long as three probes that get no answer.
       for (let count = 0; count < 3; count += 1) t.notOk(await agentAnswers(guest, 3000));
       t.equal(host.observed[0]?.unhealthy, undefined);
@@ -228,6 +233,8 @@ t.test('a clock that cannot be set is reported, until the agent allows it', asyn
   await restartAgent('-b guest-set-time,guest-exec');
   await eventually(async () => {
     await holding((running) => whilePaused(running, () => sleep(500)));
+    // A report waits for the attempt at the clock. An attempt that a pause overlaps is repeated, and only then counts.
+    await report();
     await report();
     return host.observed[0]?.clockNotSet === true;
   });
