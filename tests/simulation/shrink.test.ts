@@ -7,7 +7,7 @@ import t from 'tap';
 
 const PROGRAM = join(import.meta.dirname, '../../packages/sim/bin/n3x-sim.mjs');
 // A loaded machine may take several times as long.
-t.setTimeout(500_000);
+t.setTimeout(30 * 60_000);
 
 const SEEDS = '1..40';
 

@@ -8,8 +8,8 @@ import { Lab } from '../lab.ts';
 import { n3xdConfiguration } from '../n3xd-unit.ts';
 import { startRouter, withBridge } from '../networks/home-lab.ts';
 
-/** The time limit of one run in ms. */
-export const timeoutMs = 1_200_000;
+/** The time limit of one run in ms. With all checks, a run takes over 20 minutes on two slow, shared cores. */
+export const timeoutMs = 2_400_000;
 const POOL = '[[pools]]\nname = "bulk"\npath = "/mnt/bulk"\nreserve = "16M"\n';
 
 /** One row of the test's table. */

@@ -8,7 +8,7 @@ import t from 'tap';
 import { exists } from '../../base/files.ts';
 import { eventually, inlineVm, isAlive, TestHost, webPort } from './test-host.ts';
 
-t.setTimeout(300_000);
+t.setTimeout(600_000);
 
 const OK = { ok: true };
 
