@@ -104,7 +104,7 @@ t.test('the guest tells about itself, without control characters', async (t) => 
 
 t.test('its clock is right after twenty pauses, and after a pause in a freeze', async (t) => {
   const source = await inGuest('cat /sys/devices/system/clocksource/clocksource0/current_clocksource');
-  t.notMatch(source, /jiffies/, 'its clock does not fall behind without a pause');
+  t.match(source, /^(?:tsc|kvm-clock|arch_sys_counter)/m, 'its clock reads a counter, and so misses no ticks');
   const isRight = async () => {
     await sleep(200);
     const { offsetMs, errorMs } = await withAgent(guest, WAIT_MS, readClock);
