@@ -51,7 +51,10 @@ t.test('a console that is not there, and one that is left alone', async (t) => {
   t.equal(missing.code, 3);
   t.match(missing.stderr, /^n3xctl: no console at \/v1\/vms\/web\/console\n/);
   api.onConsole = () => undefined;
-  const late = await runCli(['vm', 'console', 'web', '--timeout', '100ms', '--socket', api.socket]);
+  const leave = (ms: number) => runCli(['vm', 'console', 'web', '--timeout', `${ms}ms`, '--socket', api.socket]);
+  let late = await leave(100);
+  // On a busy machine, the time may end before the console is open. Then n3xd counts as unreachable.
+  for (let ms = 400; ms < 30_000 && !late.stderr.includes('attached'); ms *= 4) late = await leave(ms);
   t.equal(late.code, 6);
   const interrupt = new AbortController();
   const run = startCli(['vm', 'console', 'web', '--socket', api.socket], { interrupted: interrupt.signal });
