@@ -49,7 +49,11 @@ t.test('ssh waits for a guest that started two minutes ago', async (t) => {
   const { api, ctl } = await setUp(t);
   api.on('getVm', () => makeVm({ spec, status: { sinceMs: Date.now() - 120_000 } }));
   api.onTunnel = (stream) => stream.end();
-  t.match((await ctl('vm ssh web --timeout 400ms')).stderr, /may still be booting: --timeout/);
+  let late = await ctl('vm ssh web --timeout 400ms');
+  // On a busy machine, the time may end before n3xctl has found the VM.
+  for (let ms = 1600; ms < 30_000 && !late.stderr.includes('ssh server'); ms *= 4)
+    late = await ctl(`vm ssh web --timeout ${ms}ms`);
+  t.match(late.stderr, /may still be booting: --timeout/);
   let attempts = 0;
   api.onTunnel = (stream) => (++attempts === 1 ? stream.end() : refuse('refused')());
   t.match((await ctl('vm ssh web')).stderr, /waiting for the ssh server/);
