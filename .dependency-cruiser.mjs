@@ -192,6 +192,7 @@ export default {
     doNotFollow: { path: 'node_modules' },
     exclude: { path: '\\.d\\.ts$|/dist/' },
     tsPreCompilationDeps: true,
+    skipAnalysisNotInRules: true,
     tsConfig: { fileName: 'tsconfig.json' },
     enhancedResolveOptions: {
       exportsFields: ['exports'],
