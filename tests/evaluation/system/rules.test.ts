@@ -4,12 +4,12 @@ import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { type Item, runItem } from './item.ts';
-import { nixBlocks, unmarkedNix } from './markdown.ts';
-import { nixString, type Setup } from './nix.ts';
-import { changed, fingerprints, remember } from './record.ts';
-import { Store } from './store.ts';
-import { evaluateSystem } from './systems.ts';
+import { type Item, runItem } from '../item.ts';
+import { nixBlocks, unmarkedNix } from '../markdown.ts';
+import { nixString, type Setup } from '../nix.ts';
+import { changed, fingerprints, remember } from '../record.ts';
+import { Store } from '../store.ts';
+import { evaluateSystem } from '../systems.ts';
 
 const directory = realpathSync(mkdtempSync(join(tmpdir(), 'n3x-rules-')));
 t.teardown(() => {
@@ -137,7 +137,7 @@ t.test('the command refuses wrong input with one line', async (t) => {
   ];
   for (const [args, line] of refusals) {
     const options = { encoding: 'utf8', env: { PATH: process.env['PATH'] } } as const;
-    const { status, stderr } = spawnSync(process.execPath, [join(import.meta.dirname, 'run.ts'), ...args], options);
+    const { status, stderr } = spawnSync(process.execPath, [join(import.meta.dirname, '../run.ts'), ...args], options);
     t.match({ status, lines: stderr.split('\n').length, stderr }, { status: 2, lines: 2, stderr: line });
   }
 });

@@ -1,6 +1,6 @@
 /** A data directory and a backup in command format 3 open completely. n3xd of 8098dbe wrote both. */
 import t from 'tap';
-import { opens, storedHosts } from './stored-hosts.ts';
+import { opens, storedHosts } from '../stored-hosts.ts';
 
 const LISTS = {
   'vm list': ['db', 'pool-0', 'pool-1'],

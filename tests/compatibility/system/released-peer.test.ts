@@ -8,8 +8,8 @@ import { encodeFrames } from '@n3x/core/wire/frame';
 import { PONG } from '@n3x/core/wire/hello';
 import type { SnapshotChunk } from '@n3x/core/wire/peer-message';
 import t, { type Test } from 'tap';
-import { Cluster, type Host } from '../e2e/cluster.ts';
-import { type Release, ReleasedBuild } from '../e2e/released.ts';
+import { Cluster, type Host } from '../../e2e/cluster.ts';
+import { type Release, ReleasedBuild } from '../../e2e/released.ts';
 
 t.setTimeout(5 * 60_000);
 

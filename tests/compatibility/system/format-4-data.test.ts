@@ -1,8 +1,8 @@
 /** A data directory and a backup in command format 4 open completely. n3xd of 418e983 wrote both. */
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { type Host, until } from '../e2e/cluster.ts';
-import { opens, storedHosts } from './stored-hosts.ts';
+import { type Host, until } from '../../e2e/cluster.ts';
+import { opens, storedHosts } from '../stored-hosts.ts';
 
 const LISTS = {
   'vm list': ['db', 'pool-0', 'pool-1'],

@@ -1,7 +1,7 @@
 /** A data directory and a backup in command format 5 open completely. n3xd of b6bebde5 wrote both. */
 import t, { type Test } from 'tap';
-import type { Host } from '../e2e/cluster.ts';
-import { opens, storedHosts } from './stored-hosts.ts';
+import type { Host } from '../../e2e/cluster.ts';
+import { opens, storedHosts } from '../stored-hosts.ts';
 
 const LISTS = {
   'vm list': ['db'],
