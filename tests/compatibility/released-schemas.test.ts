@@ -8,7 +8,6 @@ import { gunzipSync } from 'node:zlib';
 import { COMMAND_FORMATS, commandSchema, proposalSchema } from '@n3x/core/machine/command';
 import { COMMAND_SINCE } from '@n3x/core/machine/command-since';
 import { decodeProposal, encodeProposal } from '@n3x/core/machine/proposal-codec';
-import { stampSchema } from '@n3x/core/model/actor';
 import { since } from '@n3x/core/model/since';
 import t from 'tap';
 import { z } from 'zod';
@@ -40,8 +39,7 @@ for (const { format, commands } of releases) {
 
 // No marker is read there. A new field needs its own rule in `decodeProposal`.
 t.test('the envelope of a command is that of the last release, in its format', async (t) => {
-  const by = stampSchema.omit({ commit: true, follow: true }).optional();
-  t.strictSame(storedOutline(proposalSchema.omit({ command: true }).extend({ by })), releases.at(-1)?.envelope);
+  t.strictSame(storedOutline(proposalSchema.omit({ command: true })), releases.at(-1)?.envelope);
   for (const newer of [{ commit: 'a'.repeat(40) }, { follow: { name: 'infra', seen: 1 } }]) {
     const command = { type: 'channelTest', name: 'ops' } as const;
     const proposal = { requestId: 'r', atMs: 0, by: { principal: 'ann', host: 'n1', ...newer }, command };

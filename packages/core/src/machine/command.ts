@@ -13,7 +13,7 @@ import { KINDS } from './kinds.ts';
  * moves, leases, volumes, sets, networks and projects. Its commands are applied differently now, so it is no longer
  * read. While format 2 is in force, this build applies commands exactly as the build of 66b8f75 does (`in-force.ts`).
  */
-export const COMMAND_FORMATS: FormatRange = [2, 7];
+export const COMMAND_FORMATS: FormatRange = [2, 8];
 
 type Schema = (typeof KINDS)[number]['commands'][number];
 
