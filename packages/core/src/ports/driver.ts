@@ -149,8 +149,11 @@ export type DriverAction =
       /** With `unhealthy`: the state in which QEMU has stopped the guest. */
       readonly crashed?: string;
     }
-  /** Remove its state directory, links and GC roots. Only used after a stop. */
-  | { readonly type: 'remove'; readonly name: string; readonly uid: string };
+  /**
+   * Remove its state directory, links and GC roots. Only used after a stop. Whatever n3x did not make there is set aside.
+   * `discard`: paths in that directory, relative to it, whose data is deleted instead. Mounted file systems always stay.
+   */
+  | { readonly type: 'remove'; readonly name: string; readonly uid: string; readonly discard?: readonly string[] };
 
 /** The outcome of an action. */
 export type DriverOutcome =
