@@ -130,6 +130,7 @@ let
 in
 {
   imports = [
+    ./adopted-vms.nix
     ./block-pools.nix
     ./collisions.nix
     ./hooks.nix

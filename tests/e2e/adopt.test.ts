@@ -83,15 +83,15 @@ await t.test('what is left on a host is listed, and cleaned on request', async (
   const own = join(n2.stateDirectory, 'own');
   await mkdir(own);
   await writeFile(join(own, 'toplevel'), '');
-  await symlink('/nix/store/none', join(own, 'current'));
+  await symlink(n2.rootsDirectory, join(own, 'current'));
   await mkdir(join(n2.stateDirectory, '.old.removed'));
   const root = join(n2.rootsDirectory, 'booted-old');
   await symlink(join(n2.stateDirectory, 'old/booted'), root);
   const listed = await n1.ctl(['host', 'orphans', 'n2']);
   t.match(listed.stdout, /n2 +gc root +\S+booted-old +unknown/);
   t.match(listed.stdout, /n2 +directory +\S+\.old\.removed +n3x/);
-  t.match(listed.stdout, /n2 +own +- +it belongs to the host's own NixOS configuration/);
-  t.match(await n1.ctl(['vm', 'adopt', 'own', '--host', 'n2']), { code: 1, stderr: /remove it from microvm.vms/ });
+  t.match(listed.stdout, /n2 +own +- +its directory has no file "flake"/);
+  t.match(await n1.ctl(['vm', 'adopt', 'own', '--host', 'n2']), { code: 1, stderr: /vm adopt own --flake FLAKE#HOST/ });
   const first = await n1.ctl(['host', 'orphans', 'clean', 'n2', '--yes']);
   t.match(first.stdout, /^directory \S+\.old\.removed: cleaned\n$/);
   t.same(await roots(), ['booted-old'], 'what n3x may not have made stays without consent');

@@ -32,7 +32,8 @@ t.test('a microVM becomes a VM of the host it is on, and is handed back', async 
     json: { changed: true, vm: { name: 'web', power: 'running', hostName: 'n1', spec: { vcpu: 2, failover: 'stay' } } },
   });
   const vm = cluster.state?.vm('web');
-  t.match(vm?.spec, { source: { kind: 'flake', attribute: 'web' }, placement: { host: 'n1' }, memoryMib: 256 });
+  t.match(vm?.spec, { source: { kind: 'flake', attribute: 'web' }, memoryMib: 256 });
+  t.equal(vm?.spec.placement.host, undefined);
   t.match(host.adopted, [{ name: 'web', uid: vm?.uid, epoch: vm?.assignment?.epoch, fenced: false }]);
   // Cut short before its host took it over: asked again it goes on, without another look at the flake.
   host.foundVms = [OWN];
@@ -87,4 +88,28 @@ t.test('remains of deleted VMs are listed, and removed on request', async (t) =>
   t.match(await clean({}), { status: 200, json: { host: 'n1', cleaned: [ours], failed: { length: 0 } } });
   t.match(await clean({ all: true }), { json: { cleaned: [other] } });
   t.match(await call(socket, 'GET', '/v1/hosts/n9/orphans'), { status: 404 });
+});
+
+t.test('a microVM that its host starts by itself is pinned, and cannot fail over', async (t) => {
+  const { socket, host } = await serve(t);
+  host.foundVms = [FOREIGN];
+  host.autostarted = ['web'];
+  t.match(await call(socket, 'POST', '/v1/hosts/n1/adopt', { vm: 'web', failover: 'restart' }), {
+    json: { error: { code: 'N3X_REFUSED', message: /services.n3x.adoptedVms = \[ "web" \]/ } },
+  });
+  t.match(await call(socket, 'POST', '/v1/hosts/n1/adopt', { vm: 'web' }), {
+    json: { vm: { spec: { placement: { host: 'n1' } } }, noteCodes: ['StartedByHost'] },
+  });
+});
+
+t.test('a release says how a host takes its guest back', async (t) => {
+  const { socket, host } = await serve(t);
+  host.foundVms = [{ ...FOREIGN, flake: null }];
+  for (const [attribute, note] of [
+    ['n1.microvm.vms.web', /^n1 starts it at boot again/],
+    ['n2.microvm.vms.web', /^its data is on n1: declare it only there/],
+  ]) {
+    await call(socket, 'POST', '/v1/hosts/n1/adopt', { vm: 'web', flake: 'github:me/infra', attribute });
+    t.match(await call(socket, 'POST', '/v1/vms/web/release'), { json: { notes: [note] } });
+  }
 });

@@ -177,6 +177,7 @@ export class TestHost implements ApiBackend {
   };
   forgetSecrets = async (): Promise<void> => await this.#keyring?.driver.forget();
   /** MicroVMs on this host that n3x does not manage, and adopted ones. */
+  autostarted: string[] = [];
   foundVms: FoundVmView[] = [];
   readonly adopted: DriverVm[] = [];
   orphans: OrphanView[] = [];
@@ -373,11 +374,13 @@ export class TestHost implements ApiBackend {
 
   readonly adoption: HostAdoption = {
     found: async () => this.foundVms,
-    adoptable: async (name) => {
+    adoptable: async (name, { ref, attributes: [attribute = name] }) => {
       const found = this.foundVms.find((vm) => vm.name === name);
       if (found === undefined) throw new N3xError('N3X_NOT_FOUND', `there is no microVM ${name} on this host`);
-      if (found.flake === null) throw new N3xError('N3X_DRIVER', found.reason);
-      return { flake: found.flake, pid: found.pid, vcpu: 2, memoryMib: 256 };
+      const flake = ref ?? found.flake;
+      if (flake === null) throw new N3xError('N3X_DRIVER', found.reason);
+      const isAutostarted = this.autostarted.includes(name);
+      return { flake, attribute, pid: found.pid, isAutostarted, resources: { vcpu: 2, memoryMib: 256 } };
     },
     orphans: async () => this.orphans,
     left: async () => [],

@@ -1,8 +1,10 @@
 /** MicroVMs that existed on this host before n3x, for the API. Converts the driver's failures into API errors. */
+
 import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostAdoption } from '../api/calls/backend.ts';
 import { DriverFailure } from '../base/failure.ts';
-import { type FoundVm, whyNot } from '../drivers/vm/adoption.ts';
+import { type Adoptable, type FoundVm, whyNot } from '../drivers/vm/adoption.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import type { Orphan } from '../drivers/vm/orphans.ts';
 
@@ -16,7 +18,7 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
         const found = await driver.findVms();
         return found.filter((vm): vm is Unmanaged => vm.kind !== 'managed').map(view);
       }),
-    adoptable: (name) => explained(() => driver.adoptable(name)),
+    adoptable: (name, source) => explained(() => driver.adoptable(name, source)),
     orphans: (interfaces) => explained(() => driver.findOrphans(interfaces)),
     clean: (interfaces, all) => explained(() => driver.cleanOrphans(interfaces, ({ ours }) => ours || all)),
     left: () =>
@@ -37,9 +39,23 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
       }
       return { cleaned, failed };
     },
-    adopt: (vm) => explained(() => driver.adopt(vm)),
+    adopt: (vm, examined) => explained(async () => driver.adopt(vm, examined ?? (await examineAgain(driver, vm)))),
     release: (name, uid) => explained(() => driver.release(name, uid)),
   };
+}
+
+/** For an adoption that an earlier request has recorded. Undefined if nothing is left to take over. */
+async function examineAgain(
+  driver: MicrovmDriver,
+  { name, spec: { source } }: DriverVm,
+): Promise<Adoptable | undefined> {
+  if (source.kind !== 'flake') return undefined;
+  try {
+    return await driver.adoptable(name, { ref: source.ref, attributes: [source.attribute] });
+  } catch (error) {
+    if (error instanceof DriverFailure && error.reason === 'NotAdoptable') return undefined;
+    throw error;
+  }
 }
 
 function view(vm: Unmanaged) {

@@ -188,6 +188,7 @@ t.test('a Nix that is not there, and a build that takes too long', async (t) => 
 t.test('VMs of others are seen and left alone', async (t) => {
   await using host = await TestHost.create();
   await mkdir(host.path('theirs', 'sub'), { recursive: true });
+  await symlink('/nix/store/theirs', host.path('theirs', 'current'));
   const vm = await inlineVm('theirs');
   t.match(await host.act({ type: 'build', vm }), { ok: false, reason: 'NotManaged' });
   t.match(await host.act({ type: 'stop', name: 'theirs', uid: vm.uid, timeoutSeconds: 1 }), {

@@ -2,8 +2,10 @@
 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { configurationPath, findGuest, guestName, STATIC_ADDRESSES } from '@n3x/core/guest/flake-guest';
 import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
 import type { Pin } from '@n3x/core/model/built';
+import { parseAttribute } from '@n3x/core/model/flake-attribute';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { z } from 'zod';
 import { lchown, mkdir, mkdtemp, readlink, rm, writeFile } from '../base/disk.ts';
@@ -13,18 +15,21 @@ import { exists, readIfThere } from '../base/files.ts';
 import { makeOwnDirectory } from '../base/guarded-files.ts';
 import { BUILD_LOG, BuildLog } from './build-log.ts';
 import { lockedInputs, parameter, readInput, readMetadata, storedSource, withoutTime } from './flake-lock.ts';
+import { foundGuestSchema, guestFacts, missingGuest } from './found-guest.ts';
 import { foreignRepository } from './git-owner.ts';
 import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
 import { classify } from './nix-failure.ts';
 import { findNixUser } from './nix-user.ts';
 
-/** The build target: `<ref>#nixosConfigurations."<attribute>".config.microvm.declaredRunner`. */
+/** The build target: `microvm.declaredRunner` of the guest at `<ref>#<attribute>`. */
 export interface BuildTarget {
   /** The reference as users know it. */
   readonly ref: string;
   /** The locked reference. `find` resolves it first, so that it cannot change during the build. */
   readonly pin?: Pin | 'find';
   readonly attribute: string;
+  /** The name of the VM, which selects the guest if `attribute` names a host. */
+  readonly vm?: string;
   /** Directory for the log and for the link that roots the result. */
   readonly directory: string;
   /** Whether Nix must look up cached sources again. */
@@ -46,6 +51,13 @@ export interface BuiltRunner {
   readonly storePath: string;
   /** The locked form of the flake's reference. */
   readonly pin?: Pin;
+  readonly resources: Evaluated;
+}
+
+/** The result of evaluating a guest. */
+interface Evaluation {
+  /** From the target's configuration to the guest's. Empty unless the former is a host. */
+  readonly path: readonly string[];
   readonly resources: Evaluated;
 }
 
@@ -85,23 +97,61 @@ export class Nix {
       const { refresh, pin: _, ...rest } = target;
       const exact: ExactTarget =
         pin === undefined ? { ...rest, ...(refresh === true ? { refresh } : {}) } : { ...rest, pin };
-      const before = found?.isWhole === true ? this.#built.get(installable(exact)) : undefined;
+      const key = `${used(exact)}#${exact.attribute}`;
+      // A host has another guest for each name.
+      const keyInHost = `${key} ${guestName(exact.attribute, exact.vm ?? '')}`;
+      const before = found?.isWhole === true ? (this.#built.get(key) ?? this.#built.get(keyInHost)) : undefined;
       if (before !== undefined && (await exists(`${before.storePath}/bin/microvm-run`))) {
         log.write(`n3x: this source was built before: ${before.storePath}\n`);
         // The same source may have a different reference this time.
         return pin === undefined ? before : { ...before, pin };
       }
-      const resources = this.resources(exact, AbortSignal.any([signal, asked.signal]));
-      // If the build fails too, its error says more, so ignore this one.
-      resources.catch(() => undefined);
-      const storePath = await this.#make(exact, root, log, signal);
-      const built = { storePath, ...(pin === undefined ? {} : { pin }), resources: await resources };
-      if (found?.isWhole === true) this.#remember(installable(exact), built);
+      const evaluation = this.#evaluate(exact, AbortSignal.any([signal, asked.signal]));
+      const storePath = await this.#makeRunner(exact, evaluation, (what) =>
+        this.#make(exact, root, log, signal, [what]),
+      );
+      const { path, resources } = await evaluation;
+      const built = { storePath, ...(pin === undefined ? {} : { pin }), resources };
+      if (found?.isWhole === true) this.#remember(path.length === 0 ? key : keyInHost, built);
       return built;
     } finally {
       asked.abort();
       await log.end();
     }
+  }
+
+  /** Most configurations are guests themselves, so their build begins before the evaluation has found the guest. */
+  async #makeRunner(
+    target: BuildTarget,
+    evaluation: Promise<Evaluation>,
+    make: (what: string) => Promise<string>,
+  ): Promise<string> {
+    const makeFound = async () => await make(runnerInstallable(target, (await evaluation).path));
+    if (parseAttribute(target.attribute).guest !== undefined) return await makeFound();
+    const isHost = evaluation.then(
+      ({ path }) => path.length > 0,
+      () => false,
+    );
+    try {
+      const storePath = await make(runnerInstallable(target, []));
+      if (!(await isHost)) return storePath;
+    } catch (error) {
+      // If both fail, the error of the build says more, unless it has found no runner.
+      const reason = error instanceof DriverFailure ? error.reason : undefined;
+      if (reason === 'AttributeMissing') await evaluation;
+      else if (reason !== 'BuildFailed') throw error;
+      if (!(await isHost)) throw error;
+    }
+    return await makeFound();
+  }
+
+  /** Resolves and evaluates a user's flake. Builds nothing, and writes no log. Rejects with a `DriverFailure`. */
+  async inspect(target: Omit<BuildTarget, 'pin'>, signal: AbortSignal): Promise<Omit<BuiltRunner, 'storePath'>> {
+    refuseRelative(target.ref);
+    const found = await this.#lock(target, undefined, signal);
+    const pinned = found === undefined ? {} : { pin: found.pin };
+    const { resources } = await this.#evaluate({ ...target, ...pinned }, signal);
+    return { ...pinned, resources };
   }
 
   /**
@@ -183,7 +233,7 @@ export class Nix {
     root: string,
     log: BuildLog,
     signal: AbortSignal,
-    what: readonly string[] = [`${installable(target)}.declaredRunner`],
+    what: readonly string[],
   ): Promise<string> {
     const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
       'build',
@@ -234,7 +284,7 @@ export class Nix {
   }
 
   /** What the target's reference resolves to now. Fetches it as well. Undefined when Nix cannot tell. */
-  async #lock(target: BuildTarget, log: BuildLog, signal: AbortSignal): Promise<LockedTarget | undefined> {
+  async #lock(target: BuildTarget, log: BuildLog | undefined, signal: AbortSignal): Promise<LockedTarget | undefined> {
     const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
       'flake',
       'metadata',
@@ -257,22 +307,22 @@ export class Nix {
 
   /** Runs Nix, and writes its command and output to the log. */
   async #logged(
-    log: BuildLog,
+    log: BuildLog | undefined,
     { directory }: BuildTarget,
     timeoutMs: number,
     signal: AbortSignal,
     args: readonly string[],
   ): Promise<RunResult> {
     const argv = [this.#options.binary, ...args] as const satisfies [string, ...string[]];
-    log.write(`$ ${argv.join(' ')}\n`);
+    log?.write(`$ ${argv.join(' ')}\n`);
     const result = await this.#call(directory, argv, {
       timeoutMs,
       onOutput: (chunk, stream) => {
-        if (stream === 'stderr') log.write(chunk);
+        if (stream === 'stderr') log?.write(chunk);
       },
       signal,
     });
-    if (result.spawnError !== undefined) log.write(`${this.#options.binary}: ${result.spawnError}\n`);
+    if (result.spawnError !== undefined) log?.write(`${this.#options.binary}: ${result.spawnError}\n`);
     return result;
   }
 
@@ -290,16 +340,34 @@ export class Nix {
     this.#built.set(what, built);
   }
 
-  /** The resources that the VM needs according to its configuration. Rejects with a `DriverFailure`. */
-  async resources(target: BuildTarget, signal: AbortSignal): Promise<Evaluated & { readonly disks: number }> {
+  /** The resources that a generated guest needs according to its configuration. Rejects with a `DriverFailure`. */
+  async resources(target: BuildTarget, signal: AbortSignal): Promise<Evaluated> {
+    const { guest: _, ...resources } = (await this.#evaluate(target, signal)).resources;
+    return resources;
+  }
+
+  async #evaluate(target: BuildTarget, signal: AbortSignal): Promise<Evaluation> {
+    const { attribute, vm = attribute } = target;
     const result = await this.#call(
       target.directory,
-      [this.#options.binary, 'eval', '--json', '--no-write-lock-file', installable(target), '--apply', RESOURCES],
+      [
+        this.#options.binary,
+        'eval',
+        '--json',
+        '--no-write-lock-file',
+        installable(target),
+        '--apply',
+        guestReader(attribute, vm),
+      ],
       { timeoutMs: this.#options.buildTimeoutMs, signal },
     );
     if (result.code !== 0) throw await this.#explain(target, result, signal);
+    const { guests } = answerOf(z.object({ guests: z.array(z.string()).optional() }), result, target);
+    if (guests !== undefined) throw missingGuest(target, guestName(attribute, vm), guests);
+    const found = answerOf(foundGuestSchema, result, target);
     const { vcpu, mem, disks, taps } = answerOf(resourcesSchema, result, target);
-    return { vcpu, memoryMib: mem, disks, ...(taps.length === 0 ? {} : { taps }) };
+    const resources = { vcpu, memoryMib: mem, disks, ...(taps.length === 0 ? {} : { taps }) };
+    return { path: found.path, resources: { ...resources, ...guestFacts(attribute, vm, found) } };
   }
 
   async #explain(target: BuildTarget, result: RunResult, signal: AbortSignal): Promise<DriverFailure> {
@@ -315,9 +383,10 @@ export class Nix {
     const names = await this.#configurations(target, signal);
     if (names === undefined) return known;
     const list = names.length === 0 ? 'it has none' : `it has ${names.slice(0, 20).join(', ')}`;
-    const message = names.includes(target.attribute)
-      ? `nixosConfigurations.${target.attribute} of ${target.ref} has no config.microvm.declaredRunner: it must import microvm.nix's module`
-      : `${target.ref} has no nixosConfigurations.${target.attribute}: ${list}`;
+    const { output, configuration } = parseAttribute(target.attribute);
+    const message = names.includes(configuration)
+      ? `${output}.${configuration} of ${target.ref} has no config.microvm.declaredRunner: it must import microvm.nix's module`
+      : `${target.ref} has no ${output}.${configuration}: ${list}`;
     return new DriverFailure('AttributeMissing', message, false);
   }
 
@@ -330,7 +399,7 @@ export class Nix {
         'eval',
         '--json',
         '--no-write-lock-file',
-        `${used(target)}#nixosConfigurations`,
+        `${used(target)}#${parseAttribute(target.attribute).output}`,
         '--apply',
         'builtins.attrNames',
       ],
@@ -354,6 +423,17 @@ const resourcesSchema = z.object({
   taps: z.array(z.object({ name: z.string(), mac: z.string() })).default([]),
 });
 
+/** The Nix function with which n3xd evaluates a guest. It takes the configuration that `attribute` names. */
+export function guestReader(attribute: string, vm: string): string {
+  return `system:
+    let found = (${findGuest(attribute, vm)}) system; in
+    if found ? guests then found else (${RESOURCES}) found.config.microvm // {
+      inherit (found) path;
+      vsockCid = found.config.microvm.vsock.cid or null;
+      addresses = (${STATIC_ADDRESSES}) found.config;
+    }`;
+}
+
 /** Reads what `nix eval --json` printed. A flake may give any value. Throws a `DriverFailure` that names the wrong one. */
 function answerOf<T>(schema: z.ZodType<T>, { stdout }: RunResult, { ref }: BuildTarget): T {
   const checked = schema.safeParse(JSON.parse(stdout));
@@ -366,9 +446,13 @@ function answerOf<T>(schema: z.ZodType<T>, { stdout }: RunResult, { ref }: Build
   );
 }
 
-/** The attribute is quoted because it may contain dots. */
-function installable(target: Pick<BuildTarget, 'ref' | 'pin' | 'attribute'>): string {
-  return `${used(target)}#nixosConfigurations."${target.attribute}".config.microvm`;
+function installable(target: BuildTarget): string {
+  return `${used(target)}#${configurationPath(target.attribute)}`;
+}
+
+/** Names are quoted because they may contain dots. */
+function runnerInstallable(target: BuildTarget, path: readonly string[]): string {
+  return [installable(target), ...path.map((name) => `"${name}"`), 'config.microvm.declaredRunner'].join('.');
 }
 
 /** The reference to pass to Nix. */

@@ -290,7 +290,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ...interfaceFields(vm),
     ['Shape', shapeText(vm.shape)],
     ['Ports', portsText(vm)],
-    ['vsock CID', String(vm.allocation.cid)],
+    ...vsockRows(vm),
     ...(vm.guest ? reportFields(vm.guest) : []),
     ...careFields(vm),
     ['Failover', failoverText(vm)],
@@ -327,4 +327,10 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ['Created', `${formatTime(vm.createdAtMs)} (${formatAge(vm.createdAtMs, nowMs)} ago)`],
     ['UID', vm.uid],
   ]);
+}
+
+/** A user's flake chooses its own vsock id, or has none. */
+function vsockRows({ spec, status, allocation }: VmView): [string, string][] {
+  const cid = spec.source.kind === 'flake' ? status.evaluated?.guest?.vsockCid : allocation.cid;
+  return cid === undefined ? [] : [['vsock CID', String(cid)]];
 }

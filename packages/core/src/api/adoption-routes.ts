@@ -1,11 +1,11 @@
 /** Routes for microVMs and leftovers that n3x finds on hosts; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { nameSchema } from '../model/names.ts';
+import { attributeSchema, flakeRefSchema, nameSchema } from '../model/names.ts';
 import { failoverSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
-import { changeQuerySchema, changeResponseSchema, vmChangeResponseSchema } from './schemas.ts';
+import { changeQuerySchema, vmChangeResponseSchema } from './schemas.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
 
@@ -120,14 +120,17 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     method: 'POST',
     path: '/v1/hosts/:name/adopt',
     summary: 'Take over a running microVM of this host without touching its process',
-    description:
-      'The microVM becomes a VM that stays on this host. Its flake is read from its file `flake`. Repeat an interrupted request to continue it.',
+    description: 'The microVM becomes a VM on this host. Repeat an interrupted request to continue it.',
     access: { action: 'govern', resource: 'host', verb: 'adopt' },
     params: nameParams,
     body: z.strictObject({
       vm: vmNameSchema,
+      /** The flake that defines it. Default: the content of its file `flake`. */
+      flake: flakeRefSchema.optional(),
+      /** Its configuration, or a host that has it in `microvm.vms`. Default: its own name, or else this host's. */
+      attribute: attributeSchema.optional(),
       /** `stay` when absent, since n3x does not know what data the microVM keeps on this host. */
-      failover: failoverSchema.optional(),
+      failover: z.enum([...failoverSchema.options, 'off']).optional(),
     }),
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, ...ON_HOST],
@@ -141,7 +144,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     access: { action: 'govern', resource: 'vm', verb: 'release' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
-    answer: { type: 'json', schema: changeResponseSchema },
+    answer: { type: 'json', schema: vmChangeResponseSchema.omit({ vm: true }) },
     errors: [...CHANGE, ...ON_HOST],
   },
 });

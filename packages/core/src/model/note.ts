@@ -25,6 +25,9 @@ export const NOTE_LEVELS = {
   SettingsRolledBack: 'warning',
   VolumesStay: 'warning',
   VolumeExchanged: 'warning',
+  FixedFlake: 'warning',
+  StartedByHost: 'warning',
+  DeclaredByHost: 'warning',
 
   BackupsEnd: 'warning',
   BackupCopiesEnd: 'warning',

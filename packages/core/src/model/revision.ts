@@ -1,6 +1,8 @@
 /** Which build a VM should run, and whether that build has proved itself. */
+
 import { z } from 'zod';
 import { agentIdSchema, knownBuildSchema } from './built.ts';
+import { attributeSchema } from './names.ts';
 import { since } from './since.ts';
 
 /** How many past revisions are kept of one VM, and of one set. */
@@ -16,6 +18,19 @@ export const evaluatedTapSchema = z.strictObject({
 /** A tap of a guest, as its configuration has it. */
 export type EvaluatedTap = z.infer<typeof evaluatedTapSchema>;
 
+/** Maximum number of static addresses that are recorded for a guest. */
+export const STATIC_ADDRESSES_MAX = 4;
+/** What a user's flake decides about its guest, and n3x decides for a generated one. */
+export const evaluatedGuestSchema = z.strictObject({
+  /** Set for an entry of a host's `microvm.vms`: the attribute that names both. */
+  attribute: attributeSchema.optional(),
+  vsockCid: z.int().optional(),
+  /** Static addresses, without their prefix lengths. */
+  addresses: z.array(z.string().max(45)).max(STATIC_ADDRESSES_MAX).optional(),
+});
+/** What a user's flake decides about its guest. */
+export type EvaluatedGuest = z.infer<typeof evaluatedGuestSchema>;
+
 /** Resources, as evaluated from a configuration. They are copied from the VM's status, so this must take all its fields. */
 export const evaluatedSchema = z.strictObject({
   vcpu: z.int(),
@@ -24,6 +39,8 @@ export const evaluatedSchema = z.strictObject({
   disks: z.int().min(0).optional(),
   /** In the order of its interfaces. Absent when there are none, or when this was not evaluated. */
   taps: since(3, 'omit', z.array(evaluatedTapSchema).max(TAPS_MAX).optional()),
+  /** Absent when it would be empty. */
+  guest: since(8, 'omit', evaluatedGuestSchema.optional()),
 });
 /** Resources, as evaluated from a configuration. */
 export type Evaluated = z.infer<typeof evaluatedSchema>;

@@ -129,7 +129,7 @@ export const guestModuleSchema = z.discriminatedUnion('kind', [
 /** A NixOS module for the guest. */
 export type GuestModule = z.infer<typeof guestModuleSchema>;
 
-/** A guest defined by the user's own flake: `<ref>#nixosConfigurations.<attribute>`. */
+/** A guest defined by the user's own flake. `flake-attribute.ts` has the forms of `attribute`. */
 export const flakeSourceSchema = z.strictObject({
   kind: z.literal('flake'),
   ref: flakeRefSchema,

@@ -1,4 +1,5 @@
 /** The consequences of a new or changed object. The routes of single objects and the plans of collections both ask here. */
+
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -10,6 +11,7 @@ import { scheduleNotes, targetNotes } from './backups.ts';
 import { imageNotes } from './image.ts';
 import { networkNotes } from './network.ts';
 import { newMemberNotes, newVmNotes } from './new-vm.ts';
+import { fixedFlakeNotes } from './own-flake.ts';
 import { projectNotes } from './project.ts';
 import { replacedNetworkLists } from './replaced-lists.ts';
 import { specNotes } from './spec.ts';
@@ -22,7 +24,8 @@ function guestNotes(state: ClusterState, before: Vm | VmSet | undefined, after: 
   if (before === undefined) return [...newVmNotes(state, after.name, spec), ...gaps];
   const grown = grownVolumeNotes(before, after);
   if (!rebuild && same(specOf(before), spec)) return grown;
-  return [...changeNotes(state, before, after), ...grown, ...gaps, ...specNotes(state, spec, specOf(before))];
+  const fixed = rebuild && same(specOf(before).source, spec.source) ? fixedFlakeNotes(after.name, spec) : [];
+  return [...fixed, ...changeNotes(state, before, after), ...grown, ...gaps, ...specNotes(state, spec, specOf(before))];
 }
 
 function followNotes(state: ClusterState, before: Declarable | undefined, after: Declarable): Note[] {

@@ -31,6 +31,7 @@ import type { DeviceHost } from '../../drivers/devices/host-needs.ts';
 import type { HostPower } from '../../drivers/host/host-shutdown.ts';
 import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
+import type { Adoptable, AdoptionSource } from '../../drivers/vm/adoption.ts';
 import type { BootServer } from '../../netboot/boot-server.ts';
 import type { SourceKeeper } from '../../nix/source-keeper.ts';
 import type { UsageHistory } from '../../observe/history/usage-history.ts';
@@ -83,7 +84,7 @@ export interface HostAdoption {
   /** MicroVMs that n3x does not manage. */
   found(): Promise<FoundVmView[]>;
   /** An adoptable microVM: its flake, its process and its resource needs. */
-  adoptable(name: string): Promise<{ flake: string; pid: number | null; vcpu: number; memoryMib: number }>;
+  adoptable(name: string, source: AdoptionSource): Promise<Adoptable>;
   /** Remains of deleted microVMs. `interfaces` are in use by VMs of this host. */
   orphans(interfaces: ReadonlySet<string>): Promise<OrphanView[]>;
   /** Volumes that another cluster or another host left here. */
@@ -92,8 +93,8 @@ export interface HostAdoption {
   cleanLeft(what: readonly string[]): Promise<Cleaned>;
   /** Removes remains: either only what n3x created, or everything. */
   clean(interfaces: ReadonlySet<string>, all: boolean): Promise<Cleaned>;
-  /** Starts to manage it as `vm` without touching its process. Does nothing when that is already done. */
-  adopt(vm: DriverVm): Promise<void>;
+  /** Starts to manage it as `vm` without touching its process, unless that is done. Examines it if the caller has not. */
+  adopt(vm: DriverVm, examined?: Adoptable): Promise<void>;
   /** Stops managing a VM, whose process keeps running. */
   release(name: string, uid: string): Promise<void>;
 }

@@ -5,10 +5,15 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { driverVm } from '@n3x/core/host/vm/want';
 import type { CommandResult } from '@n3x/core/machine/command-result';
+import { inForce } from '@n3x/core/machine/in-force';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Host } from '@n3x/core/model/host';
+import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
+import { fixedFlakeNotes, releaseNotes } from '@n3x/core/notes/own-flake';
 import { z } from 'zod';
+import { handOverText } from '../../drivers/microvm/host-units.ts';
+import type { Adoptable } from '../../drivers/vm/adoption.ts';
 import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { condition } from '../calls/change.ts';
@@ -59,7 +64,14 @@ export async function cleanOrphans(call: Call<'cleanOrphans'>): Promise<RouteRes
 }
 
 /** The facts about a microVM that its spec is made from. */
-const foundSchema = z.object({ flake: z.string(), pid: z.int().nullable(), vcpu: z.int(), memoryMib: z.int() });
+const foundSchema = z.object({
+  flake: z.string(),
+  attribute: z.string().optional(),
+  isAutostarted: z.boolean().optional(),
+  pid: z.int().nullable(),
+  vcpu: z.int(),
+  memoryMib: z.int(),
+});
 
 /** Whether a host has refused to propose a command because it is a confined agent. */
 function isOfAgent(error: unknown): error is N3xError {
@@ -89,7 +101,7 @@ function proposeAdoption(call: Call<'adoptVm'>, hostId: number, { spec, power }:
 }
 
 /** Makes a microVM of this host a VM of the cluster. */
-async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { ok: true }> {
+async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { ok: true; examined?: Adoptable }> {
   const hostId = call.backend.local().hostId ?? 0;
   const before = call.stateNow().vm(call.body.vm);
   // An earlier attempt was interrupted. The host already has its VM, so continue from there.
@@ -97,9 +109,12 @@ async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { 
     if (!serverProposes(call)) return await proposeAdoption(call, hostId, before);
     return { ok: true, changed: false, index: call.stateNow().index, values: { epoch: before.assignment.epoch } };
   }
-  const found = await call.backend.adoption.adoptable(call.body.vm);
+  const { vm, flake, attribute } = call.body;
+  const attributes = attribute === undefined ? [vm, call.params.name] : [attribute];
+  const examined = await call.backend.adoption.adoptable(vm, { ref: flake, attributes });
+  const found = { ...examined, ...examined.resources };
   try {
-    return await proposeAdoption(call, hostId, asFound(call, found));
+    return { ...(await proposeAdoption(call, hostId, asFound(call, found))), examined };
   } catch (error) {
     if (!isOfAgent(error)) throw error;
     throw new N3xError(error.code, error.message, { details: { ...error.details, found: foundSchema.parse(found) } });
@@ -110,23 +125,34 @@ async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { 
 async function adoptVm(call: Call<'adoptVm'>): Promise<RouteResult<'adoptVm'>> {
   const other = await elsewhere(call, call.params.name);
   if (other !== undefined) return await adoptThere(call, other);
-  const { changed, index, values } = await recordAdoption(call);
+  const { changed, index, values, examined } = await recordAdoption(call);
   const state = await call.stateAt(index);
   const vm = knownVm(state, call.body.vm);
-  await call.backend.adoption.adopt(driverVm(vm, Number(values?.['epoch'])));
-  return { vm: vmView(state, vm), changed, index };
+  await call.backend.adoption.adopt(driverVm(vm, Number(values?.['epoch'])), examined);
+  const notes = [...fixedFlakeNotes(vm.name, vm.spec), ...(examined?.isAutostarted ? [autostartNote(vm.name)] : [])];
+  return { vm: vmView(state, vm), changed, index, ...noteFields(notes) };
+}
+
+function autostartNote(name: string): Note {
+  const message = `${name} is in microvm.autostart, so it is pinned to its host: ${handOverText(name)}, then run \`n3xctl vm update ${name} --host any\``;
+  return { code: 'StartedByHost', message };
 }
 
 function asFound(call: Call<'adoptVm'>, found: z.infer<typeof foundSchema>): Pick<Vm, 'spec' | 'power'> {
-  const { flake, pid, vcpu, memoryMib } = found;
+  const { flake, pid, vcpu, memoryMib, isAutostarted = false } = found;
   const { vm: name, failover = 'stay' } = call.body;
+  if (isAutostarted && failover === 'restart') {
+    const message = `${name} is in microvm.autostart, so it would run twice after a failover: ${handOverText(name)}, then adopt it`;
+    throw new N3xError('N3X_REFUSED', message, { details: { name } });
+  }
+  // From command format 8 on, the data of a VM keeps it on its host.
+  const isPinned = isAutostarted || (!inForce(call.stateNow(), 8) && failover !== 'restart');
   const spec = readInput(vmSpecSchema, {
-    source: { kind: 'flake', ref: flake, attribute: name },
+    source: { kind: 'flake', ref: flake, attribute: found.attribute ?? name },
     vcpu,
     memoryMib,
     failover,
-    // The content of its directory exists only here.
-    placement: { requireLabels: {}, host: call.params.name },
+    placement: { requireLabels: {}, ...(isPinned && { host: call.params.name }) },
   });
   return { spec, power: pid === null ? 'stopped' : 'running' };
 }
@@ -165,7 +191,10 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   const before = await call.stateFor('linearizable');
   const vm = knownVm(before, name);
   const host = vm.assignment === null ? undefined : before.host(vm.assignment.hostId);
-  if (host !== undefined && host.id !== call.backend.local().hostId) return await releaseThere(call, host);
+  const notes = host === undefined ? [] : releaseNotes(vm, host.name);
+  if (host !== undefined && host.id !== call.backend.local().hostId) {
+    return { ...noteFields(notes), ...(await releaseThere(call, host)) };
+  }
   const isProposed = vm.releasing === true && serverProposes(call);
   const { changed, index } = isProposed ? { changed: false, index: before.index } : await proposeRelease(call);
   await call.backend.adoption.release(name, vm.uid);
@@ -176,7 +205,7 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
-  return { changed, index };
+  return { changed, index, ...noteFields(notes) };
 }
 
 /** Handlers for hosts and VMs that n3x does not manage, by operation id. */

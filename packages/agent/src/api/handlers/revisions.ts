@@ -1,10 +1,14 @@
 /** Changes to VMs in place, and their earlier versions. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
 import { rollbackChoices } from '@n3x/core/machine/vm/rollback';
+import { isInStore } from '@n3x/core/model/flake-refs';
 import { noteFields } from '@n3x/core/model/note';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm, VmSpec } from '@n3x/core/model/vm';
+import { fixedFlakeNotes } from '@n3x/core/notes/own-flake';
 import { rollbackNotes } from '@n3x/core/notes/vm-change';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition, stateBefore, updateReport } from '../calls/change.ts';
@@ -16,6 +20,7 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   const { name } = call.params;
   const { spec, rebuild, ifGeneration } = call.body;
   const before = (await stateBefore(call)).vm(name);
+  if (rebuild && before !== undefined) refuseSameBuild(before, spec);
   // Like a stopped VM, an unknown one needs no host. The command refuses it.
   const doubts = await checkVmRequest(call, { kind: 'vm', name, spec, power: before?.power ?? 'stopped' });
   const { changed, index } = await call.command({
@@ -30,6 +35,14 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
     ...(await changedVm(call, call.params.name, { changed, index })),
     ...(changed && updateReport(call, before, rebuild, doubts)),
   };
+}
+
+/** A flake in the Nix store gives the same runner again. Only a VM without a working build of record can gain from that. */
+function refuseSameBuild({ name, spec, status }: Vm, next: VmSpec): void {
+  if (spec.source.kind !== 'flake' || !isInStore(spec.source.ref) || !isDeepStrictEqual(spec, next)) return;
+  if (status.built === undefined || status.built.runner !== status.currentRunner || status.phase === 'failed') return;
+  const [note] = fixedFlakeNotes(name, spec);
+  if (note !== undefined) throw new N3xError('N3X_REFUSED', note.message, { details: { name } });
 }
 
 /** `POST /v1/vms/:name/rollback` */

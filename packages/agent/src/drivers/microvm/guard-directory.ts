@@ -30,9 +30,17 @@ const ENTRIES = [
 /** Gives the directory and these entries to root. The VM can still make and remove its own files. May be repeated. */
 export async function guardDirectory(directory: string, owner: Owner): Promise<void> {
   const self = process.geteuid?.() ?? 0;
-  const found = await stat(directory);
   // The entries come first: in a guarded directory, they would count as planted.
   for (const entry of ENTRIES) await unlessMissing(lchown(join(directory, entry), self, -1));
+  await takeDirectory(directory, owner);
+  // The `microvm` command evaluates this flake as root.
+  await takeFiles(join(directory, 'definition'), self);
+}
+
+/** Gives only the directory to root. Its entries keep their owners, so those of the VMs' user count as planted. */
+export async function takeDirectory(directory: string, owner: Owner): Promise<void> {
+  const self = process.geteuid?.() ?? 0;
+  const found = await stat(directory);
   // An admin may run the unit of a VM as a separate user.
   const hasOwnGroup = isOwnFile(found) ? found.gid !== 0 && (found.mode & 0o020) !== 0 : found.uid !== owner.uid;
   const gid = hasOwnGroup ? found.gid : owner.gid;
@@ -41,8 +49,6 @@ export async function guardDirectory(directory: string, owner: Owner): Promise<v
   await chmod(directory, mode);
   await chown(directory, self, gid);
   await chmod(directory, mode);
-  // The `microvm` command evaluates this flake as root.
-  await takeFiles(join(directory, 'definition'), self);
 }
 
 /** Gives the VMs' user the sockets that a run as root has left, such as `microvm -r`. The next run must replace them. */

@@ -1,4 +1,4 @@
-import { mkdir, readdir, readlink, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readlink, stat, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { scratch } from '../../base/test-scratch.ts';
@@ -12,13 +12,14 @@ async function setUp(t: { teardown(work: () => Promise<void>): void }) {
   const layout = new Layout({
     stateDir: join(directory, 'vms'),
     gcrootsDir: join(directory, 'roots'),
+    systemUnits: directory,
     owner: { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 },
   });
   return { directory, layout };
 }
 
 t.test('whose a VM is', async (t) => {
-  const { layout } = await setUp(t);
+  const { layout, directory } = await setUp(t);
   t.same(await layout.names(), [], 'no directory yet');
   t.match(await layout.claim('web'), { kind: 'free' });
   await layout.create('web', MARKER);
@@ -26,10 +27,18 @@ t.test('whose a VM is', async (t) => {
   await t.rejects(layout.managed('web', 'other'), { reason: 'NameTaken', message: /earlier/ });
   await t.rejects(layout.managed('none', 'u'), { reason: 'NotManaged', message: /not on this host/ });
   await mkdir(layout.path('theirs', 'x'), { recursive: true });
+  t.same(await layout.claim('theirs'), { kind: 'free', hasDirectory: true }, 'only the source of a share');
+  await symlink('/nix/store/gone', layout.path('theirs', 'current'));
   t.match(await layout.claim('theirs'), { kind: 'foreign' });
+  await rm(layout.path('theirs', 'current'));
   await writeFile(layout.path('theirs', 'n3x.json'), '{"format":99}');
   t.match(await layout.claim('theirs'), { kind: 'foreign' }, 'a marker of another format');
   await writeFile(layout.path('web', 'toplevel'), '');
+  const unit = join(directory, 'install-microvm-web.service');
+  await symlink('/dev/null', unit);
+  t.equal((await layout.claim('web')).kind, 'managed', 'a stale link and a masked unit');
+  await rm(unit);
+  await writeFile(unit, '[Unit]');
   t.match(await layout.claim('web'), { kind: 'foreign' }, 'part of the host’s own configuration');
   t.same(await layout.names(), ['theirs', 'web']);
   t.throws(() => layout.directory('../etc'), /microVM's name/);

@@ -9,8 +9,7 @@
  *     <gcroots>/<name>, booted-<name>, old-<name> -> the three links
  *     <state>/<name>/source  -> source of the flake that `current` was built from, rooted by <gcroots>/.source-<name>
  *
- * `toplevel` marks a VM that belongs to the host's own NixOS configuration. n3x adds `n3x.json`, `build.log`,
- * `console.log` and `console.in`. Links point straight into the store (microvm.nix reads one level)
+ * n3x adds `n3x.json`, `build.log`, `console.log` and `console.in`. Links point straight into the store (microvm.nix reads one level)
  * and are replaced by rename, so that there is always one.
  *
  * Unlike there, root owns the directories and these entries (docs/internals/decisions/guarded-directories.md).
@@ -26,7 +25,7 @@ import { bootMs } from '../../base/boot-clock.ts';
 import { bootedAtMs } from '../../base/boot-wall.ts';
 import { closeToOthers } from '../../base/close-file.ts';
 import { lchown, lstat, mkdir, readdir, readlink, rename, rm, stat } from '../../base/disk.ts';
-import { DriverFailure } from '../../base/failure.ts';
+import { DriverFailure, FileRefused } from '../../base/failure.ts';
 import { isFull, unlessMissing } from '../../base/files.ts';
 import {
   closeDirectory,
@@ -42,7 +41,8 @@ import {
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { type MemberView, readMark, writeMark } from '../../base/mark.ts';
 import type { Owner } from '../../base/owner.ts';
-import { guardDirectory } from './guard-directory.ts';
+import { guardDirectory, takeDirectory } from './guard-directory.ts';
+import { isAutostarted, isDeclarative, SYSTEM_UNITS } from './host-units.ts';
 import { MARKER_FILE, type Marker, readMarker, writeMarker } from './marker.ts';
 
 /** The links of a VM into the store. */
@@ -55,6 +55,8 @@ export interface LayoutOptions {
   readonly stateDir: string;
   readonly gcrootsDir: string;
   readonly owner: Owner | undefined;
+  /** Directory of the units in the host's configuration. Default: the system's. */
+  readonly systemUnits?: string | undefined;
   /** Tells this host's VMs from VMs that others left. Without it, every VM with a marker counts as this host's. */
   readonly member?: MemberView;
   /** Wall time of the boot, the base of the times in markers. Default: computed from the current clock. */
@@ -71,7 +73,8 @@ export interface Left {
 
 /** The meaning of a VM name on this host. */
 export type Claim =
-  | { readonly kind: 'free' }
+  /** `hasDirectory`: there is one without a runner or a marker, as for the sources of shares. */
+  | { readonly kind: 'free'; readonly hasDirectory?: true }
   /** `left`: n3x managed it for another cluster or host. */
   | { readonly kind: 'foreign'; readonly left?: Left }
   | ({ readonly kind: 'managed' } & Left);
@@ -138,16 +141,33 @@ export class Layout {
    * directory with a marker, if that is still to do.
    */
   async claim(name: string): Promise<Claim> {
+    return (await this.isDeclarative(name)) ? { kind: 'foreign' } : await this.claimByFiles(name);
+  }
+
+  /** Whether the host's own configuration installs a VM of this name. */
+  isDeclarative(name: string): Promise<boolean> {
+    return isDeclarative(this.#options.systemUnits ?? SYSTEM_UNITS, name);
+  }
+
+  /** Whether the host's own configuration starts a VM of this name. */
+  isAutostarted(name: string): Promise<boolean> {
+    return isAutostarted(this.#options.systemUnits ?? SYSTEM_UNITS, name);
+  }
+
+  /** Like `claim`, whatever the host's configuration says. */
+  async claimByFiles(name: string): Promise<Claim> {
     const directory = this.directory(name);
     const found = await unlessMissing(lstat(directory));
     if (found === undefined) return { kind: 'free' };
     if (found.isSymbolicLink() && found.uid === this.owner?.uid) return { kind: 'foreign' };
-    if (await this.has(name, 'toplevel')) return { kind: 'foreign' };
     try {
       const isOpen = await this.#isOpen(directory, found);
       // The VMs' user could write a marker for a foreign VM. But after a `chown -R`, it also owns the true ones.
       const marker = await this.#readMarker(name, isOpen && !this.#isAssigned(name));
-      if (marker === undefined) return { kind: 'foreign' };
+      if (marker === undefined) {
+        const isUnused = found.isDirectory() && !(await this.#hasVmFiles(name));
+        return isUnused ? { kind: 'free', hasDirectory: true } : { kind: 'foreign' };
+      }
       if (isOpen) await this.#tryGuard(directory, this.guard(name));
       const left = { marker, mark: await readMark(directory) };
       return this.#isOwn(name, left) ? { kind: 'managed', ...left } : { kind: 'foreign', left };
@@ -155,6 +175,14 @@ export class Layout {
       // Touching such a VM could do harm, whoever wrote the marker.
       return { kind: 'foreign' };
     }
+  }
+
+  /** Whether a directory has a marker or a link to a runner, even a broken one. */
+  async #hasVmFiles(name: string): Promise<boolean> {
+    for (const entry of ['current', 'booted', MARKER_FILE]) {
+      if ((await unlessMissing(lstat(this.path(name, entry)))) !== undefined) return true;
+    }
+    return false;
   }
 
   /** Whether the VMs' user can replace entries of a VM's directory. */
@@ -248,6 +276,17 @@ export class Layout {
     await writeMarker(temporary, marker);
     if (this.owner !== undefined) await guardDirectory(temporary, this.owner);
     await rename(temporary, this.directory(name));
+  }
+
+  /** Gives a new VM the directory that is already there, with its content. The marker comes last, and makes the claim. */
+  async occupy(name: string, marker: Marker): Promise<void> {
+    const directory = this.directory(name);
+    await closeDirectory(this.#options.stateDir, this.owner);
+    // Until now, the VMs' user could replace it with a link.
+    if (!(await lstat(directory)).isDirectory()) throw new FileRefused(directory, 'is not a directory');
+    if (this.owner !== undefined) await takeDirectory(directory, this.owner);
+    await this.sign(directory);
+    await writeMarker(directory, marker);
   }
 
   /** Changes the marker of a VM. Changes to one VM run one at a time. */

@@ -5,7 +5,7 @@ import { vmSpecSchema } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { signalProcess } from '../../base/exec.ts';
-import { eventually, isAlive, TestHost } from './test-host.ts';
+import { eventually, inlineVm, isAlive, TestHost } from './test-host.ts';
 
 t.setTimeout(300_000);
 
@@ -32,6 +32,12 @@ async function startForeign(name: string, run: string, directory: string): Promi
   const pid = child.pid ?? 0;
   await eventually(async () => (await readFile(`/proc/${pid}/cmdline`, 'utf8')).startsWith(`microvm@${name}\0`));
   return pid;
+}
+
+/** Puts a VM into the host's own configuration. */
+async function declare(host: TestHost, name: string): Promise<void> {
+  await mkdir(join(host.directory, 'units'), { recursive: true });
+  await writeFile(join(host.directory, `units/install-microvm-${name}.service`), '[Unit]');
 }
 
 function vmOf(name: string, changes: Partial<DriverVm> = {}): DriverVm {
@@ -103,7 +109,7 @@ t.test('what is fenced is known to the switch from then on, and spared once it i
 t.test('what cannot be adopted is left alone, and told why', async (t) => {
   await using host = await TestHost.create();
   const { pid } = await makeForeign(host, 'own');
-  await writeFile(host.path('own', 'toplevel'), '');
+  await declare(host, 'own');
   const nameless = await makeForeign(host, 'nameless');
   await rm(host.path('nameless', 'flake'));
   await mkdir(join(host.directory, 'microvms/empty'));
@@ -120,4 +126,26 @@ t.test('what cannot be adopted is left alone, and told why', async (t) => {
   await t.rejects(host.driver.adopt(vmOf('twice')), { message: /cannot tell which one is the VM/ });
   t.ok(await isAlive(pid));
   t.equal(await readlink(host.path('own', 'booted')), join(host.directory, 'store/own'));
+});
+
+t.test('a VM that its host has taken back is still released', async (t) => {
+  await using host = await TestHost.create();
+  const { pid } = await makeForeign(host, 'web');
+  t.teardown(() => signalProcess(pid, 'SIGKILL'));
+  await host.driver.adopt(vmOf('web'));
+  await declare(host, 'web');
+  await host.driver.release('web', 'uid-web');
+  t.same((await readdir(host.path('web', '.'))).sort(), ['booted', 'current', 'data.img', 'flake']);
+});
+
+t.test('a directory with only the source of a share takes no name, and keeps its content', async (t) => {
+  await using host = await TestHost.create();
+  await mkdir(host.path('web', 'persist'), { recursive: true });
+  await writeFile(host.path('web', 'persist/key'), 'mine');
+  const vm = await inlineVm('web');
+  t.same(await host.act({ type: 'remove', name: 'web', uid: vm.uid }), { ok: true });
+  t.same([host.observed, await host.driver.findVms()], [[], []]);
+  t.same(await host.act({ type: 'build', vm }), { ok: true });
+  t.equal(host.observed[0]?.managed?.uid, vm.uid);
+  t.equal(await readFile(host.path('web', 'persist/key'), 'utf8'), 'mine');
 });

@@ -1,6 +1,6 @@
 /**
- * Finds microVMs that existed before n3x, takes one over without touching its process, and hands one back. VMs of the
- * host's own NixOS configuration are left alone.
+ * Finds microVMs that existed before n3x, takes one over without touching its process, and hands one back. A VM of
+ * the host's own NixOS configuration is left alone until `services.n3x.adoptedVms` names it.
  */
 
 import { join } from 'node:path';
@@ -12,15 +12,16 @@ import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { discard } from '../../base/guarded-files.ts';
 import { HOST_MARK_FILE, writeMark } from '../../base/mark.ts';
+import { storedSource } from '../../nix/flake-lock.ts';
+import type { BuiltRunner, Nix } from '../../nix/nix-build.ts';
+import { writeBuilt } from '../microvm/built-file.ts';
+import { GUEST_FILE, writeGuest } from '../microvm/guest-file.ts';
+import { handOverText } from '../microvm/host-units.ts';
 import { closeVmFiles, type Layout, type Left } from '../microvm/layout.ts';
 import { LIVE_FILE } from '../microvm/live-file.ts';
 import { MARKER_FILE, type Marker, type Run, writeMarker } from '../microvm/marker.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
-
-/**
- * Directory of the units in the host's NixOS configuration. Units that install its microVMs have recognisable names.
- */
-const SYSTEM_UNITS = '/etc/systemd/system';
+import { withoutTaps } from './vm-actions.ts';
 
 /** A microVM of a host, by owner. */
 export type FoundVm =
@@ -28,7 +29,7 @@ export type FoundVm =
   | { readonly kind: 'managed'; readonly name: string; readonly uid: string; readonly pid: number | null }
   /** It belongs to the host's own configuration. */
   | { readonly kind: 'declarative'; readonly name: string; readonly pid: number | null }
-  /** Made by someone else, or handed back by n3x. It can be adopted if it names a flake. */
+  /** Made by someone else, or handed back by n3x. It can be adopted if its flake is known. */
   | {
       readonly kind: 'foreign';
       readonly name: string;
@@ -40,6 +41,23 @@ export type FoundVm =
   /** Remains of a microVM without a runner: it was deleted in part or never finished. */
   | { readonly kind: 'remains'; readonly name: string; readonly pid: null; readonly leftBy?: string };
 
+/** Where to look for the configuration of a microVM. */
+export interface AdoptionSource {
+  /** Default: the content of its file `flake`. */
+  readonly ref?: string | undefined;
+  /** The first of these that the flake has is used. */
+  readonly attributes: readonly string[];
+}
+
+/** A microVM that can be adopted, with the evaluation of its flake. */
+export interface Adoptable extends Omit<BuiltRunner, 'storePath'> {
+  readonly flake: string;
+  readonly attribute: string;
+  readonly pid: number | null;
+  /** Whether its host starts it at each boot. */
+  readonly isAutostarted: boolean;
+}
+
 /** What adoption needs. */
 export interface AdoptionContext {
   readonly layout: Layout;
@@ -48,8 +66,7 @@ export interface AdoptionContext {
   readonly supervisorOf: (marker: Marker) => Supervisor;
   /** Hash of everything that a VM's runner is built from. */
   readonly inputHash: (vm: DriverVm) => string;
-  /** Units of the host's configuration. Default: the system's. */
-  readonly systemUnits?: string;
+  readonly nix: Pick<Nix, 'inspect'>;
 }
 
 /** Finds, adopts and releases microVMs. Rejects with a `DriverFailure` or a system error. */
@@ -63,7 +80,10 @@ export class Adoption {
   /** All microVMs of the host. */
   async find(): Promise<FoundVm[]> {
     const found: FoundVm[] = [];
-    for (const name of await this.#context.layout.names()) found.push(await this.inspect(name));
+    const { layout } = this.#context;
+    for (const name of await layout.names()) {
+      if ((await layout.claim(name)).kind !== 'free') found.push(await this.inspect(name));
+    }
     return found;
   }
 
@@ -72,6 +92,7 @@ export class Adoption {
     const { layout, supervisor, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
     if (claim.kind === 'free') {
+      if (claim.hasDirectory) return { kind: 'remains', name, pid: null };
       throw new DriverFailure('NotFound', `there is no microVM ${name} on this host`, false);
     }
     if (claim.kind === 'managed') {
@@ -80,27 +101,42 @@ export class Adoption {
     }
     const running = await supervisor.findForeign(name);
     const pid = running?.pid ?? null;
-    if (await this.#isDeclarative(name)) return { kind: 'declarative', name, pid };
+    if (await layout.isDeclarative(name)) return { kind: 'declarative', name, pid };
     const flake = (await layout.readFile(name, 'flake'))?.trim();
     const by = claim.left === undefined ? {} : { leftBy: markText(claim.left.mark) };
     if (pid === null && !(await exists(layout.path(name, 'current')))) return { kind: 'remains', name, pid, ...by };
     return { kind: 'foreign', name, pid, flake: flake === undefined || flake === '' ? null : flake, ...by };
   }
 
+  /** Evaluates the flake of a microVM that n3x does not manage. Changes nothing. */
+  async examine(name: string, source: AdoptionSource, signal: AbortSignal): Promise<Adoptable> {
+    const { layout, nix } = this.#context;
+    const found = await this.inspect(name);
+    const ref = found.kind === 'foreign' ? (source.ref ?? found.flake) : null;
+    if (ref === null) throw notAdoptable(found);
+    const known = { flake: ref, pid: found.pid, isAutostarted: await layout.isAutostarted(name) };
+    let missing: DriverFailure | undefined;
+    for (const attribute of source.attributes) {
+      try {
+        const target = { ref, attribute, vm: name, directory: layout.directory(name), refresh: true };
+        const inspected = await nix.inspect(target, signal);
+        return { ...known, ...inspected, attribute: inspected.resources.guest?.attribute ?? attribute };
+      } catch (error) {
+        if (!(error instanceof DriverFailure) || error.reason !== 'AttributeMissing') throw error;
+        missing ??= error;
+      }
+    }
+    throw missing ?? notAdoptable(found);
+  }
+
   /** Writes the marker of a VM that is on the host. If its process runs, it becomes the VM's process. */
-  async adopt(vm: DriverVm): Promise<void> {
+  async adopt(vm: DriverVm, examined?: Adoptable): Promise<void> {
     const { layout, supervisor, inputHash } = this.#context;
     const { name } = vm;
     const claim = await layout.claim(name);
     if (claim.kind === 'managed' && claim.marker.uid === vm.uid) return;
     const found = await this.inspect(name);
-    if (found.kind !== 'foreign') {
-      throw new DriverFailure(
-        'NotAdoptable',
-        `the microVM ${name} on this host cannot be adopted: ${whyNot(found)}`,
-        false,
-      );
-    }
+    if (found.kind !== 'foreign') throw notAdoptable(found);
     const images = (await readdir(layout.directory(name))).filter((file) => file.endsWith('.img')).sort();
     const directory = layout.directory(name);
     try {
@@ -110,6 +146,7 @@ export class Adoption {
         // n3x roots the runner itself, so that it is not garbage-collected while in use.
         if (target !== undefined) await layout.setLink(name, link, target);
       }
+      if (examined !== undefined) await this.#recordBuild(vm, examined);
       // Write the new uid before this host's name. The other way round, a crash would leave an unwanted VM of this host.
       await writeMarker(directory, {
         format: 1,
@@ -121,7 +158,7 @@ export class Adoption {
         startedGeneration: vm.generation,
         // They hold data and must never be recreated.
         volumes: images,
-        evaluated: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib },
+        evaluated: withoutTaps(examined?.resources ?? { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib }),
         run: null,
       });
       await closeVmFiles(layout, name);
@@ -135,26 +172,40 @@ export class Adoption {
     }
   }
 
+  /** Records the installed runner as the VM's build, so that other hosts copy it instead of building another. */
+  async #recordBuild({ name, rebuilds }: DriverVm, { flake, pin, resources }: Adoptable): Promise<void> {
+    const { layout } = this.#context;
+    await layout.writeFile(name, 'flake', `${flake}\n`);
+    // microvm.nix never removes this link, and makes it again when the host takes the VM back.
+    await discard(layout.path(name, 'toplevel'));
+    await writeGuest(layout, name, resources.guest);
+    const source = pin && storedSource(pin);
+    if (source !== undefined) await layout.setLink(name, 'source', source);
+    const runner = await layout.readLink(name, 'current');
+    if (runner !== undefined)
+      await writeBuilt(layout, name, { runner, pins: pin === undefined ? [] : [pin] }, rebuilds);
+  }
+
   /** Removes the marks of n3x, the marker last. The process keeps running and nothing ends it any more. */
   async release(name: string, uid: string): Promise<void> {
     const { layout, supervisorOf } = this.#context;
-    const claim = await layout.claim(name);
+    // The host's configuration may have taken the VM back already. The marker must go then too.
+    const claim = await layout.claimByFiles(name);
     if (claim.kind !== 'managed' || claim.marker.uid !== uid) return;
     const supervisor = supervisorOf(claim.marker);
     // Inspect it first: it may have ended, and then it leaves things to clean up.
     await supervisor.inspect(name, claim.marker);
-    const marker = await layout.managed(name, uid);
-    await supervisor.letGo(name, marker.run);
+    const inspected = await layout.claimByFiles(name);
+    await supervisor.letGo(name, inspected.kind === 'managed' ? inspected.marker.run : null);
     await layout.handBack(name);
-    for (const file of [START_ARGUMENTS, LIVE_FILE, MARKER_FILE, HOST_MARK_FILE])
+    for (const file of [START_ARGUMENTS, LIVE_FILE, GUEST_FILE, MARKER_FILE, HOST_MARK_FILE])
       await discard(join(layout.directory(name), file));
   }
+}
 
-  async #isDeclarative(name: string): Promise<boolean> {
-    const { layout, systemUnits = SYSTEM_UNITS } = this.#context;
-    if (await layout.has(name, 'toplevel')) return true;
-    return await exists(join(systemUnits, `install-microvm-${name}.service`));
-  }
+function notAdoptable(found: FoundVm): DriverFailure {
+  const message = `the microVM ${found.name} on this host cannot be adopted: ${whyNot(found)}`;
+  return new DriverFailure('NotAdoptable', message, false);
 }
 
 /** Gives a directory back to its former owner. */
@@ -171,16 +222,17 @@ function withRunner(run: Run, marker: Marker): Run {
 
 /** Why a microVM cannot be adopted, in words. */
 export function whyNot(found: FoundVm): string {
+  const adopt = `\`n3xctl vm adopt ${found.name} --flake FLAKE#HOST\``;
   switch (found.kind) {
     case 'managed':
       return 'n3x already manages it as another VM';
     case 'declarative':
-      return "it belongs to the host's own NixOS configuration: remove it from microvm.vms there first";
+      return `it belongs to the host's own NixOS configuration: keep it in microvm.vms, ${handOverText(found.name)}, then run ${adopt}`;
     case 'remains':
       return 'it has no runner';
     case 'foreign':
       return found.flake === null
-        ? 'its directory has no file "flake": create it with the reference that the VM is built from'
+        ? `its directory has no file "flake": run ${adopt} if that host has it in microvm.vms, or name its own configuration after the #`
         : 'it can be';
   }
 }

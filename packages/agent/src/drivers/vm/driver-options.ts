@@ -33,6 +33,8 @@ export interface MicrovmDriverOptions extends BuildSettings {
    * `/nix/var/nix/gcroots`.
    */
   readonly gcrootsDir: string;
+  /** Directory of the units in the host's configuration. Default: the system's. */
+  readonly systemUnits?: string;
   readonly supervisor: 'auto' | SupervisorKind;
   /**
    * Where VMs are registered with the dead-man's switch. Each membership has its own directory, so read this at each

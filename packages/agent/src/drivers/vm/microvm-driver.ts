@@ -32,11 +32,12 @@ import { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { thawGuest } from '../guests/guest-freeze.ts';
 import { resumeGuest } from '../guests/guest-pause.ts';
 import { RunningGuests } from '../guests/running-guests.ts';
+import { readGuest } from '../microvm/guest-file.ts';
 import { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
-import { Adoption, type FoundVm, whyNot } from './adoption.ts';
+import { type Adoptable, Adoption, type AdoptionSource, type FoundVm } from './adoption.ts';
 import { StandbyBuilds } from './build/standby-builds.ts';
 import { VmBuilder } from './build/vm-builder.ts';
 import { CONSOLE_LOG } from './console/console.ts';
@@ -178,6 +179,7 @@ export class MicrovmDriver implements DriverPort {
     const layout = new Layout({
       stateDir: options.stateDir,
       gcrootsDir: options.gcrootsDir,
+      systemUnits: options.systemUnits,
       owner: await findOwner(),
       onUnguarded: (directory, error) =>
         options.journal.log('warn', 'microvm.notGuarded', { directory, error: describeError(error) }),
@@ -267,23 +269,13 @@ export class MicrovmDriver implements DriverPort {
    * The needs of a microVM that n3x does not manage, according to its flake. Rejects with a `DriverFailure` when it
    * cannot be adopted.
    */
-  async adoptable(name: string): Promise<{ flake: string; pid: number | null; vcpu: number; memoryMib: number }> {
-    const found = await this.#adoption().inspect(name);
-    if (found.kind !== 'foreign' || found.flake === null) {
-      throw new DriverFailure(
-        'NotAdoptable',
-        `the microVM ${name} on this host cannot be adopted: ${whyNot(found)}`,
-        false,
-      );
-    }
-    const target = { ref: found.flake, attribute: name, directory: this.#layout.directory(name) };
-    const resources = await new Nix(this.#settings.nix).resources(target, this.#abort.signal);
-    return { flake: found.flake, pid: found.pid, ...resources };
+  async adoptable(name: string, source: AdoptionSource = { attributes: [name] }): Promise<Adoptable> {
+    return await this.#adoption().examine(name, source, this.#abort.signal);
   }
 
   /** Starts to manage an existing microVM as `vm`. */
-  async adopt(vm: DriverVm): Promise<void> {
-    await this.#queue.run(vm.name, () => this.#adoption().adopt(vm));
+  async adopt(vm: DriverVm, examined?: Adoptable): Promise<void> {
+    await this.#queue.run(vm.name, () => this.#adoption().adopt(vm, examined));
     await this.#observer.observe();
   }
 
@@ -346,6 +338,7 @@ export class MicrovmDriver implements DriverPort {
       supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,
       supervisorOf: (marker) => this.#supervisorOf(marker),
       inputHash: (vm) => this.#actions.inputHash(vm),
+      nix: new Nix(this.#settings.nix),
     });
   }
 
@@ -472,7 +465,8 @@ export class MicrovmDriver implements DriverPort {
   ): Promise<{ stream: Duplex; startedAtMs: number }> {
     const { pid, startedAtMs, booted } = await this.#running(vm.name);
     const context = { vm, directory: this.#layout.directory(vm.name), pid, runner: await readRunner(booted) };
-    return { stream: await openGuestPort(context, port), startedAtMs };
+    const staticAddresses = (await readGuest(this.#layout, vm.name))?.addresses;
+    return { stream: await openGuestPort({ ...context, staticAddresses }, port), startedAtMs };
   }
 
   /** A connection to a VM's VNC server. Rejects with `N3X_UNREACHABLE` when the VM is not running. */

@@ -3,6 +3,7 @@ import type { LastExit, ObservedVm } from '@n3x/core/ports/driver';
 import { exists } from '../../base/files.ts';
 import { readBuilt } from '../microvm/built-file.ts';
 import { readCdroms } from '../microvm/cdroms-file.ts';
+import { readGuest } from '../microvm/guest-file.ts';
 import type { Layout, Left } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readTaps } from '../microvm/taps-file.ts';
@@ -38,8 +39,11 @@ export async function readBuild(
   { links, isLinked }: Runners,
 ): Promise<Pick<ObservedVm, 'evaluated' | 'built' | 'cdroms'>> {
   const built = isLinked ? (await readBuilt(layout, name))?.built : undefined;
+  const guest = await readGuest(layout, name);
   return {
-    ...(evaluated === undefined ? {} : { evaluated: evaluatedOf(evaluated, await readTaps(layout, name)) }),
+    ...(evaluated === undefined
+      ? {}
+      : { evaluated: { ...evaluatedOf(evaluated, await readTaps(layout, name)), ...(guest && { guest }) } }),
     ...(built === undefined || built.runner !== links.currentRunner ? {} : { built }),
     ...(built?.machineType === undefined ? {} : { cdroms: await readCdroms(layout, name) }),
   };

@@ -200,8 +200,8 @@ async function strayDirectories({ layout, stateDir }: OrphanContext, busy: Reado
     }
     if (!(await layout.names()).includes(entry) || busy.has(entry)) continue;
     const claim = await layout.claim(entry);
-    if (claim.kind !== 'foreign' || claim.left !== undefined) continue;
-    if ((await exists(join(path, 'current'))) || (await exists(join(path, 'toplevel')))) continue;
+    if (claim.kind === 'managed' || (claim.kind === 'foreign' && claim.left !== undefined)) continue;
+    if ((await exists(join(path, 'current'))) || (await layout.isDeclarative(entry))) continue;
     for (const image of (await namesIn(path)).filter((file) => file.endsWith('.img'))) {
       const why = `${entry} has no runner and is not managed by n3x, so nothing uses its image`;
       orphans.push({ kind: 'image', what: join(path, image), why, ours: false });

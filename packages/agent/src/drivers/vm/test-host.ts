@@ -69,6 +69,7 @@ export class TestHost {
       volumes: this.volumes,
       storePeers: () => [],
       gcrootsDir: join(this.directory, 'gcroots'),
+      systemUnits: join(this.directory, 'units'),
       supervisor: 'direct',
       nix: { binary: 'nix', extraConfig: NIX_CONFIG, buildTimeoutMs: 60_000 },
       maxBuilds: 2,

@@ -17,6 +17,7 @@ import type { FenceDirectory } from '../fence/fence-directory.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { readBuilt, writeBuilt } from '../microvm/built-file.ts';
 import { handOverSockets } from '../microvm/guard-directory.ts';
+import { writeGuest } from '../microvm/guest-file.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
@@ -114,6 +115,7 @@ export class VmActions {
     const { built, resources } = await this.make(vm, signal);
     await writeBuilt(layout, vm.name, built, vm.rebuilds);
     await writeTaps(layout, vm, resources?.taps);
+    await writeGuest(layout, vm.name, resources?.guest);
     await layout.install(vm.name, built.runner);
     await rm(layout.path(vm.name, ROOTS), { recursive: true, force: true });
     await layout.updateMarker(vm.name, (before) => ({
@@ -156,6 +158,7 @@ export class VmActions {
     if (spec.source.kind === 'flake') await layout.writeFile(vm.name, 'flake', `${spec.source.ref}\n`);
     if (vm.made?.runner === restore.runner) await writeBuilt(layout, vm.name, asBuilt(vm.made), vm.rebuilds);
     await writeTaps(layout, vm, restore.evaluated?.taps);
+    await writeGuest(layout, vm.name, restore.evaluated?.guest);
     await layout.install(vm.name, restore.runner);
     await layout.updateMarker(vm.name, ({ evaluated, ...before }) => {
       const known = restore.evaluated === undefined ? evaluated : withoutTaps(restore.evaluated);
@@ -185,7 +188,8 @@ export class VmActions {
       volumes: [],
       run: null,
     };
-    await layout.create(vm.name, marker);
+    if (claim.hasDirectory) await layout.occupy(vm.name, marker);
+    else await layout.create(vm.name, marker);
     return marker;
   }
 
@@ -358,6 +362,8 @@ export class VmActions {
     const { layout, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
     if (claim.kind === 'foreign') await layout.managed(name, uid);
+    // What is in the directory was never this VM's, or was put there after its removal.
+    if (claim.kind === 'free' && claim.hasDirectory) return;
     if (claim.kind === 'managed') {
       if (claim.marker.uid !== uid) return;
       if ((await supervisorOf(claim.marker).inspect(name, claim.marker)) !== undefined) {
@@ -370,6 +376,6 @@ export class VmActions {
 }
 
 /** The resources as markers have them. */
-function withoutTaps({ taps: _, ...resources }: Evaluated): Omit<Evaluated, 'taps'> {
+export function withoutTaps({ taps: _, guest: _guest, ...resources }: Evaluated): Omit<Evaluated, 'taps' | 'guest'> {
   return resources;
 }

@@ -1,37 +1,98 @@
 /** The verbs that take a VM over and hand one back. */
+
 import type { FoundVmView } from '@n3x/core/api/adoption-routes';
 import type { VmChangeResponse } from '@n3x/core/api/schemas';
+import { N3xError } from '@n3x/core/base/errors';
+import { parseAttribute } from '@n3x/core/model/flake-attribute';
+import { isInStore } from '@n3x/core/model/flake-refs';
 import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { parseFlake } from '../../sdk/requests/flake-reference.ts';
 
 /** Flags of `vm adopt`. */
 export interface AdoptOptions {
   readonly all?: true;
   readonly host?: string;
-  readonly failover?: 'stay' | 'restart';
+  readonly flake?: string;
+  readonly failover?: 'stay' | 'off' | 'restart';
 }
 
 /** Evaluating a flake takes its time. */
 const ADOPT_TIMEOUT_MS = 120_000;
 
-/** `vm adopt NAME|--all [--host HOST] [--failover MODE]`. */
+/** The fields of a request that `--flake` sets. */
+function flakeFields(context: Context, text: string | undefined): { flake?: string; attribute?: string } {
+  if (text === undefined) return {};
+  const { ref, attribute } = parseFlake('--flake', text, context.pathBase);
+  return { flake: ref, ...(attribute && { attribute: attribute.replace(/^nixosConfigurations\./, '') }) };
+}
+
+/** Whether a host has a microVM of this name that n3x does not manage. Undefined if the host cannot tell. */
+async function hasMicrovm(context: Context, host: string, name: string): Promise<boolean | undefined> {
+  try {
+    const { items } = await context.call('listFound', { params: { name: host } });
+    return items.some((vm) => vm.name === name && vm.kind !== 'remains');
+  } catch (error) {
+    if (error instanceof N3xError && ['N3X_UNREACHABLE', 'N3X_DRIVER', 'N3X_FORBIDDEN'].includes(error.code))
+      return undefined;
+    throw error;
+  }
+}
+
+/** The host without `--host`: the one after the `#`, else the one that answers if it has the microVM, else the only one that does. */
+async function findHost(context: Context, name: string | undefined, attribute: string | undefined): Promise<string> {
+  const listHosts = async () => (await context.call('listHosts')).items;
+  if (attribute !== undefined && attribute !== name) {
+    const { configuration } = parseAttribute(attribute);
+    const isHost = (await listHosts()).some((host) => host.name === configuration);
+    if (isHost && (name === undefined || (await hasMicrovm(context, configuration, name)) !== false))
+      return configuration;
+  }
+  const local = context.client.via === 'tls' ? undefined : (await context.call('getLocal')).name;
+  if (local !== undefined && (name === undefined || (await hasMicrovm(context, local, name)) !== false)) return local;
+  if (name === undefined) throw new UsageError('any host may answer a remote command: name the host with --host');
+  const having: string[] = [];
+  for (const host of await listHosts()) {
+    if (host.reachable && (await hasMicrovm(context, host.name, name))) having.push(host.name);
+  }
+  if (having.length > 1)
+    throw new UsageError(`${having.join(' and ')} each have a microVM ${name}: choose one with --host`);
+  return having[0] ?? (await hostOfAdopted(context, name));
+}
+
+/** A repeated command finds the microVM as a VM of the cluster. */
+async function hostOfAdopted(context: Context, name: string): Promise<string> {
+  const { items } = await context.call('listVms');
+  const host = items.find((vm) => vm.name === name)?.hostName;
+  if (host) return host;
+  const message = `there is no microVM ${name} on any host that answers: \`n3xctl host orphans HOST\` lists those of a host`;
+  throw new N3xError('N3X_NOT_FOUND', message, { details: { name } });
+}
+
+/** `vm adopt NAME|--all [--flake REF] [--host HOST] [--failover MODE]`. */
 export async function adopt(context: Context, [name]: readonly string[], options: AdoptOptions): Promise<void> {
   context.refuseStale();
   if ((name === undefined) === (options.all !== true)) {
     throw new UsageError('name a microVM, or adopt all with --all');
   }
-  if (options.host === undefined && context.client.via === 'tls') {
-    throw new UsageError('any host may answer a remote command: name the host with --host');
+  const given = flakeFields(context, options.flake);
+  const host = options.host ?? (await findHost(context, name, given.attribute));
+  if (name === undefined && (given.attribute ?? host) !== host) {
+    throw new UsageError(
+      `with --all, --flake can name only the host after the #: write #${host}, or adopt each microVM by its name`,
+    );
   }
-  const host = options.host ?? (await context.call('getLocal')).name;
   const failover = options.failover === undefined ? {} : { failover: options.failover };
-  const adoptOne = (vm: string): Promise<VmChangeResponse> =>
-    context.call('adoptVm', {
+  const adoptOne = async (vm: string, source = given): Promise<VmChangeResponse> => {
+    const answer = await context.call('adoptVm', {
       deadline: context.deadline(ADOPT_TIMEOUT_MS),
       params: { name: host },
-      body: { vm, ...failover },
+      body: { vm, ...source, ...failover },
     });
+    context.showNotes(answer);
+    return answer;
+  };
   if (name !== undefined) {
     const answer = await adoptOne(name);
     const done = answer.changed ? `adopted on ${host}` : 'unchanged';
@@ -40,8 +101,11 @@ export async function adopt(context: Context, [name]: readonly string[], options
   const found = await context.call('listFound', { params: { name: host } });
   const adopted: VmChangeResponse[] = [];
   // Another cluster may still want what it made: that is taken over by name only.
-  const mayTake = ({ adoptable, leftBy }: FoundVmView): boolean => adoptable && leftBy === undefined;
-  for (const vm of found.items) if (mayTake(vm)) adopted.push(await adoptOne(vm.name));
+  const mayTake = ({ adoptable, kind, leftBy }: FoundVmView): boolean =>
+    (adoptable || (kind === 'foreign' && given.flake !== undefined)) && leftBy === undefined;
+  for (const { name: vm, flake } of found.items.filter(mayTake)) {
+    adopted.push(await adoptOne(vm, flake === null || isInStore(flake) ? given : {}));
+  }
   const left = found.items.filter((vm) => !mayTake(vm));
   for (const { name: vm, reason, leftBy } of left) {
     context.note(`${vm}: not adopted: ${reason === '' ? `${leftBy} made it; adopt it by its name` : reason}`);
@@ -62,6 +126,7 @@ export async function adopt(context: Context, [name]: readonly string[], options
 export async function release(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const answer = await context.call('releaseVm', { params: { name } });
+  context.showNotes(answer);
   await context.show(
     { name, ...answer },
     { names: [name], text: () => `vm ${name}: released; its process keeps running\n` },

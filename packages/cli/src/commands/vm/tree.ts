@@ -420,17 +420,26 @@ function addAdoption(add: AddVerb): void {
   add({
     name: 'adopt',
     description: 'take over a microVM that already runs on a host',
-    examples: ['n3xctl vm adopt web --host n1', 'n3xctl vm adopt --all'],
-    notes: `Its process keeps running, and it stays on its host. n3x builds it from the flake that its file "flake" names.
-MicroVMs in the NixOS configuration of the host cannot be adopted.`,
+    examples: [
+      'n3xctl vm adopt web --host n1',
+      'n3xctl vm adopt wiki --flake git+https://git.example/infra#n1',
+      'n3xctl vm adopt --all',
+    ],
+    notes: `Its process keeps running, and its data stays where it is.
+For a guest of microvm.vms, first add its name to services.n3x.adoptedVms of its host, and switch the host.`,
     load: async () => (await import('./adopt.ts')).adopt,
   })
     .argument('[name]', 'name of the microVM: its directory in the state directory')
     .option('--all', 'adopt every microVM of the host that can be adopted')
-    .option('--host <host>', 'name of the host (default: the host that answers)')
+    .option(
+      '--flake <ref>',
+      'REF#HOST for a guest of microvm.vms, or REF[#NAME] (default: its file "flake"; with --all, that file comes first)',
+    )
+    .option('--host <host>', 'name of the host (default: the host that has it; with --all, the host that answers)')
     .addOption(
       new Option('--failover <mode>', 'high availability: what to do when the host fails (default: stay)').choices([
         'stay',
+        'off',
         'restart',
       ]),
     );

@@ -1,6 +1,7 @@
 /** The flags of `vm update`, applied to an existing spec. */
 
 import { N3xError } from '@n3x/core/base/errors';
+import { parseAttribute } from '@n3x/core/model/flake-attribute';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { otherKindText } from '@n3x/core/model/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
@@ -10,6 +11,7 @@ import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
 import { listEditFlags, withListEdits } from './list-edits.ts';
 import { parseNetworkChoice, withKeptMacs } from './network.ts';
+import { nameInProject } from './project-name.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
 import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
@@ -76,11 +78,12 @@ function changedSource(
 ): SpecInput['source'] {
   if (flags.flake !== undefined) {
     const before = source.kind === 'flake' ? source : undefined;
-    const { networks } = before ?? {};
-    return {
-      ...(networks === undefined ? {} : { networks }),
-      ...flakeSource(before?.attribute ?? name, flags.flake, flags.network, base),
-    };
+    const named = flakeSource(before?.attribute ?? nameInProject(name), flags.flake, flags.network, base);
+    if (before === undefined) return named;
+    // The same host means the same guest of it, whatever the VM is called by now.
+    const { configuration, guest } = parseAttribute(before.attribute);
+    const isSameHost = guest !== undefined && named.attribute === configuration;
+    return { ...before, ...named, attribute: isSameHost ? before.attribute : named.attribute };
   }
   if (flags.network !== undefined) {
     if (source.kind === 'flake') return { ...source, networks: flags.network.map(parseNetworkChoice) };

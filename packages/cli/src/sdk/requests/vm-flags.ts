@@ -29,10 +29,10 @@ const pair = (name: string, text: string) => parsePair(name, text, 'app=web');
 /** The flags, by their heading in help. */
 export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
   'Options:': [
-    flag('--flake <ref>', 'flake that defines the guest: REF[#NAME], where NAME defaults to the name of the VM').at(
-      'source',
-      'ref',
-    ),
+    flag(
+      '--flake <ref>',
+      'flake that defines the guest: REF[#NAME], where NAME defaults to the name of the VM, or REF#HOST for a guest of its microvm.vms',
+    ).at('source', 'ref'),
     flag('--vcpu <n>', 'virtual CPUs (default: 1)').sets('spec', 'vcpu', whole(1, 1024)),
     flag('--memory <size>', 'memory, for example 512M or 4G (default: 1G)').sets('spec', 'memoryMib', one(parseSize)),
     flag(

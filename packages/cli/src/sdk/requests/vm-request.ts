@@ -126,17 +126,17 @@ function withDisk(text: string | undefined, volumes: VolumeInput[] | undefined):
 
 /** The flake that the flags name. Throws `UsageError`. */
 export function flakeSource(
-  name: string,
+  defaultAttribute: string,
   flake: string,
   networks: readonly string[] | undefined,
   base: PathBase,
-): Source {
+): Extract<Source, { kind: 'flake' }> {
   const { ref, attribute } = parseFlake('--flake', flake, base);
   // Users copy attribute paths from elsewhere; the output's name is implied here.
   return {
     kind: 'flake',
     ref,
-    attribute: attribute?.replace(/^nixosConfigurations\./, '') ?? nameInProject(name),
+    attribute: attribute?.replace(/^nixosConfigurations\./, '') ?? defaultAttribute,
     ...(networks === undefined ? {} : { networks: networks.map(parseNetworkChoice) }),
   };
 }
@@ -190,7 +190,9 @@ export async function vmRequest(
   );
   const asked: SpecInput = {
     source:
-      flags.flake === undefined ? { kind: 'inline', ...source } : flakeSource(name, flags.flake, flags.network, base),
+      flags.flake === undefined
+        ? { kind: 'inline', ...source }
+        : flakeSource(nameInProject(name), flags.flake, flags.network, base),
     ...(isSet(placement) && { placement }),
     ...spec,
     ...(isSet(health) && { health }),

@@ -4,6 +4,7 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { withNamedGuest } from '../../model/flake-attribute.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import { isArriving } from '../../model/live.ts';
 import { displacedBy } from '../../model/move.ts';
@@ -108,7 +109,7 @@ function draftRename(state: ClusterState, command: Rename): (NamedDraft & { read
   // Its host builds it again, and ends a frozen process.
   const { adoptedAt: _adopted, takenFrom: _taken, ...rest } = before;
   const generation = before.generation + 1;
-  const vm: Vm = { ...rest, name: to, generation, renamed: { from: name, generation } };
+  const vm: Vm = { ...rest, spec: withNamedGuest(before), name: to, generation, renamed: { from: name, generation } };
   const { source } = vm.spec;
   const notes = [
     vm.power === 'running' && vm.status.pid !== undefined && `${name} shuts down, and starts again as ${to}`,

@@ -118,7 +118,7 @@ export class VmBuilder {
     const { ref, attribute } = source;
     await layout.writeFile(vm.name, 'flake', `${ref}\n`);
     const directory = layout.directory(vm.name);
-    const target = { ref, attribute, directory, refresh: vm.rebuilds > 0, pin: pin ?? 'find' } as const;
+    const target = { ref, attribute, vm: vm.name, directory, refresh: vm.rebuilds > 0, pin: pin ?? 'find' } as const;
     const { storePath, resources, pin: found } = await buildSlot(() => nix.build(target, signal), signal);
     const path = found === undefined ? undefined : storedSource(found);
     // Other hosts may ask for it.

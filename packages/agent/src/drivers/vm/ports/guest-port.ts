@@ -2,7 +2,9 @@
  * Connects a host to a port of its guest. Tries these ways in order: a vsock (for ssh only), a forwarded port, the guest's
  * address, QEMU's user network.
  */
-import { connect, type Socket } from 'node:net';
+
+import { BlockList, connect, isIPv6, type Socket } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -34,6 +36,8 @@ export interface GuestPortContext {
   readonly directory: string;
   readonly pid: number;
   readonly runner: RunnerFacts;
+  /** The addresses that its own flake gives it. */
+  readonly staticAddresses?: readonly string[] | undefined;
   /** Where the kernel shows its vsock device. */
   readonly vhostVsock?: string;
 }
@@ -83,7 +87,8 @@ function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
     const forwarded = vm.allocation.hostPorts[at];
     if (forwarded !== undefined) yield ['forwarded port', () => dial({ host: '127.0.0.1', port: forwarded })];
   }
-  for (const host of reachable(vm)) yield [host, () => dial({ host, port })];
+  const ofFlake = context.staticAddresses?.filter((address) => !isOfHost(address)) ?? [];
+  for (const host of new Set([...reachable(vm), ...ofFlake])) yield [host, () => dial({ host, port })];
   if (hypervisor === 'qemu' || hypervisor === '') {
     yield [
       'user network',
@@ -94,6 +99,16 @@ function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
       },
     ];
   }
+}
+
+/** A guest may use an address of its host on a bridge of its own. A connection to that would reach the host. */
+function isOfHost(address: string): boolean {
+  const familyOf = (one: string) => (isIPv6(one) ? 'ipv6' : 'ipv4');
+  const own = new BlockList();
+  for (const entry of Object.values(networkInterfaces()).flatMap((entries) => entries ?? [])) {
+    own.addAddress(entry.address, familyOf(entry.address));
+  }
+  return own.check(address, familyOf(address));
 }
 
 /** Connects a socket within the time limit. */

@@ -3,6 +3,7 @@ import type { Declaration } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { SOURCE_ROLES } from '@n3x/core/model/built';
+import { isPinned } from '@n3x/core/model/flake-refs';
 import { type Context, WAIT_TIMEOUT_MS } from '../../../invocation/context.ts';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { parseWholeFlake } from '../../../sdk/requests/flake-reference.ts';
@@ -13,7 +14,7 @@ import { type Collection, guestSpec, type Present, readCollections } from './col
 import { candidatesOf, checkBuilt, keepUnchanged, referencesIn } from './guests.ts';
 import { flakeGroups } from './options.ts';
 import { Programs } from './programs.ts';
-import { isPinned, repositoryOf } from './references.ts';
+import { repositoryOf } from './references.ts';
 import { localSource, namedSource, type Source } from './source.ts';
 import { Systems } from './systems.ts';
 

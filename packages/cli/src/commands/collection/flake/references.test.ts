@@ -1,5 +1,6 @@
+import { isPinned } from '@n3x/core/model/flake-refs';
 import t from 'tap';
-import { isPinned, pinnedReference, remoteReference, repositoryOf } from './references.ts';
+import { pinnedReference, remoteReference, repositoryOf } from './references.ts';
 
 const rev = 'a'.repeat(40);
 const narHash = 'sha256-a+b/c=';

@@ -53,13 +53,6 @@ export function pinnedReference(locked: Locked): string | undefined {
   return url && withParameters(isArchive ? url : `${type}+${url}`, { narHash, dir });
 }
 
-/** Whether a reference always means the same files. */
-export function isPinned(ref: string): boolean {
-  return /[?&](?:rev=[0-9a-f]{40,64}(?:&|$)|narHash=)|^(?:github|gitlab|sourcehut):[^?]*\/[0-9a-f]{40}(?:\?|$)/.test(
-    ref,
-  );
-}
-
 /** The repository of a reference, without the commit and the folder in it. */
 export function repositoryOf(ref: string): string {
   return ref.replace(/\?.*/, '').replace(/^((?:github|gitlab|sourcehut):[^/]+\/[^/]+)\/.*/, '$1');

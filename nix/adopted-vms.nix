@@ -1,0 +1,54 @@
+# Part of the NixOS module: leaves microVMs of the host's own configuration to n3x.
+{ config, lib, ... }:
+let
+  inherit (lib) mkForce;
+  names = lib.unique config.services.n3x.adoptedVms;
+
+  # A switch stops an instance that loses its last drop-in. So each keeps one, even after its block has left `microvm.vms`.
+  keepsRunning = {
+    overrideStrategy = "asDropin";
+    path = mkForce [ ];
+    serviceConfig.X-RestartIfChanged = mkForce [
+      ""
+      false
+    ];
+  };
+
+  servicesOf = name: {
+    "install-microvm-${name}" = {
+      enable = mkForce false;
+      wantedBy = mkForce [ ];
+    };
+    "microvm@${name}" = lib.mkMerge [
+      keepsRunning
+      {
+        # Without this reference, the host's system no longer contains the guest's.
+        restartTriggers = mkForce [ ];
+        # n3xd chooses the type, in a drop-in that this one would override.
+        serviceConfig.Type = mkForce [ ];
+      }
+    ];
+    "microvm-tap-interfaces@${name}" = keepsRunning;
+    "microvm-pci-devices@${name}" = keepsRunning;
+    "microvm-virtiofsd@${name}" = keepsRunning;
+  };
+in
+{
+  options.services.n3x.adoptedVms = lib.mkOption {
+    type = lib.types.listOf (lib.types.strMatching "[A-Za-z0-9_][A-Za-z0-9_.-]*");
+    default = [ ];
+    example = [ "wiki" ];
+    description = ''
+      Guests of `microvm.vms` or `microvm.autostart` that this host leaves to n3x, for `n3xctl vm adopt`. The host no longer
+      installs, starts or restarts them. A running guest keeps running. Keep a name here after its VM has moved away.
+    '';
+  };
+
+  # Also while n3x is disabled here, because the VMs may run on other hosts.
+  config = lib.mkIf (names != [ ] && config.microvm.host.enable or false) {
+    systemd.services = lib.mkMerge (map servicesOf names);
+    systemd.targets.microvms.unitConfig.Wants = mkForce (
+      toString (lib.subtractLists (map (name: "microvm@${name}.service") names) config.systemd.targets.microvms.wants)
+    );
+  };
+}

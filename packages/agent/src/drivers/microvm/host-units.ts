@@ -1,0 +1,24 @@
+/** What the host's own NixOS configuration does with a microVM, according to the units of microvm.nix's host module. */
+import { join } from 'node:path';
+import { stat } from '../../base/disk.ts';
+import { readIfThere, unlessMissing } from '../../base/files.ts';
+
+/** Directory of the units in the host's configuration. */
+export const SYSTEM_UNITS = '/etc/systemd/system';
+
+/** Whether the host installs the VM at each boot and switch. A masked unit is a link to /dev/null, and does not count. */
+export async function isDeclarative(units: string, name: string): Promise<boolean> {
+  const unit = await unlessMissing(stat(join(units, `install-microvm-${name}.service`)), 'ENAMETOOLONG');
+  return unit?.isFile() === true;
+}
+
+/** Whether the host starts the VM at each boot and switch, because it is in `microvm.autostart`. */
+export async function isAutostarted(units: string, name: string): Promise<boolean> {
+  const lines = (await readIfThere(join(units, 'microvms.target')))?.split('\n') ?? [];
+  return lines.some((line) => line.startsWith('Wants=') && line.split(/[=\s]/).includes(`microvm@${name}.service`));
+}
+
+/** The step that makes a host leave a VM to n3x. */
+export function handOverText(name: string): string {
+  return `add \`services.n3x.adoptedVms = [ "${name}" ];\` to the host's configuration and switch to it, which leaves the guest running`;
+}

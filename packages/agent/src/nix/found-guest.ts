@@ -1,0 +1,53 @@
+/** Reads what the expressions of core/guest/flake-guest.ts have found in a flake. */
+import { isIP } from 'node:net';
+import { guestName } from '@n3x/core/guest/flake-guest';
+import { guestAttribute, parseAttribute } from '@n3x/core/model/flake-attribute';
+import { attributeSchema } from '@n3x/core/model/names';
+import { type Evaluated, STATIC_ADDRESSES_MAX } from '@n3x/core/model/revision';
+import { z } from 'zod';
+import { DriverFailure } from '../base/failure.ts';
+
+/** Maximum number of guests that a message names. */
+const NAMED_MAX = 20;
+/** Unspecified, loopback and link-local addresses, and those with a zone. None of them identifies a guest. */
+const LOCAL_ADDRESS = /^(?:0\.|127\.|169\.254\.|::|0+:|fe80:)|%/i;
+
+/** Where a guest is, and how to reach it. */
+export const foundGuestSchema = z.object({
+  path: z.array(z.string()),
+  vsockCid: z.int().nullable(),
+  addresses: z.array(z.string()),
+});
+
+/** The part of an evaluation that is about the guest at `attribute`. */
+export function guestFacts(
+  attribute: string,
+  vm: string,
+  found: z.infer<typeof foundGuestSchema>,
+): Pick<Evaluated, 'guest'> {
+  const inHost = guestAttribute(parseAttribute(attribute).configuration, guestName(attribute, vm));
+  const addresses = [...new Set(found.addresses.map((address) => address.replace(/\/.*/, '')))]
+    .filter((address) => isIP(address) !== 0 && !LOCAL_ADDRESS.test(address))
+    .slice(0, STATIC_ADDRESSES_MAX);
+  const guest = {
+    ...(found.path.length > 0 && attributeSchema.safeParse(inHost).success && { attribute: inHost }),
+    ...(found.vsockCid !== null && { vsockCid: found.vsockCid }),
+    ...(addresses.length > 0 && { addresses }),
+  };
+  return Object.keys(guest).length === 0 ? {} : { guest };
+}
+
+/** The failure for a host whose `microvm.vms` has `guests`, but not `wanted`. */
+export function missingGuest(
+  { ref, attribute }: { readonly ref: string; readonly attribute: string },
+  wanted: string,
+  guests: readonly string[],
+): DriverFailure {
+  const { configuration } = parseAttribute(attribute);
+  const wayOut =
+    guests.length === 0
+      ? 'it has no guests, so name another configuration after the #'
+      : `it has ${guests.slice(0, NAMED_MAX).join(', ')}; choose one with #${guestAttribute(configuration, 'NAME')}`;
+  const message = `nixosConfigurations.${configuration} of ${ref} has no microvm.vms.${wanted}: ${wayOut}`;
+  return new DriverFailure('AttributeMissing', message, false);
+}

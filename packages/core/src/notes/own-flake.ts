@@ -1,0 +1,25 @@
+/** Notes on VMs that a user's own flake defines. */
+import { parseAttribute } from '../model/flake-attribute.ts';
+import { isInStore, isPinned } from '../model/flake-refs.ts';
+import type { Note } from '../model/note.ts';
+import type { Vm, VmSpec } from '../model/vm.ts';
+
+/** A note if the flake of a VM or set can never change. */
+export function fixedFlakeNotes(name: string, { source }: VmSpec): Note[] {
+  if (source.kind !== 'flake' || !(isInStore(source.ref) || isPinned(source.ref))) return [];
+  const what = isInStore(source.ref) ? 'a copy in the Nix store' : 'locked to one version';
+  const message = `the flake of ${name} is ${what}, so --rebuild cannot bring a change: name its repository with \`n3xctl vm update ${name} --flake FLAKE\``;
+  return [{ code: 'FixedFlake', message }];
+}
+
+/** For a guest of `microvm.vms` that is released on `host`: how that host's configuration takes it back. */
+export function releaseNotes({ name, spec: { source }, status }: Vm, host: string): Note[] {
+  if (source.kind !== 'flake') return [];
+  const { configuration, guest } = parseAttribute(status.evaluated?.guest?.attribute ?? source.attribute);
+  if (guest === undefined) return [];
+  const message =
+    configuration === host && guest === name
+      ? `${host} starts it at boot again once you remove "${name}" from services.n3x.adoptedVms and switch, which may restart the guest`
+      : `its data is on ${host}: declare it only there, as microvm.vms.${name}, before you remove "${guest}" from services.n3x.adoptedVms of ${configuration}`;
+  return [{ code: 'DeclaredByHost', message }];
+}
