@@ -383,6 +383,7 @@ export class TestHost implements ApiBackend {
       return { flake, attribute, pid: found.pid, isAutostarted, resources: { vcpu: 2, memoryMib: 256 } };
     },
     orphans: async () => this.orphans,
+    setAside: async () => [],
     left: async () => [],
     cleanLeft: async () => ({ cleaned: [], failed: [] }),
     clean: async (_, all) => {

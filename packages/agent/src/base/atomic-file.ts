@@ -13,6 +13,12 @@ async function createTemporary(path: string, mode: number): Promise<{ temporary:
   return { temporary, file: await open(temporary, 'wx', mode) };
 }
 
+/** Whether a crash may have left `path` during the replacement of a file that passes the test. */
+export function isTemporaryOf(path: string, isKnown: (path: string) => boolean): boolean {
+  const name = /^\.(.+)\.tmp$/.exec(basename(path))?.[1];
+  return name !== undefined && (/^[0-9a-f]{16}$/.test(name) || isKnown(join(dirname(path), name)));
+}
+
 /** Replaces `path` by a new file, which `fill` writes. Follows no link. Not durable. */
 export async function replaceFile(
   path: string,

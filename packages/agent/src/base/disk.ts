@@ -3,14 +3,15 @@
  * the dead-man's switch need too. A call into a dead disk or file server keeps its thread, so without the limit one
  * hanging pool would cost the host its lease.
  */
+
 import fs, { type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Slots } from './slots.ts';
+import { type DiskCall, TreeEntry } from './tree.ts';
 
 export { constants, type FileHandle } from 'node:fs/promises';
 
-/** Opens any kind of file without using it (open(2)). Node has no name for it. */
-export const O_PATH = 0o10000000;
+export { O_PATH } from './tree.ts';
 
 /** Node's threads for files. `bin/threads.mjs` asks for more than the usual four. */
 const THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
@@ -117,18 +118,24 @@ export async function open(...args: Parameters<typeof fs.open>): Promise<FileHan
   return file;
 }
 
-/** Levels of directories that `rm` enters. Each holds a descriptor. */
-const DEPTH_MAX = 512;
+function callsOn(path: string): DiskCall {
+  const disk = diskOf(path);
+  return (call) => onDisk(disk, call);
+}
+
+/** Opens a directory for a walk that follows no link and stays on its file system. */
+export function openTree(path: string): Promise<TreeEntry> {
+  return TreeEntry.root(callsOn(path), path);
+}
 
 /**
- * Node's `rm`. It empties a directory entry by entry, because Node would use all threads for that. Node would also follow
- * a link that replaces a directory meanwhile.
+ * Like Node's `rm`, which would use all threads, and empty mounted file systems. This one keeps mount points and subvolumes,
+ * also `path` itself, and then rejects with `EBUSY`. Use `recursive` only where nobody else puts files; else see `set-aside.ts`.
  */
 export async function rm(path: string, options: { recursive?: boolean; force?: boolean } = {}): Promise<void> {
-  const disk = diskOf(path);
   try {
     const found = await lstat(path);
-    if (found.isDirectory() && options.recursive === true) await removeTree(disk, Buffer.from(path), DEPTH_MAX);
+    if (found.isDirectory() && options.recursive === true) await TreeEntry.removeAt(callsOn(path), path);
     else await unlink(path);
   } catch (error) {
     if (options.force !== true || !isGone(error)) throw error;
@@ -137,27 +144,4 @@ export async function rm(path: string, options: { recursive?: boolean; force?: b
 
 function isGone(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ENOENT';
-}
-
-/** Paths are bytes, because a name need not be UTF-8. */
-async function removeTree(disk: Disk | undefined, path: Buffer, levels: number): Promise<void> {
-  const directory = await onDisk(disk, () => fs.open(path, fs.constants.O_DIRECTORY | fs.constants.O_NOFOLLOW));
-  try {
-    const inside = Buffer.from(`/proc/self/fd/${directory.fd}/`);
-    for (const name of await onDisk(disk, () => fs.readdir(inside, 'buffer'))) {
-      const entry = Buffer.concat([inside, name]);
-      try {
-        if (levels > 0 && (await onDisk(disk, () => fs.lstat(entry))).isDirectory())
-          await removeTree(disk, entry, levels - 1);
-        else await onDisk(disk, () => fs.unlink(entry));
-      } catch (error) {
-        if (isGone(error)) continue;
-        if (error instanceof Error) error.message = error.message.replace(String(inside), () => `${path}/`);
-        throw error;
-      }
-    }
-  } finally {
-    await onDisk(disk, () => directory.close());
-  }
-  await onDisk(disk, () => fs.rmdir(path));
 }

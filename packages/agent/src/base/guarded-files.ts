@@ -16,7 +16,6 @@ import {
   O_PATH,
   open,
   rename,
-  rm,
   stat,
   symlink,
   unlink,
@@ -182,7 +181,7 @@ export async function makeOwnDirectory(path: string, lentTo?: number): Promise<v
   };
   await unlessCode(mkdir(path, 0o755), 'EEXIST');
   if (await isThere()) return;
-  await rm(path, { recursive: true, force: true });
+  await discard(path);
   await unlessCode(mkdir(path, 0o755), 'EEXIST');
   if (!(await isThere())) throw new FileRefused(path, 'belongs to another user');
 }

@@ -21,6 +21,7 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
     adoptable: (name, source) => explained(() => driver.adoptable(name, source)),
     orphans: (interfaces) => explained(() => driver.findOrphans(interfaces)),
     clean: (interfaces, all) => explained(() => driver.cleanOrphans(interfaces, ({ ours }) => ours || all)),
+    setAside: () => explained(() => driver.kept.list()),
     left: () =>
       explained(async () => {
         const volumes = await driver.findLeft();

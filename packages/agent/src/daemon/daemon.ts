@@ -386,6 +386,7 @@ export class Daemon {
   /** Tells the cluster what the probes find, and whether the dead-man's switch works. VMs that need it wait for that. */
   #testHost(): void {
     this.#probes.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
+    this.#driver.kept.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.disks.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.#fencing.try((fence) => {
       this.#facts = { ...this.#facts, fence };
@@ -498,6 +499,7 @@ export class Daemon {
       facts: {
         ...this.#probes.addTo(this.#facts),
         ...this.disks.facts,
+        ...this.#driver.kept.facts,
         ...this.remote.facts,
         sources: { nixpkgs, microvm },
       },

@@ -114,7 +114,7 @@ class Git {
   }
 
   async discard(): Promise<void> {
-    await this.run(['rm', '-rf', '--', this.#place.directory]);
+    await this.run(['rm', '-rf', '--one-file-system', '--', this.#place.directory]);
   }
 }
 

@@ -59,6 +59,22 @@ export const leftVolumeSchema = z.object({
 /** A volume on this host that belongs to another cluster or to another host. */
 export type LeftVolumeView = z.infer<typeof leftVolumeSchema>;
 
+/** Files that n3x did not make, and kept when it removed a VM or a volume from a host. */
+export const setAsideSchema = z.object({
+  /** `clean` takes it by this name, or by its path. */
+  what: z.string(),
+  /** The former VM, or the id of the volume, snapshot or image. */
+  owner: z.string(),
+  path: z.string(),
+  usedBytes: z.int(),
+  /** Set if not all of it was measured. */
+  mayBeLarger: z.literal(true).optional(),
+  /** Set for a file system that is still mounted in the VM's directory. n3x never deletes it. */
+  isMounted: z.literal(true).optional(),
+});
+/** Files that n3x did not make, and kept when it removed a VM or a volume from a host. */
+export type SetAsideView = z.infer<typeof setAsideSchema>;
+
 /** Result of a cleanup. */
 export const cleanedSchema = z.object({
   cleaned: z.array(orphanSchema),
@@ -94,6 +110,8 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
         items: z.array(orphanSchema),
         /** Volumes of another cluster or host, or that the cluster has forgotten; absent when an older n3xd answers. */
         left: z.array(leftVolumeSchema).optional(),
+        /** The newest 1,000; absent when there are none. */
+        setAside: z.array(setAsideSchema).optional(),
         /** Pools that have failed, and may hold more; absent when there are none. */
         failedPools: z.array(z.string()).optional(),
       }),
@@ -105,12 +123,12 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     path: '/v1/hosts/:name/orphans/clean',
     summary: 'Remove what deleted microVMs left behind on a host',
     description:
-      'Skips anything that has an owner by now, and anything that n3x did not make, unless `all` is set. Leftovers of another cluster or another host are removed only when `left` names them; such a request removes nothing else.',
+      'Skips anything that has an owner by now, and anything that n3x did not make, unless `all` is set. Data that was set aside, and leftovers of another cluster or another host, are removed only when `left` names them; such a request removes nothing else.',
     access: { action: 'govern', resource: 'host', verb: 'clean' },
     params: nameParams,
     body: z.strictObject({
       all: z.boolean().default(false),
-      /** MicroVMs by name, volumes as `default/v5-0`. Their data is deleted with them. */
+      /** MicroVMs and set-aside data by name, volumes as `default/v5-0`. Their data is deleted with them. */
       left: z.array(z.string().min(1).max(256)).min(1).max(64).optional(),
     }),
     answer: { type: 'json', schema: cleanedSchema.extend({ host: z.string() }) },

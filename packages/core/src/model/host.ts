@@ -25,6 +25,8 @@ import { vcpuFactor } from './vcpu-factor.ts';
 
 /** Most microVMs, and most volumes, that a host names in `unrecorded`. */
 export const UNRECORDED_MAX = 64;
+/** Maximum number of names in `setAside`. */
+export const SET_ASIDE_MAX = 32;
 const unrecordedSchema = z.array(z.string().max(128)).max(UNRECORDED_MAX);
 
 /**
@@ -62,6 +64,8 @@ export const hostFactsSchema = z.strictObject({
   ),
   /** What it has made in a time that a recovery has lost: microVMs by name, volumes as `POOL/UID`. */
   unrecorded: since(7, 'omit', z.strictObject({ vms: unrecordedSchema, volumes: unrecordedSchema }).optional()),
+  /** The data that removals have set aside on it, as `OWNER@DATE-TIME`, the newest first. */
+  setAside: since(8, 'omit', z.array(z.string().max(128)).max(SET_ASIDE_MAX).optional()),
   /** Why its own firewall stops VMs on networks. Absent if it does not. */
   firewall: since(3, 'omit', z.string().max(256).optional()),
   /** Why it cannot shape the links of its VMs. Absent if it can, or need not. */

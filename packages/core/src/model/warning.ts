@@ -25,6 +25,7 @@ export const WARNING_CODES = {
   DiskFailing: 'error',
   DiskDegraded: 'warning',
   DataInMemory: 'error',
+  DataSetAside: 'warning',
   NewerOnDisk: 'warning',
   VolumesDiffer: 'error',
   InstallFailed: 'warning',

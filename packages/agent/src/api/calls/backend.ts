@@ -4,7 +4,7 @@
  */
 
 import type { Duplex, Readable, Writable } from 'node:stream';
-import type { FoundVmView, LeftVolumeView, OrphanView } from '@n3x/core/api/adoption-routes';
+import type { FoundVmView, LeftVolumeView, OrphanView, SetAsideView } from '@n3x/core/api/adoption-routes';
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import type { Examination } from '@n3x/core/api/doctor-routes';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
@@ -89,7 +89,9 @@ export interface HostAdoption {
   orphans(interfaces: ReadonlySet<string>): Promise<OrphanView[]>;
   /** Volumes that another cluster or another host left here. */
   left(): Promise<LeftVolumeView[]>;
-  /** Deletes things that others left, by name, with their data. */
+  /** Data that removals have set aside. */
+  setAside(): Promise<SetAsideView[]>;
+  /** Deletes things that were set aside or that others left, by name, with their data. */
   cleanLeft(what: readonly string[]): Promise<Cleaned>;
   /** Removes remains: either only what n3x created, or everything. */
   clean(interfaces: ReadonlySet<string>, all: boolean): Promise<Cleaned>;

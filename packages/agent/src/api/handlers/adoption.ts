@@ -45,9 +45,16 @@ async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'list
   const { adoption } = call.backend;
   const items = await adoption.orphans(interfacesHere(call));
   const left = await adoption.left();
+  const setAside = await adoption.setAside();
   const pools = call.stateNow().hostByName(call.params.name)?.facts?.pools ?? [];
   const failedPools = pools.flatMap(({ name, failure }) => (failure === undefined ? [] : [name]));
-  return { host: call.params.name, items, left, ...(failedPools.length > 0 && { failedPools }) };
+  return {
+    host: call.params.name,
+    items,
+    left,
+    ...(setAside.length > 0 && { setAside }),
+    ...(failedPools.length > 0 && { failedPools }),
+  };
 }
 
 /** `POST /v1/hosts/:name/orphans/clean` */

@@ -16,7 +16,7 @@
  */
 
 import type { Stats } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { isOwnVm, ownMarks } from '@n3x/core/host/marks';
 import type { Mark } from '@n3x/core/ports/mark';
@@ -24,9 +24,9 @@ import { replaceFile } from '../../base/atomic-file.ts';
 import { bootMs } from '../../base/boot-clock.ts';
 import { bootedAtMs } from '../../base/boot-wall.ts';
 import { closeToOthers } from '../../base/close-file.ts';
-import { lchown, lstat, mkdir, readdir, readlink, rename, rm, stat } from '../../base/disk.ts';
+import { lchown, lstat, mkdir, openTree, readdir, readlink, rename, rm, stat } from '../../base/disk.ts';
 import { DriverFailure, FileRefused } from '../../base/failure.ts';
-import { isFull, unlessMissing } from '../../base/files.ts';
+import { exists, isFull, unlessMissing } from '../../base/files.ts';
 import {
   closeDirectory,
   discard,
@@ -39,11 +39,13 @@ import {
   unlessRefused,
 } from '../../base/guarded-files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
-import { type MemberView, readMark, writeMark } from '../../base/mark.ts';
+import { HOST_MARK_FILE, type MemberView, readMark, writeMark } from '../../base/mark.ts';
 import type { Owner } from '../../base/owner.ts';
+import { clearDirectory, hasOnly } from '../../base/set-aside.ts';
 import { guardDirectory, takeDirectory } from './guard-directory.ts';
 import { isAutostarted, isDeclarative, SYSTEM_UNITS } from './host-units.ts';
 import { MARKER_FILE, type Marker, readMarker, writeMarker } from './marker.ts';
+import { isVmFile } from './own-files.ts';
 
 /** The links of a VM into the store. */
 export type LinkName = 'current' | 'booted' | 'old' | 'source';
@@ -182,7 +184,8 @@ export class Layout {
     for (const entry of ['current', 'booted', MARKER_FILE]) {
       if ((await unlessMissing(lstat(this.path(name, entry)))) !== undefined) return true;
     }
-    return false;
+    // An empty one that still has its GC root is a mount point, and the file system with its VM is missing.
+    return (await exists(this.rootPath(name, 'current'))) && (await readdir(this.directory(name))).length === 0;
   }
 
   /** Whether the VMs' user can replace entries of a VM's directory. */
@@ -270,7 +273,7 @@ export class Layout {
     const temporary = join(this.#options.stateDir, `.${name}.new`);
     await mkdir(this.#options.stateDir, { recursive: true });
     await closeDirectory(this.#options.stateDir, this.owner);
-    await rm(temporary, { recursive: true, force: true });
+    await this.clear(name, temporary);
     await mkdir(temporary, { mode: 0o755 });
     await this.sign(temporary);
     await writeMarker(temporary, marker);
@@ -384,15 +387,42 @@ export class Layout {
     await rm(this.rootPath(name, link), { force: true });
   }
 
-  /** Removes everything that belongs to a VM. A crash in between leaves nothing that looks like a VM. */
-  async remove(name: string): Promise<void> {
-    const trash = join(this.#options.stateDir, `.${name}.removed`);
-    this.#unwritten.delete(name);
-    // An earlier VM of this name may have left more than can be removed. That was reported then.
-    await rm(trash, { recursive: true, force: true }).catch(() => discard(trash));
-    await unlessMissing(rename(this.directory(name), trash));
-    for (const link of LINKS) await rm(this.rootPath(name, link), { force: true });
-    await rm(trash, { recursive: true, force: true });
+  /**
+   * Removes a VM's own files and the paths in `givenUp`, and sets the rest aside. The marker goes last, so the removal is
+   * asked for again after a crash. Returns the path of what was set aside.
+   */
+  async remove(name: string, givenUp: readonly string[] = []): Promise<string | undefined> {
+    // In its turn, so that no marker is written into a directory that is half gone.
+    return await this.#markers.run(name, async () => {
+      // First, so that a VM that comes back after a crash gets all its files from a new build.
+      if ((await unlessMissing(lstat(this.directory(name))))?.isDirectory()) await this.removeLink(name, 'current');
+      for (const link of LINKS) await rm(this.rootPath(name, link), { force: true });
+      const kept = await this.clear(name, this.directory(name), givenUp);
+      this.#unwritten.delete(name);
+      return kept;
+    });
+  }
+
+  /** The same for any directory of a VM, such as one that an interrupted n3xd has left. */
+  clear(name: string, path: string, givenUp: readonly string[] = []): Promise<string | undefined> {
+    return clearDirectory(path, {
+      owner: name,
+      keepIn: this.#options.stateDir,
+      isOwn: isVmFile,
+      records: [MARKER_FILE, HOST_MARK_FILE],
+      discard: givenUp,
+    });
+  }
+
+  /** Removes a folder that n3x fills in a VM's directory. Rejects with `FileRefused` if it has other files, as a share would. */
+  async removeFolder(name: string, folder: string): Promise<void> {
+    await using directory = await unlessMissing(openTree(this.directory(name)));
+    await using entry = await directory?.child(folder);
+    if (entry === undefined) return;
+    const isOwn = await hasOnly(entry, (file) => isVmFile(relative(this.directory(name), file.path), file));
+    if (isOwn) await entry.remove();
+    else if (entry.kind !== 'mount' && !(await this.has(name, folder))) await discard(entry.path);
+    else throw new FileRefused(entry.path, 'has files that n3x did not make', 'and give it another name');
   }
 
   /** Gives a file or link to the user that VMs run as. */

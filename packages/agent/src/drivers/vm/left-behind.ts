@@ -11,6 +11,7 @@ import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import type { SnapshotStore } from '../storage/snapshots/snapshot-store.ts';
 import type { LeftVolume, VolumeStore } from '../storage/volumes/volume-store.ts';
+import { refuseMounts } from './kept-data.ts';
 import type { Orphan } from './orphans.ts';
 
 /** A volume left by another cluster or host, and the microVM that still uses it. */
@@ -66,6 +67,7 @@ export async function cleanLeft(
   for (const other of others) {
     const found = (await other.left()).find((one) => one.what === what);
     if (found === undefined) continue;
+    await refuseMounts(found.path);
     await other.erase(found.pool, found.path);
     return { kind: 'image', what, why: `was left by ${leftBy(found)}`, ours: true };
   }
@@ -76,6 +78,7 @@ export async function cleanLeft(
       const message = `the microVM ${volume.usedBy} uses it: delete that microVM first, by its name, or adopt it with its volumes`;
       throw new DriverFailure('Collision', message, false);
     }
+    await refuseMounts(volume.path);
     await store.erase(volume.pool, volume.path);
     return { kind: 'image', what, why: `was left by ${volume.leftBy}`, ours: true };
   }
@@ -87,7 +90,8 @@ export async function cleanLeft(
     const message = `it is running as process ${running.pid}: stop it first, or adopt it and delete the VM`;
     throw new DriverFailure('StillRunning', message, false);
   }
-  await layout.remove(what);
+  await refuseMounts(layout.directory(what));
+  await layout.remove(what, ['.']);
   return { kind: 'directory', what, why: `was left by ${markText(claim.left.mark)}`, ours: true };
 }
 

@@ -44,6 +44,7 @@ import { CONSOLE_LOG } from './console/console.ts';
 import type { BuildSettings, MicrovmDriverOptions } from './driver-options.ts';
 import { FrozenVms } from './frozen-vms.ts';
 import { shutDownGuests } from './host-going-down.ts';
+import { KeptData } from './kept-data.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
 import { Transfers } from './live/transfers.ts';
 import { Observer } from './observer.ts';
@@ -73,6 +74,7 @@ export class MicrovmDriver implements DriverPort {
   readonly standbyBuilds: StandbyBuilds;
   #settings: BuildSettings;
   readonly #observer: Observer;
+  readonly kept: KeptData;
   readonly sources: SourceKeeper;
   readonly #frozen = new FrozenVms(() => this.#options.fence);
   readonly #queue = new KeyedQueue();
@@ -118,6 +120,7 @@ export class MicrovmDriver implements DriverPort {
       signal: this.#abort.signal,
       checkStateDirectory,
     });
+    this.kept = new KeptData({ layout, stateDir, store: options.volumes.store, journal });
     this.choice = choice;
     this.#holds = choice.kind === 'systemd' ? new UnitHolds(exec, journal) : undefined;
     const lending = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
@@ -296,10 +299,11 @@ export class MicrovmDriver implements DriverPort {
     return await findLeftVolumes(this.#layout, store, snapshots, images);
   }
 
-  /** Deletes something that others left, by name, with its data. */
+  /** Deletes something that was set aside or that others left, by name, with its data. */
   async cleanLeft(what: string): Promise<Orphan> {
     const { store, snapshots, images } = this.#options.volumes;
-    const cleaned = await this.#queue.run(what, () => cleanLeft(this.#layout, store, what, snapshots, images));
+    const erase = async () => (await this.kept.delete(what)) ?? cleanLeft(this.#layout, store, what, snapshots, images);
+    const cleaned = await this.#queue.run(what, erase);
     this.#options.journal.log('info', 'microvm.leftCleaned', { ...cleaned });
     await this.#observer.observe();
     return cleaned;
@@ -391,6 +395,7 @@ export class MicrovmDriver implements DriverPort {
         }
       }
       this.#builds.delete(token);
+      if (action.type === 'remove') this.kept.refresh();
       if (action.type === 'plug') this.#observer.volumesChanged();
       // Report the results first, so that whoever learns of the completion finds current facts.
       await this.#observer.observe();

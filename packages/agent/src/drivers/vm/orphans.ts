@@ -3,13 +3,14 @@
  * provably created are marked as such; the rest may belong to someone else.
  */
 
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { readFile, readlink, rm } from '../../base/disk.ts';
 import { type Exec, signalProcess } from '../../base/exec.ts';
 import { exists, namesIn, unlessMissing } from '../../base/files.ts';
 import { findStrayProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { readRunner } from '../microvm/runner.ts';
+import { refuseMounts } from './kept-data.ts';
 import { restoreUnit } from './supervise/unit-drop-in.ts';
 
 /** Kinds of remains. */
@@ -89,12 +90,20 @@ export async function clean(context: OrphanContext, orphan: Orphan): Promise<voi
     case 'interface':
       await run(['ip', 'link', 'delete', orphan.what]);
       return;
-    case 'root':
     case 'directory':
+      return await cleanDirectory(context.layout, orphan.what);
+    case 'root':
     case 'image':
-      await rm(orphan.what, { recursive: true, force: true });
+      await rm(orphan.what, { force: true });
       return;
   }
+}
+
+/** Earlier builds renamed a VM's directory with all its data and mounts before they emptied it. */
+async function cleanDirectory(layout: Layout, path: string): Promise<void> {
+  await refuseMounts(path);
+  const kept = await layout.clear(OUR_DIRECTORY.exec(basename(path))?.[1] ?? 'vm', path);
+  if (kept !== undefined) throw new Error(`it has files that n3x did not make, which are now set aside in ${kept}`);
 }
 
 /** Processes that n3x started for a VM whose directory no longer exists. */

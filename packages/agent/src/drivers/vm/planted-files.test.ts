@@ -141,7 +141,7 @@ if (process.getuid?.() === 0) {
       t.equal(await readFile(layout.path('web', 'asked-by'), 'utf8'), `${owner.uid}\n`);
       await fence.listProcess('web', { pid, startTicks: '1' });
       t.ok(asUser(`mkdir -p deep/er; ln -s ${root}/private deep/er; touch "deep/$(printf '\\377')"`));
-      await layout.remove('web');
+      await layout.remove('web', ['.']);
       t.same(await readdir(join(root, 'disk')), []);
       t.equal(privateState(), before);
     });

@@ -92,7 +92,7 @@ export class VmActions {
       case 'stop':
         return await this.#stop(action);
       case 'remove':
-        return await this.#remove(action.name, action.uid);
+        return await this.#remove(action);
     }
   }
 
@@ -358,7 +358,7 @@ export class VmActions {
     await this.#context.devices?.stopped(name);
   }
 
-  async #remove(name: string, uid: string): Promise<void> {
+  async #remove({ name, uid, discard }: Extract<DriverAction, { type: 'remove' }>): Promise<void> {
     const { layout, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
     if (claim.kind === 'foreign') await layout.managed(name, uid);
@@ -371,7 +371,7 @@ export class VmActions {
       }
     }
     await this.#context.supervisor.forget(name);
-    await layout.remove(name);
+    await layout.remove(name, discard);
   }
 }
 

@@ -1,9 +1,11 @@
 /** What is on hosts and belongs to no VM: shown, and cleaned on request. */
-import type { FoundVmView, LeftVolumeView, OrphanView } from '@n3x/core/api/adoption-routes';
+
+import type { FoundVmView, LeftVolumeView, OrphanView, SetAsideView } from '@n3x/core/api/adoption-routes';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { renderTable } from '../../output/table.ts';
+import { formatBytes } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
 /** Flags of `host orphans delete`. */
@@ -19,6 +21,7 @@ interface HostOrphans {
   readonly unmanaged: readonly FoundVmView[];
   /** Volumes that another cluster or another host left, or that the cluster has forgotten. */
   readonly left: readonly LeftVolumeView[];
+  readonly setAside?: readonly SetAsideView[] | undefined;
 }
 
 /** Time limit in ms for scanning a host, or for stopping its orphans. */
@@ -37,7 +40,7 @@ const KINDS: Readonly<Record<OrphanView['kind'], string>> = {
 
 function orphanTable(hosts: readonly HostOrphans[]): string {
   const rows = hosts.flatMap(({ host, orphans }) => orphans.map((orphan) => ({ host, orphan })));
-  if (rows.length === 0) return 'no leftovers of deleted microVMs\n';
+  if (rows.length === 0) return '';
   return renderTable(
     [
       { head: 'HOST', cell: ({ host }) => host },
@@ -89,13 +92,47 @@ function leftTable(hosts: readonly HostOrphans[]): string {
   return `\n${table}`;
 }
 
+function sizeText({ usedBytes, mayBeLarger, isMounted }: SetAsideView): string {
+  if (isMounted) return 'still mounted';
+  return mayBeLarger ? `at least ${formatBytes(usedBytes)}` : formatBytes(usedBytes);
+}
+
+function setAsideTable(hosts: readonly HostOrphans[]): string {
+  const rows = hosts.flatMap(({ host, setAside = [] }) => setAside.map((data) => ({ host, data })));
+  if (rows.length === 0) return '';
+  const table = renderTable(
+    [
+      { head: 'HOST', cell: ({ host }) => host },
+      { head: 'SET ASIDE', cell: ({ data }) => (data.isMounted ? '-' : printable(data.what)) },
+      { head: 'FROM', cell: ({ data }) => printable(data.owner) },
+      { head: 'SIZE', cell: ({ data }) => sizeText(data) },
+      { head: 'PATH', cell: ({ data }) => printable(data.path) },
+    ],
+    rows,
+    false,
+  );
+  if (rows.every(({ data }) => data.isMounted)) return table;
+  return `${table}To get files back, move them out of PATH on that host. To delete them: n3xctl host orphans delete HOST NAME\n`;
+}
+
+function leftoverTables(hosts: readonly HostOrphans[]): string {
+  const tables = [orphanTable(hosts), setAsideTable(hosts)].filter((table) => table !== '');
+  return tables.length === 0 ? 'no leftovers of deleted microVMs\n' : tables.join('\n');
+}
+
 async function scanHost(context: Context, host: string): Promise<HostOrphans> {
   const deadline = context.deadline(SCAN_TIMEOUT_MS);
   const params = { name: host };
   const orphans = await context.call('listOrphans', { deadline, params });
   const unmanaged = await context.call('listFound', { deadline, params });
   for (const pool of orphans.failedPools ?? []) context.note(`pool ${pool} of ${host} has failed, and may hold more`);
-  return { host, orphans: orphans.items, unmanaged: unmanaged.items, left: orphans.left ?? [] };
+  return {
+    host,
+    orphans: orphans.items,
+    unmanaged: unmanaged.items,
+    left: orphans.left ?? [],
+    setAside: orphans.setAside,
+  };
 }
 
 /** `host orphans [NAME]`: of one host, or of all that are reachable. */
@@ -116,12 +153,12 @@ export async function orphans(context: Context, [name]: readonly string[]): Prom
     { hosts },
     {
       names: hosts.flatMap((host) => host.orphans.map(({ what }) => what)),
-      text: () => orphanTable(hosts) + unmanagedTable(hosts) + leftTable(hosts),
+      text: () => leftoverTables(hosts) + unmanagedTable(hosts) + leftTable(hosts),
     },
   );
 }
 
-/** What another cluster or another host left, by name. */
+/** What was set aside, or what another cluster or host left, by name. */
 async function cleanLeft(
   context: Context,
   name: string,
@@ -155,6 +192,8 @@ export async function clean(context: Context, args: readonly string[], options: 
   const goes = found.items.filter(({ ours }) => ours || all);
   const left = found.items.length - goes.length;
   if (left > 0) context.note(`${left} more may not be from n3x, and are kept; --force deletes them too`);
+  if (found.setAside !== undefined)
+    context.note(`data that was set aside is deleted only by its name: see \`n3xctl host orphans ${name}\``);
   const table = (items: readonly OrphanView[]) =>
     orphanTable([{ host: name, orphans: items, unmanaged: [], left: [] }]);
   if (options.dryRun === true || goes.length === 0) {

@@ -244,7 +244,7 @@ function addOrphans(add: AddVerb, terminal: Terminal): void {
     load: async () => (await import('./orphans.ts')).clean,
   })
     .argument(...HOST)
-    .argument('[what...]', 'only these leftovers of another cluster or host: microVMs, or volumes like default/v5-0')
+    .argument('[what...]', 'only these: data that was set aside, or microVMs and volumes of another cluster or host')
     .option('--dry-run', 'show what would be deleted, and delete nothing')
     .option('--force', 'also delete leftovers that n3x may not have made')
     .option(...YES);

@@ -273,8 +273,10 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     // A restart of n3xd must not make the host lose its trunk, its bridges or its dead-man's switch for a moment.
     const { trunk, bridges, blockedNetworks } = host.facts ?? {};
     const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
+    const { setAside = host.facts?.setAside ?? [], ...detected } = this.#info.facts;
     const facts = {
-      ...this.#info.facts,
+      ...detected,
+      ...(setAside.length > 0 && { setAside }),
       ...(pools === undefined ? {} : { pools }),
       ...(fence === undefined ? {} : { fence }),
       ...(others === undefined || others === 'none' ? {} : { others }),

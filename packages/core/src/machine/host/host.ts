@@ -3,10 +3,11 @@
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Cluster, Token } from '../../model/cluster.ts';
-import { type Host, hostLabels } from '../../model/host.ts';
+import { type Host, hostLabels, SET_ASIDE_MAX } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
 import { poolFailure } from '../../model/pool.ts';
+import { setAsideText } from '../../model/set-aside-text.ts';
 import { aboutHost } from '../about.ts';
 import { reads } from '../format-range.ts';
 import type { Entry } from '../kind.ts';
@@ -204,6 +205,7 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
     const message = `left alone, since another cluster or another host made them: ${found.join(', ')}`;
     tx.event(aboutHost(host), 'OthersFound', message.slice(0, 1024), 'warning');
   }
+  noteSetAside(tx, host, command.facts.setAside ?? []);
   for (const { name, failure } of command.facts.pools ?? []) {
     const hadFailed = poolFailure(host, name) !== undefined;
     if (failure === undefined && hadFailed) tx.event(aboutHost(host), 'PoolBack', `its pool ${name} works again`);
@@ -213,6 +215,14 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
   if (upgraded) tx.event(aboutHost(host), 'VersionChanged', `${host.facts?.n3xVersion} to ${command.facts.n3xVersion}`);
   if (!asked) tx.event(aboutHost(host), 'ConfigurationChanged', 'reported other settings or addresses');
   return done();
+}
+
+function noteSetAside(tx: Transaction, host: Host, names: readonly string[]): void {
+  const known = host.facts?.setAside ?? [];
+  // Older names move up into a full list when others are deleted.
+  const lastKnown = known.length < SET_ASIDE_MAX ? -1 : names.findLastIndex((name) => known.includes(name));
+  const added = names.filter((name, at) => !known.includes(name) && (lastKnown < 0 || at < lastKnown));
+  if (added.length > 0) tx.event(aboutHost(host), 'DataSetAside', setAsideText(host.name, added), 'warning');
 }
 
 /** `hostReachable`. */

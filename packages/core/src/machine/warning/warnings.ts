@@ -14,6 +14,7 @@ import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import type { Image } from '../../model/image.ts';
 import { outageWaitSeconds } from '../../model/outage.ts';
 import { isPoolInMemory, poolNames } from '../../model/pool.ts';
+import { setAsideText } from '../../model/set-aside-text.ts';
 import { hostShapeText } from '../../model/shaping-text.ts';
 import { type Vm, type VmPhase, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
@@ -89,6 +90,8 @@ export function differingVolumes(vm: Vm): string | undefined {
 }
 
 function* diskWarnings(host: Host): Generator<Warning> {
+  const setAside = host.facts?.setAside ?? [];
+  if (setAside.length > 0) yield warning(host, 'aside', 'DataSetAside', setAsideText(host.name, setAside));
   for (const { id, isFailing, message } of host.facts?.troubledDisks ?? []) {
     // Separate topics, so that a channel also tells when a degraded disk begins to fail.
     yield isFailing

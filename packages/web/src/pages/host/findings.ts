@@ -82,12 +82,17 @@ export function Leftovers({ name }: { name: string }): View {
     card(
       'Leftovers',
       null,
-      loaded(useRead('listOrphans', { params }, []), ({ items, left = [] }) => [
+      loaded(useRead('listOrphans', { params }, []), ({ items, left = [], setAside = [] }) => [
         table({
           label: 'Leftovers',
           id: (one) => one.kind + one.what,
           rows: [
             ...items,
+            ...setAside.map(({ isMounted, mayBeLarger, path, usedBytes, owner }) => ({
+              kind: isMounted ? 'mount' : 'set aside',
+              what: path,
+              why: isMounted ? `from ${owner}` : `${mayBeLarger ? 'at least ' : ''}${bytes(usedBytes)}, from ${owner}`,
+            })),
             ...left.map((one) => ({
               kind: 'volume',
               what: one.what,

@@ -9,6 +9,7 @@
  * If another cluster or host already uses the id, the name continues with `@` and some digits. An image is whole while it
  * has its `image.json`, which is written last and deleted first.
  */
+
 import { randomBytes } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
 import { isLostIndex } from '@n3x/core/model/cluster';
@@ -19,16 +20,19 @@ import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts
 import { chmod, chown, mkdir, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn, readIfThere } from '../../../base/files.ts';
-import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
+import { type MemberView, readMark } from '../../../base/mark.ts';
 import { findOwner } from '../../../base/owner.ts';
 import { needRoom } from '../copy/copy-link.ts';
 import { removeReceipt } from '../copy/copy-receipt.ts';
+import { clearInPool } from '../pools/own-files.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
 
 const FOLDER = 'images';
+/** The folder for downloads and conversions, in the directory of an image. */
+export const INTAKE = 'intake';
 const RECORD_FILE = 'image.json';
 const ENTRY = /^(i\d{1,16}-\d{1,6})(?:@[0-9a-f]{8})?$/;
 const MIB = 1_048_576;
@@ -129,10 +133,7 @@ export class ImageStore {
   async erase(pool: string, directory: string): Promise<void> {
     await this.#unrecord(directory);
     await this.#volumes.driver(pool).remove(directory);
-    for (const name of await namesIn(directory)) {
-      if (name !== HOST_MARK_FILE) await rm(join(directory, name), { recursive: true, force: true });
-    }
-    await rm(directory, { recursive: true, force: true });
+    await clearInPool(this.#volumes.pool(pool), directory, [INTAKE]);
     await syncDirectory(dirname(directory));
   }
 

@@ -16,7 +16,7 @@ import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { copyData, ImageDigest, measure, type OnRead } from './image-data.ts';
-import type { ImagePlace } from './image-store.ts';
+import { type ImagePlace, INTAKE } from './image-store.ts';
 import { convertImage } from './intake/convert.ts';
 import { download } from './intake/download.ts';
 import { receiveUpload } from './upload.ts';
@@ -26,7 +26,6 @@ const MIB = 1_048_576;
 const ROOM_BYTES = 16 * MIB;
 /** The same for a copy between volumes. A block pool runs a program to tell its room. */
 const COPY_ROOM_BYTES = 64 * MIB;
-const INTAKE = 'intake';
 
 type Make = Extract<ImageAction, { type: 'make' }>;
 /** An image that arrives as a file. */

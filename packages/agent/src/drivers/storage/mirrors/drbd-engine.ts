@@ -22,6 +22,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { scriptText } from '../../../base/inline-script.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import { clearInPool } from '../pools/own-files.ts';
 import { resourceText } from './drbd-config.ts';
 import { enlargeImage, IMAGE, undoEnlargement } from './drbd-image.ts';
 import { type DrbdStatus, parseSettings, parseStatus } from './drbd-status.ts';
@@ -222,7 +223,7 @@ export class DrbdEngine implements Engine {
     if (blank !== undefined) {
       await checkPool();
       await this.#dropImage(blank);
-      await rm(directory, { recursive: true, force: true });
+      await clearInPool(path, directory, [`${IMAGE}.new`]);
       await mkdir(directory, { mode: 0o700 });
       await writeFile(blank, '', { mode: CLOSED_MODE });
       await tool(exec, ['fallocate', '--length', `${drbdImageMib(sizeMib)}MiB`, blank]);
@@ -287,7 +288,7 @@ export class DrbdEngine implements Engine {
     for (const ending of ['res', 'json', 'asks', 'sh']) {
       await rm(join(DRBD_DIRECTORY, `${name}.${ending}`), { recursive: true, force: true });
     }
-    await rm(directory, { recursive: true, force: true });
+    await clearInPool(path, directory, [IMAGE, `${IMAGE}.new`]);
     await syncDirectory(path);
     this.#unasked.delete(name);
   }

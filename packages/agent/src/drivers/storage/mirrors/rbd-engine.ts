@@ -8,10 +8,11 @@ import { cephClientSchema } from '@n3x/core/model/mirror';
 import type { MirrorAction, MirrorRef } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { mkdir, readFile, rm, writeFile } from '../../../base/disk.ts';
+import { mkdir, readFile, writeFile } from '../../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { namesIn, readIfThere, unlessMissing } from '../../../base/files.ts';
+import { clearInPool } from '../pools/own-files.ts';
 import { type Engine, type FoundMirror, MIB, mirrorsIn, readMirrorStamp, stampMirror, tool } from './engine.ts';
 import { LOCKED } from './held-device.ts';
 
@@ -100,7 +101,7 @@ export class RbdEngine implements Engine {
     if (action.type !== 'close' && action.type !== 'remove') return;
     const { name } = action.mirror;
     await this.#unmap(name, action.type === 'remove' || action.isTakenOver);
-    await rm(join(this.#options.path, name), { recursive: true, force: true });
+    await clearInPool(this.#options.path, join(this.#options.path, name));
     if (action.type === 'remove' && (await this.#has(name)))
       await tool(this.#options.exec, this.#command('rm', '--no-progress', this.#spec(name)), REMOVE_TIMEOUT_MS);
   }

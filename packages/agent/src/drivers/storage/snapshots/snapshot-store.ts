@@ -14,6 +14,7 @@
  * A pool that cannot be read is passed over, so its snapshots are not found. Nothing is written without checking the pools
  * that it needs.
  */
+
 import { randomBytes } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
 import { isForgottenSnapshot } from '@n3x/core/host/marks';
@@ -25,7 +26,8 @@ import { mkdir, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
-import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
+import { type MemberView, readMark } from '../../../base/mark.ts';
+import { clearInPool } from '../pools/own-files.ts';
 import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PoolReads } from '../pools/pool-reads.ts';
@@ -226,9 +228,7 @@ export class SnapshotStore implements SnapshotImages {
     await rm(join(path, RECORD_FILE), { force: true });
     await syncDirectory(path);
     for (const part of await partsIn(path)) await this.#volumes.erase(pool, part);
-    for (const name of await namesIn(path))
-      if (name !== HOST_MARK_FILE) await rm(join(path, name), { recursive: true });
-    await rm(path, { recursive: true, force: true });
+    await clearInPool(this.#volumes.pool(pool), path);
     await syncDirectory(dirname(path));
   }
 
@@ -239,7 +239,7 @@ export class SnapshotStore implements SnapshotImages {
       for (const { id, pool, path } of places.filter((place) => place.pool === name)) {
         await this.#queue.run(id, async () => {
           const names = await this.#volumes.reads.run(pool, () => namesIn(path));
-          if (names.every((name) => name.endsWith('.tmp'))) await rm(path, { recursive: true, force: true });
+          if (names.every((name) => name.endsWith('.tmp'))) await clearInPool(this.#volumes.pool(pool), path);
         });
       }
     };
@@ -275,7 +275,7 @@ export class SnapshotStore implements SnapshotImages {
       try {
         await this.#marks.sign(path);
       } catch (error) {
-        await rm(path, { recursive: true, force: true });
+        await clearInPool(this.#volumes.pool(pool), path);
         throw error;
       }
       for (const volume of volumes)

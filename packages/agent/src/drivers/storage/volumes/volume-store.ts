@@ -34,6 +34,7 @@ import type { Owner } from '../../../base/owner.ts';
 import { COPY_FILE, CopyImage, readCopy } from '../copy/copy-store.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
+import { clearInPool } from '../pools/own-files.ts';
 import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE, LENT_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
@@ -342,7 +343,7 @@ export class VolumeStore {
   /** Deletes a directory of a pool with its image, whole or not. */
   async erase(pool: string, directory: string): Promise<void> {
     if (await exists(directory)) await this.driver(pool).remove(directory);
-    await rm(directory, { recursive: true, force: true });
+    await clearInPool(this.pool(pool), directory);
   }
 
   /** Removes a volume, and everything left of creating or copying it. */

@@ -8,7 +8,7 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import { SEED_DIRECTORY } from '@n3x/core/runner/qemu-arguments';
 import { PROGRAMS_FILE, programsText, writeRunner } from '@n3x/core/runner/runner-writer';
 import { seedFiles } from '@n3x/core/runner/seed';
-import { mkdir, rm, writeFile } from '../../../base/disk.ts';
+import { mkdir, writeFile } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import type { Nix } from '../../../nix/nix-build.ts';
 import type { HostProbes } from '../../host/host-probes.ts';
@@ -64,7 +64,7 @@ export async function prepareStart(host: MachineHost, vm: DriverVm, boot: Boot):
     programsText({ qemu, swtpm, ...firmware, accelerator: probes.kvm ? 'kvm' : 'tcg' }),
   );
   const seed = layout.path(vm.name, SEED_DIRECTORY);
-  await rm(seed, { recursive: true, force: true });
+  await layout.removeFolder(vm.name, SEED_DIRECTORY);
   if (!boot.cloudInit) return;
   await mkdir(seed, { mode: 0o700 });
   for (const [file, text] of Object.entries(seedFiles(machineOf(vm, boot)))) {

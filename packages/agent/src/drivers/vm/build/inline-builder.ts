@@ -11,7 +11,6 @@ import type { Built } from '@n3x/core/model/built';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Evaluated } from '@n3x/core/model/revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { Slots } from '../../../base/slots.ts';
 import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
@@ -177,7 +176,7 @@ export class InlineBuilder {
   async #write(name: string, directory: string, { files }: WrittenFlake): Promise<BuildTarget> {
     const { layout } = this.#context;
     const path = layout.path(name, directory);
-    await rm(path, { recursive: true, force: true });
+    await layout.removeFolder(name, directory);
     for (const [file, text] of Object.entries(files)) await layout.writeFile(name, `${directory}/${file}`, text);
     const ref = `path:${path.split('/').map(encodeURIComponent).join('/')}`;
     return { ref, attribute: name, directory: layout.directory(name) };

@@ -21,6 +21,8 @@ const FILE = 'result.json';
 const resultSchema = z.object({ claimed: z.string(), built: builtSchema, resources: evaluatedSchema.exactOptional() });
 /** Time in ms for which a build that is not held keeps its directory. The next attempt and the user may need it. */
 const KEEP_MS = 3_600_000;
+/** No guest has ever run in these directories. */
+const EVERYTHING = ['.'];
 
 /** What these builds need. */
 export interface StandbyBuildsOptions {
@@ -75,14 +77,14 @@ export class StandbyBuilds {
 
   /** Forgets the build of a VM. */
   async forget(name: string): Promise<void> {
-    if ((await this.layout.names()).includes(name)) await this.layout.remove(name);
+    if ((await this.layout.names()).includes(name)) await this.layout.remove(name, EVERYTHING);
   }
 
   /** Forgets the builds of other VMs that have not changed for `ageMs`. */
   async keepOnly(isKept: (name: string) => boolean, ageMs = KEEP_MS): Promise<void> {
     for (const name of await this.layout.names()) {
       if (isKept(name) || Math.abs(Date.now() - (await stat(this.layout.directory(name))).mtimeMs) < ageMs) continue;
-      await this.layout.remove(name);
+      await this.layout.remove(name, EVERYTHING);
     }
   }
 }

@@ -7,8 +7,8 @@
 
 import { join } from 'node:path';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { mkdir, rm } from '../../../base/disk.ts';
-import { isMissing, readIfThere } from '../../../base/files.ts';
+import { mkdir, rm, rmdir } from '../../../base/disk.ts';
+import { isMissing, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 
 const FILE = '50-n3x.conf';
@@ -109,6 +109,7 @@ async function removeDropIn(units: string, unit: string): Promise<boolean> {
     if (isMissing(error)) return false;
     throw error;
   }
-  await rm(directory, { recursive: true, force: true });
+  // An admin's own drop-ins may be there too.
+  await unlessMissing(rmdir(directory), 'ENOTEMPTY');
   return true;
 }

@@ -1,0 +1,24 @@
+/** Removes the directory of a volume, snapshot, image or mirror. An admin may have put more into it, such as a copy of the image. */
+import { basename } from 'node:path';
+import { isTemporaryOf } from '../../../base/atomic-file.ts';
+import { HOST_MARK_FILE } from '../../../base/mark.ts';
+import { clearDirectory } from '../../../base/set-aside.ts';
+import type { TreeEntry } from '../../../base/tree.ts';
+
+/** The files that n3x makes in these directories. A new file needs a line here. */
+const FILES = [
+  /^(?:n3x-host|copy|device|image|mirror|receipt|snapshot|stamp)\.json$/,
+  /^(?:volume\.img|shut-out|(?:\..+)?\.snapshot\.img)$/,
+];
+
+function isOwn(path: string, file: TreeEntry): boolean {
+  const isListed = (one: string) => FILES.some((pattern) => pattern.test(one));
+  const isNewDeviceLink = path.startsWith('.n3x') && file.stats?.isSymbolicLink() === true;
+  return isListed(path) || isTemporaryOf(path, isListed) || isNewDeviceLink;
+}
+
+/** Deletes n3x's files and the paths in `discard`, the mark last. Sets the rest aside in `pool`, the pool's directory. */
+export async function clearInPool(pool: string, directory: string, discard: readonly string[] = []): Promise<void> {
+  const owner = /[\w-]+/.exec(basename(directory))?.[0] ?? 'volume';
+  await clearDirectory(directory, { owner, keepIn: pool, isOwn, records: [HOST_MARK_FILE], discard });
+}

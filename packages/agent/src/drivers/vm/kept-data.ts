@@ -1,0 +1,136 @@
+/** The data that removals have set aside on this host, in the state directory and in pools. Only a user deletes it, by name. */
+import { basename, dirname } from 'node:path';
+import type { SetAsideView } from '@n3x/core/api/adoption-routes';
+import { describeError } from '@n3x/core/base/errors';
+import { type HostFacts, SET_ASIDE_MAX } from '@n3x/core/model/host';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { openTree, rm } from '../../base/disk.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { mountPointsIn } from '../../base/mounts.ts';
+import { type SetAside, setAsideIn } from '../../base/set-aside.ts';
+import type { TreeEntry } from '../../base/tree.ts';
+import { Watcher } from '../../base/watcher.ts';
+import type { Layout } from '../microvm/layout.ts';
+import type { VolumeStore } from '../storage/volumes/volume-store.ts';
+import type { Orphan } from './orphans.ts';
+
+/** Time in ms after which n3x notices that a user has taken data back. */
+const POLL_MS = 30_000;
+/** Maximum number of items in a list, and the time in ms for measuring all of them. */
+const LISTED_MAX = 1000;
+const MEASURE_MS = 3000;
+const BLOCK_BYTES = 512;
+
+/** Where to search. */
+export interface KeptDataOptions {
+  readonly layout: Layout;
+  readonly stateDir: string;
+  readonly store: Pick<VolumeStore, 'pools' | 'reads'>;
+  readonly journal: Pick<JournalPort, 'log'>;
+}
+
+type Size = Pick<SetAsideView, 'usedBytes' | 'mayBeLarger'>;
+
+async function addSize(entry: TreeEntry, size: Size, untilMs: number): Promise<void> {
+  size.usedBytes += (entry.stats?.blocks ?? 0) * BLOCK_BYTES;
+  if (entry.refusal() !== undefined) size.mayBeLarger = true;
+  for await (const child of entry.children()) {
+    if (performance.now() > untilMs) {
+      size.mayBeLarger = true;
+      return;
+    }
+    await addSize(child, size, untilMs);
+  }
+}
+
+/** Rejects with a `DriverFailure` if something is mounted at or below a path that a user wants to delete. */
+export async function refuseMounts(path: string): Promise<void> {
+  await using parent = await openTree(dirname(path));
+  await using entry = await parent.child(basename(path));
+  const mount = entry?.kind === 'file' ? undefined : (await mountPointsIn(path)).at(-1);
+  if (mount === undefined) return;
+  throw new DriverFailure(
+    'Collision',
+    `${mount} is a mount point, and n3x deletes nothing in it: unmount it first`,
+    false,
+  );
+}
+
+/** Finds, measures and deletes that data. */
+export class KeptData {
+  readonly #options: KeptDataOptions;
+  readonly #watcher = new Watcher({
+    inspect: async () => (await this.#find()).slice(0, SET_ASIDE_MAX).map(({ name }) => name),
+    report: (setAside) => {
+      this.facts = { setAside };
+      this.#onChange();
+    },
+    onError: (error) => this.#options.journal.log('warn', 'microvm.setAsideUnread', { error: describeError(error) }),
+    pollMs: POLL_MS,
+  });
+  #onChange = (): void => undefined;
+  /** Empty before the first search. */
+  facts: Pick<HostFacts, 'setAside'> = {};
+
+  constructor(options: KeptDataOptions) {
+    this.#options = options;
+  }
+
+  /** Keeps {@link facts} current until the signal aborts. */
+  watch(signal: AbortSignal, onChange: () => void): void {
+    if (signal.aborted) return;
+    this.#onChange = onChange;
+    signal.addEventListener('abort', () => void this.#watcher.stop(), { once: true });
+    void this.#watcher.start();
+  }
+
+  /** Searches again soon. */
+  refresh(): void {
+    void this.#watcher.observe();
+  }
+
+  /** All of it with sizes, the newest first. Then the file systems that are mounted in directories without a VM. */
+  async list(): Promise<SetAsideView[]> {
+    const { layout } = this.#options;
+    const found = (await this.#find()).slice(0, LISTED_MAX);
+    const views: SetAsideView[] = [];
+    for (const { name, owner, path } of found) {
+      const size: Size = { usedBytes: 0 };
+      await using parent = await openTree(dirname(path));
+      await using entry = await parent.child(basename(path));
+      if (entry === undefined) continue;
+      await addSize(entry, size, performance.now() + MEASURE_MS / found.length);
+      views.push({ what: name, owner, path, ...size });
+    }
+    for (const owner of await layout.names()) {
+      if ((await layout.claim(owner)).kind !== 'free') continue;
+      for (const path of await mountPointsIn(layout.directory(owner)))
+        views.push({ what: path, owner, path, usedBytes: 0, mayBeLarger: true, isMounted: true });
+    }
+    this.refresh();
+    return views.slice(0, LISTED_MAX);
+  }
+
+  /** Deletes the data with this name or path. Undefined when there is none. Rejects with a `DriverFailure` or a system error. */
+  async delete(what: string): Promise<Orphan | undefined> {
+    if ((await mountPointsIn(this.#options.stateDir)).includes(what)) await refuseMounts(what);
+    const [found, other] = (await this.#find()).filter(({ name, path }) => what === name || what === path);
+    if (found === undefined) return undefined;
+    if (other !== undefined) {
+      throw new DriverFailure('Ambiguous', `name it by its path: ${found.path} or ${other.path}`, false);
+    }
+    await refuseMounts(found.path);
+    await rm(found.path, { recursive: true, force: true });
+    this.refresh();
+    return { kind: 'directory', what, why: `was set aside when ${found.owner} was removed`, ours: false };
+  }
+
+  async #find(): Promise<SetAside[]> {
+    const { stateDir, store } = this.#options;
+    // The volume driver reports a pool that fails.
+    const inPools = store.pools.map(({ name, path }) => store.reads.run(name, () => setAsideIn(path)).catch(() => []));
+    const found = (await Promise.all([setAsideIn(stateDir), ...inPools])).flat();
+    const distinct = new Map(found.map((one) => [one.path, one]));
+    return [...distinct.values()].sort((a, b) => b.time.localeCompare(a.time));
+  }
+}

@@ -1,0 +1,96 @@
+/** n3x deletes only what it made. So each recursive removal in the product is listed here, with why nobody else has files there. */
+import t from 'tap';
+import { allFiles, read } from './sources.ts';
+
+/** By reason: the number of removals in each file. */
+type Removals = Record<string, Record<string, number>>;
+
+/** These use `rm` of `base/disk.ts`, which stops at mount points. Paths are below `packages/agent/src`. */
+const IN_DAEMON: Removals = {
+  'a stage or temporary directory': {
+    'backups/backup-driver.ts': 1,
+    'backups/cluster-state.ts': 1,
+    'backups/upload.ts': 2,
+    'base/set-aside.ts': 1,
+    'drivers/network/arping.ts': 1,
+    'drivers/storage/copy/copy-store.ts': 1,
+    'drivers/storage/images/image-store.ts': 1,
+    'drivers/storage/images/image-work.ts': 2,
+    'drivers/storage/images/intake/convert.ts': 1,
+    'follow/git-branch.ts': 1,
+    'nix/nix-build.ts': 1,
+    'single-files/appliance.ts': 1,
+    'single-files/readers.ts': 1,
+  },
+  "n3xd's records in its data directory or in memory": {
+    'drivers/fence/fence-directory.ts': 3,
+    'drivers/network/name-server.ts': 1,
+    'drivers/storage/mirrors/drbd-engine.ts': 1,
+    'drivers/system/inspection.ts': 1,
+    'drivers/system/record.ts': 3,
+    'installer/machine.ts': 1,
+    'observe/history/usage-history.ts': 1,
+    'secrets/memory-folder.ts': 1,
+  },
+  "n3xd's GC roots": {
+    'drivers/standby/standby-driver.ts': 3,
+    'drivers/system/arming.ts': 1,
+    'drivers/vm/build/standby-builds.ts': 1,
+    'drivers/vm/vm-actions.ts': 1,
+  },
+  'a user has named it': { 'drivers/vm/kept-data.ts': 1 },
+};
+
+/** These run outside of n3xd, and cannot use its `rm`. */
+const ELSEWHERE: Removals = {
+  'a private directory with a random name that the same command has made': {
+    'packages/cli/src/commands/backup/get.ts': 1,
+    'packages/cli/src/commands/cluster-test/janitor.ts': 1,
+    'packages/cli/src/commands/cluster-test/make-guest.sh': 1,
+    'packages/cli/src/commands/cluster-test/verb.ts': 1,
+    'packages/cli/src/commands/collection/flake/programs.ts': 1,
+    'packages/cli/src/commands/guest/copy-scripts.ts': 2,
+    'packages/cli/src/commands/guest/copy.ts': 2,
+    'packages/cli/src/commands/guest/ssh-ports.ts': 1,
+    'packages/cli/src/commands/guest/ssh-relay.ts': 1,
+    'packages/cli/src/commands/host/kexec.ts': 1,
+    'packages/cli/src/commands/vm/edit-spec.ts': 2,
+    'packages/cli/src/tofu/plugin/server.ts': 1,
+  },
+  "n3xd's clone of a branch, removed by the user that runs Git": { 'packages/agent/src/follow/git-branch.ts': 1 },
+  'dead links, and its own earlier copy of a removed member of etcd': {
+    'packages/cli/src/commands/k3s/k3s-node.sh': 2,
+  },
+  'its own stages, in a build or an initrd': { 'nix/package.nix': 1, 'nix/provision/unpack-store.sh': 2 },
+};
+
+const CALL = /\brm(?:dir)?(?:Sync)?\([^;]*?\brecursive: /g;
+const COMMAND =
+  /\b(?:rm|destroy)(?:['",\s]+-[\w-]+)*?['",\s]+(?:-[a-z]*[rR][a-z]*|--recursive)\b|[ '"]-delete\b|\bmkdtempDisposable/g;
+const OWN_RM = /import \{[^}]*\brm\b[^}]*\} from '[./]+(?:base\/)?disk\.ts'/;
+
+function listed(removals: Removals): Record<string, number> {
+  return Object.fromEntries(Object.values(removals).flatMap((files) => Object.entries(files)));
+}
+
+t.test('every recursive removal is listed', async (t) => {
+  const inDaemon: Record<string, number> = {};
+  const elsewhere: Record<string, number> = {};
+  for (const path of allFiles()) {
+    const isCode = /^(?:packages|nix)\/.*\.(?:ts|mjs|sh|nix|service)$/.test(path);
+    if (!isCode || /\.test\.ts$|\/test-|\/test(?:s|ing)\//.test(path)) continue;
+    const text = read(path);
+    const calls = text.match(CALL) ?? [];
+    const safe = OWN_RM.test(text) ? calls.filter((call) => call.startsWith('rm(')).length : 0;
+    const raw = calls.length - safe + (text.match(COMMAND) ?? []).length;
+    if (safe > 0) inDaemon[path.replace('packages/agent/src/', '')] = safe;
+    if (raw > 0) elsewhere[path] = raw;
+  }
+  t.same(inDaemon, listed(IN_DAEMON), 'where others may have files, use clearDirectory of base/set-aside.ts');
+  t.same(elsewhere, listed(ELSEWHERE), 'use rm of base/disk.ts');
+});
+
+t.test('the usual spellings are found', async (t) => {
+  const commands = ['rm -f -R x', 'rm --recursive x', "['rm', '-fr', x]", "zfs('destroy', '-r', x)", 'find x -delete'];
+  for (const text of commands) t.equal(text.match(COMMAND)?.length, 1, text);
+});
