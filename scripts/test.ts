@@ -5,10 +5,25 @@
 import { randomInt } from 'node:crypto';
 import { relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { Round } from './reporting/round.ts';
+import { CHECKS } from './reporting/checks.ts';
+import { Inputs } from './reporting/inputs.ts';
+import { shardOf } from './reporting/order.ts';
+import { type Keys, Passes } from './reporting/passes.ts';
+import { readResults } from './reporting/results.ts';
+import { Round, withSeed } from './reporting/round.ts';
 import { Misuse, placeOf, ROOT, SUITES, type Suite, select, takesSeed } from './reporting/suites.ts';
 
-const USAGE = 'name test files or folders. The nightly suite also takes --rounds N';
+const USAGE =
+  'name test files or folders, and add --resume, --minutes N, --shard K/N or --verify. The nightly suite also takes --rounds N';
+const OPTIONS = {
+  suite: { type: 'string' },
+  unit: { type: 'boolean' },
+  rounds: { type: 'string' },
+  resume: { type: 'boolean' },
+  minutes: { type: 'string' },
+  shard: { type: 'string' },
+  verify: { type: 'boolean' },
+} as const;
 /** The seed of all suites but the nightly one. */
 const FIXED_SEED = 1;
 /** Time limits for a whole run. They end hanging tests before a caller's own limit kills us without a message. */
@@ -18,6 +33,11 @@ interface Request {
   readonly suite: Suite;
   readonly selected: readonly string[];
   readonly files: readonly string[];
+  readonly checks: readonly string[];
+  readonly resume: boolean;
+  readonly verify: boolean;
+  /** The time from the start in which files should end. */
+  readonly budgetMs: number;
   readonly rounds: number;
   readonly seed: number | undefined;
 }
@@ -31,21 +51,41 @@ function isSuite(name: string): name is Suite {
   return Object.hasOwn(SUITES, name);
 }
 
+function parseShard(text: string): { readonly number: number; readonly count: number } {
+  const [, number = 0, count = 0] = /^(\d{1,4})\/(\d{1,4})$/.exec(text)?.map(Number) ?? [];
+  if (number >= 1 && number <= count) return { number, count };
+  throw new Misuse(`--shard takes a part and the number of parts, such as 1/3, not '${text}'`);
+}
+
 function parse(): Request {
-  const options = { suite: { type: 'string' }, unit: { type: 'boolean' }, rounds: { type: 'string' } } as const;
-  const { values, positionals: selected } = parseArgs({ options, allowPositionals: true, strict: false });
-  const unknown = Object.keys(values).find((name) => !Object.hasOwn(options, name));
+  const { values, positionals: selected } = parseArgs({ options: OPTIONS, allowPositionals: true, strict: false });
+  const unknown = Object.keys(values).find((name) => !Object.hasOwn(OPTIONS, name));
   if (unknown !== undefined) throw new Misuse(`there is no option --${unknown}: ${USAGE}`);
   const suite = String(values.suite ?? 'gate');
   if (!isSuite(suite)) throw new Misuse(`there is no suite '${suite}': choose ${Object.keys(SUITES).join(', ')}`);
   if (values.rounds !== undefined && suite !== 'nightly') throw new Misuse(`this suite has no rounds: ${USAGE}`);
   const given = process.env['N3X_SEED'];
   const seed = given === undefined ? undefined : wholeNumber('N3X_SEED', given, 0);
+  const valued = ['resume', 'verify'].find((name) => typeof values[name] === 'string');
+  if (valued !== undefined) throw new Misuse(`--${valued} takes no value`);
+  const resume = values.resume === true;
+  const verify = values.verify === true;
+  if (suite === 'nightly' && (resume || verify) && seed === undefined) {
+    throw new Misuse('each nightly round has its own seed: set N3X_SEED to the seed of the round');
+  }
+  const budgetMs =
+    values.minutes === undefined
+      ? Number.POSITIVE_INFINITY
+      : wholeNumber('--minutes', String(values.minutes), 1) * 60_000;
   const isEndless = suite === 'nightly' && selected.length === 0;
   const usual = isEndless ? Number.POSITIVE_INFINITY : 1;
   const rounds = values.rounds === undefined ? usual : wholeNumber('--rounds', String(values.rounds), 1);
   const isWanted = (file: string) => values.unit !== true || selected.includes(file) || placeOf(file).weight === 'unit';
-  return { suite, selected, files: select(suite, selected).filter(isWanted), rounds, seed };
+  const { number, count } = parseShard(String(values.shard ?? '1/1'));
+  const files = shardOf(select(suite, selected).filter(isWanted), number, count);
+  if (files.length === 0) throw new Misuse('no test file is selected: name more files, or use fewer shards');
+  const checks = suite === 'gate' && selected.length === 0 && number === 1 ? Object.keys(CHECKS) : [];
+  return { suite, selected, files, checks, resume, verify, budgetMs, rounds, seed };
 }
 
 function parseOrExit(): Request {
@@ -58,8 +98,25 @@ function parseOrExit(): Request {
   }
 }
 
-const { suite, selected, files, rounds, seed: firstSeed } = parseOrExit();
+const { suite, selected, files, checks, resume, verify, budgetMs, rounds, seed: firstSeed } = parseOrExit();
+
+function keysFor(seed: number): Keys {
+  const inputs = new Inputs(withSeed(process.env, suite, seed));
+  return new Map([...checks, ...files].map((name) => [name, inputs.keyOf(name)]));
+}
+
+if (verify) {
+  const keys = keysFor(firstSeed ?? FIXED_SEED);
+  const { problems, notes } = new Passes(readResults(), keys).verify();
+  const advice = problems.length > 0 ? ': run the others with --resume' : '';
+  const summary = `${keys.size - problems.length} of ${keys.size} files have passed with today's inputs${advice}`;
+  await new Promise((written) => process.stdout.write(`${[...problems, ...notes, summary].join('\n')}\n`, written));
+  process.exit(problems.length > 0 ? 1 : 0);
+}
+
 const total = { passed: 0, failed: 0 };
+/** The files for which `--minutes` left no time. */
+const postponed = new Set<string>();
 /** For each failure: its name, or the command that repeats it. */
 const failures: string[] = [];
 /** Resolves when the run must end early. It gives the reason, if that is a failure. */
@@ -79,18 +136,32 @@ async function runRound(number: number): Promise<boolean> {
   const usual = suite === 'nightly' ? randomInt(2, 1e9) : FIXED_SEED;
   const seed = number === 1 ? (firstSeed ?? usual) : usual;
   // The other files would do the same again.
-  const chosen = number === 1 || selected.length > 0 ? files : files.filter(takesSeed);
+  const wanted = number === 1 || selected.length > 0 ? files : files.filter(takesSeed);
+  const keys = keysFor(seed);
+  const passes = new Passes(readResults(), keys);
+  const isDue = (name: string) => !resume || !passes.has(name);
+  const chosen = wanted.filter(isDue);
+  if (resume) console.log(`${wanted.length - chosen.length} of ${wanted.length} files have passed before`);
+  for (const file of chosen.filter((file) => passes.durationMs(file) >= budgetMs)) {
+    console.log(`${file} needs more than --minutes ${Math.floor(passes.durationMs(file) / 60_000)}`);
+  }
   if (suite === 'nightly') console.log(`round ${number}: ${chosen.length} files, seed ${seed}`);
   const round = new Round({
     suite,
     selected,
     files: chosen,
-    hasChecks: suite === 'gate' && selected.length === 0,
+    checks: checks.filter(isDue),
+    keys,
+    fits: (name) => {
+      if (performance.now() + passes.durationMs(name) > budgetMs) postponed.add(name);
+      return !postponed.has(name);
+    },
     seed,
   });
   const early = await Promise.race([round.run(), cut.promise]);
   if (early?.problem !== undefined) round.fail(early.problem);
-  if (number === 1 && round.records.length === 0) round.fail('no test has run');
+  const hasRun = round.records.some(({ result }) => result !== 'left out');
+  if (number === 1 && chosen.length > 0 && !hasRun) round.fail('no test has run');
   const results = await round.end(early !== undefined);
   const again = `${seed === FIXED_SEED && suite !== 'nightly' ? '' : `N3X_SEED=${seed} `}${SUITES[suite]} --`;
   for (const { name, passed, failed } of round.records) {
@@ -98,14 +169,17 @@ async function runRound(number: number): Promise<boolean> {
     total.failed += failed;
     if (failed > 0) failures.push(chosen.includes(name) ? `${again} ${name}` : name);
   }
-  const ended = new Set(round.records.filter(({ result }) => result !== 'stopped').map(({ name }) => name));
+  const ended = new Set(
+    round.records.filter(({ result }) => result === 'passed' || result === 'failed').map(({ name }) => name),
+  );
   const open = chosen.filter((file) => !ended.has(file)).length;
   if (open > 0) console.log(`${open} of ${chosen.length} files did not run to their end`);
   console.log(`results: ${relative(ROOT, results)}`);
-  return early === undefined;
+  return early === undefined && postponed.size === 0;
 }
 
 for (let number = 1; number <= rounds; number++) if (!(await runRound(number))) break;
 if (failures.length > 0) console.log(`\nfailed:\n${failures.map((line) => `  ${line}`).join('\n')}`);
-console.log(`\n${total.passed} passed, ${total.failed} failed`);
+const rest = postponed.size > 0 ? `, ${postponed.size} files left for --resume` : '';
+console.log(`\n${total.passed} passed, ${total.failed} failed${rest}`);
 process.exit(total.failed > 0 ? 1 : 0);

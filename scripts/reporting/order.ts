@@ -20,6 +20,14 @@ export function longestFirst(files: readonly string[], order: readonly string[] 
   return [...order.filter((file) => files.includes(file)), ...files.filter((file) => !order.includes(file))];
 }
 
+/** Part `number` of `count`, from 1. The files are dealt out back and forth, so that each part gets its share of long ones. */
+export function shardOf(files: readonly string[], number: number, count: number): string[] {
+  return longestFirst(files.toSorted()).filter((_, at) => {
+    const turn = at % (2 * count);
+    return turn === number - 1 || turn === 2 * count - number;
+  });
+}
+
 /** The long files, by the last of `records` that passed. Files of `former` without one stay in front. */
 export function orderOf(records: readonly FileRecord[], former: readonly string[]): string[] {
   const times = new Map(records.filter(({ result }) => result === 'passed').map(({ name, wallMs }) => [name, wallMs]));

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { longestFirst, orderOf } from './order.ts';
+import { longestFirst, orderOf, shardOf } from './order.ts';
 import { type FileRecord, type RunRecord, readResults, writeResults } from './results.ts';
 
 function file(name: string, seconds: number, result: FileRecord['result'] = 'passed'): FileRecord {
@@ -23,4 +23,18 @@ t.test('the order follows the last time of each file that passed', async (t) => 
   const order = orderOf(records, ['short', 'not run']);
   t.same(order, ['not run', 'b', 'a']);
   t.same(longestFirst(['a', 'x', 'b', 'y'], order), ['b', 'a', 'x', 'y']);
+});
+
+t.test('later runs do not push out the last pass of a file', async (t) => {
+  const directory = t.testdir();
+  const passes = [{ ...file('a', 1), key: 'k' }];
+  for (let number = 1; number <= 103; number++) writeResults(run(number, number <= 2 ? passes : []), directory);
+  t.same(readResults(directory).slice(0, 2), [run(2, passes), run(4)]);
+});
+
+t.test('each file is in one shard', async (t) => {
+  t.same(
+    [1, 2, 3].map((number) => shardOf([...'gfedcba'], number, 3).join('')),
+    ['afg', 'be', 'cd'],
+  );
 });

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { runAlone } from './alone.ts';
 import { CHECKS, runCheck } from './checks.ts';
 import { longestFirst } from './order.ts';
+import type { Keys } from './passes.ts';
 import { type Job, runQueue } from './queue.ts';
 import { type FileRecord, writeResults } from './results.ts';
 import { Sandbox } from './sandbox.ts';
@@ -36,13 +37,23 @@ const PACE: Readonly<Record<Suite, Readonly<Record<Weight | 'timeout', number>>>
   machines: { unit: 1, light: 1, heavy: 1, timeout: 6 * 3_600 },
 };
 
+/** Adds the seed to an environment, and the suite's number of cases for properties. */
+export function withSeed(env: NodeJS.ProcessEnv, suite: Suite, seed: number): NodeJS.ProcessEnv {
+  const long = suite === 'nightly' ? { N3X_PROPERTY_RUNS: '1000' } : {};
+  return { ...long, ...env, N3X_SEED: String(seed) };
+}
+
 /** What a round does. */
 export interface RoundOptions {
   readonly suite: Suite;
   /** The arguments that selected the files. */
   readonly selected: readonly string[];
   readonly files: readonly string[];
-  readonly hasChecks: boolean;
+  /** The names of the checks to run. */
+  readonly checks: readonly string[];
+  readonly keys: Keys;
+  /** Whether enough time is left for a file or a check. */
+  readonly fits: (name: string) => boolean;
   readonly seed: number;
 }
 
@@ -60,20 +71,20 @@ export class Round {
 
   constructor(options: RoundOptions) {
     this.#options = options;
-    const long = options.suite === 'nightly' ? { N3X_PROPERTY_RUNS: '1000' } : {};
-    this.#env = { ...long, ...this.#sandbox.environment, N3X_SEED: String(options.seed) };
+    this.#env = withSeed(this.#sandbox.environment, options.suite, options.seed);
   }
 
   /** Runs the checks and files. Call {@link end} afterwards. */
   async run(): Promise<void> {
-    const { suite, hasChecks } = this.#options;
+    const { suite } = this.#options;
     const files = longestFirst(await this.#possible(this.#options.files));
     const of = (weight: Weight) => files.filter((file) => placeOf(file).weight === weight);
     const jobs = (weight: Weight) => of(weight).map((file) => this.#job(file, weight));
-    const checks = Object.entries(hasChecks ? CHECKS : {}).map(([name, command]) => ({
+    const wanted = Object.entries(CHECKS).filter(([name]) => this.#options.checks.includes(name));
+    const checks = wanted.map(([name, command]) => ({
       atOnce: 2,
       run: async () => {
-        if (!this.#stop.signal.aborted) this.#report(await runCheck(name, command, this.#env));
+        if (this.#mayBegin(name)) this.#report(await runCheck(name, command, this.#env));
       },
     }));
     // Node stores compiled code when a process exits, but tests usually kill n3xd.
@@ -89,7 +100,7 @@ export class Round {
       env: this.#env,
       jobs: unit,
       timeout,
-      signal: this.#stop.signal,
+      mayBegin: (file) => this.#mayBegin(file),
       onFile,
     });
     // The light files are shorter, so they fill the time in which the last heavy ones end.
@@ -116,6 +127,10 @@ export class Round {
     console.log(`FAIL ${name}`);
   }
 
+  #mayBegin(name: string): boolean {
+    return !this.#stop.signal.aborted && this.#options.fits(name);
+  }
+
   #job(file: string, weight: Weight): Job {
     const { signal } = this.#stop;
     // A file of a slower suite may be named.
@@ -123,7 +138,7 @@ export class Round {
     return {
       atOnce: PACE[this.#options.suite][weight],
       run: async () => {
-        if (!signal.aborted) this.#report(await runAlone(file, { cwd: ROOT, env: this.#env, timeout, signal }));
+        if (this.#mayBegin(file)) this.#report(await runAlone(file, { cwd: ROOT, env: this.#env, timeout, signal }));
       },
     };
   }
@@ -137,6 +152,9 @@ export class Round {
       const { failed, text } = await runCheck('', [process.execPath, ...check], this.#env);
       if (failed === 0) continue;
       console.log(`left out: ${path}, since ${text.replaceAll('\n', '; ')}`);
+      for (const name of files.filter((file) => !others.includes(file))) {
+        this.records.push({ name, result: 'left out', passed: 0, failed: 0, wallMs: 0, cpuMs: null });
+      }
       files = others;
     }
     return files;
@@ -149,16 +167,17 @@ export class Round {
       return;
     }
     this.records.push({ name, result: failed > 0 ? 'failed' : 'passed', passed, failed, wallMs, cpuMs });
+    // A run that is killed keeps its results too.
+    this.#store();
     const time = `${(wallMs / 1_000).toFixed(1)} s`;
     if (failed === 0) console.log(`ok   ${name}: ${passed} passed, ${time}`);
     else console.log(`${text}\nFAIL ${name}: ${passed} passed, ${failed} failed, ${time}, seed ${this.#options.seed}`);
-    // A run that is killed keeps its results too.
-    this.#store();
   }
 
   #store(): string {
-    const { suite, selected, seed } = this.#options;
+    const { suite, selected, seed, keys } = this.#options;
+    const files = this.records.map((record) => ({ ...record, key: keys.get(record.name) }));
     const wallMs = Math.round(performance.now() - this.#began);
-    return writeResults({ suite, selected, startedAt: this.#startedAt, seed, wallMs, files: this.records });
+    return writeResults({ suite, selected, startedAt: this.#startedAt, seed, wallMs, files });
   }
 }

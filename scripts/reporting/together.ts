@@ -23,8 +23,8 @@ export interface TogetherOptions {
   /** Time limit for a file in seconds. */
   readonly timeout: number;
   readonly onFile: (result: FileResult) => void;
-  /** No file begins after it. */
-  readonly signal?: AbortSignal;
+  /** Asked when it is a file's turn. A file that may not begin gives no result. */
+  readonly mayBegin?: (file: string) => boolean;
 }
 
 /** One process, and the file that it runs now. */
@@ -72,7 +72,9 @@ class Runner {
 
   #next(): void {
     clearTimeout(this.#timer);
-    this.#file = this.#options.signal?.aborted === true ? undefined : this.#files.shift();
+    do {
+      this.#file = this.#files.shift();
+    } while (this.#file !== undefined && this.#options.mayBegin?.(this.#file) === false);
     this.#startedAt = performance.now();
     this.#lines = [];
     this.#errors = '';
@@ -109,7 +111,7 @@ class Runner {
 export async function runTogether(files: readonly string[], options: TogetherOptions): Promise<void> {
   const left = [...files];
   const work = async (): Promise<void> => {
-    while (left.length > 0 && options.signal?.aborted !== true) await new Runner(left, options).run();
+    while (left.some((file) => options.mayBegin?.(file) !== false)) await new Runner(left, options).run();
   };
   await Promise.all(Array.from({ length: options.jobs }, work));
 }
