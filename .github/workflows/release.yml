@@ -28,6 +28,11 @@ jobs:
             echo "::error::The tag is $GITHUB_REF_NAME, but package.json has the version $version."
             exit 1
           fi
+          # Without that section, the gate requires the fixtures of this build's command format.
+          if grep -q '^## Unreleased' CHANGELOG.md; then
+            echo "::error::CHANGELOG.md still has the section 'Unreleased'. Freeze the format as CONTRIBUTING.md describes."
+            exit 1
+          fi
           mkdir "$RUNNER_TEMP/release"
           awk -v version="$version" '/^## / { inside = ($2 == version); next } inside' CHANGELOG.md >"$RUNNER_TEMP/release/notes.md"
           if [ ! -s "$RUNNER_TEMP/release/notes.md" ]; then

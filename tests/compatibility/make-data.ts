@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { Cluster, GUEST, until } from '../e2e/cluster.ts';
 import { type Release, ReleasedBuild } from '../e2e/released.ts';
 import { addImageVm, addTofuResources } from './make-format-6.ts';
+import { addUsage } from './make-format-7.ts';
 import { commitArgument } from './sources.ts';
 import { type Digests, digestsOf, SECRETS, type Written } from './used-host.ts';
 
@@ -51,6 +52,7 @@ try {
     release === 'b6bebde5'
       ? []
       : [...(await addImageVm(host, ctl)), ...(await addTofuResources(host, released.n3xctl))];
+  if (release !== 'b6bebde5' && release !== 'e5356626') later.push(...(await addUsage(host, ctl)));
 
   const volumes = '--volume name=data,size=8M,mount=/data --volume name=logs,size=4M,mount=/logs';
   await ctl(`vm create db --memory 128M --no-ssh --failover stay --secret pw ${volumes} --no-start`);

@@ -2,21 +2,45 @@
  * Writes logs of a released commit's simulator into its folder, one for each `WORKLOAD[:SEED[:PROFILE]]`:
  *
  *     node tests/compatibility/make-logs.ts e5356626 live images:2 copies:1:released
+ *
+ * `--source` changes the VMs of the workloads, because few of them have VMs with modules or from a flake.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { recordKey } from '@n3x/core/machine/state/record-codec';
 import { HashSum, hashWithoutWording } from '@n3x/core/machine/state/record-hash';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { VmSpec } from '@n3x/core/model/vm';
 import type { Recording } from './recording.ts';
 import { commitArgument, sourcesOf } from './sources.ts';
 
 const ENTRIES_MAX = 400;
 const ENTRIES_PER_HASH = 10;
+const FLAKE = { kind: 'flake', ref: 'github:someone/guests', attribute: 'vm' } as const;
+
+/** What each `--source` does to a spec. */
+const SOURCES: Record<string, (spec: VmSpec) => VmSpec> = {
+  modules: (spec) =>
+    spec.source.kind === 'inline'
+      ? { ...spec, source: { ...spec.source, modules: [...spec.source.modules, FLAKE] } }
+      : spec,
+  flake: (spec) => ({ ...spec, source: FLAKE }),
+  disposable: (spec) => ({ ...spec, source: FLAKE, disposable: true }),
+};
 
 const commit = commitArgument();
 const packages = join(sourcesOf(commit), 'packages');
+const { values, positionals } = parseArgs({ options: { source: { type: 'string' } }, allowPositionals: true });
+// This comes before the simulator's import, because some workloads make their specs when they load.
+if (values.source !== undefined) {
+  const change = SOURCES[values.source];
+  if (change === undefined) throw new Error(`--source takes one of ${Object.keys(SOURCES).join(', ')}`);
+  const { vmSpecSchema }: typeof import('@n3x/core/model/vm') = await import(join(packages, 'core/src/model/vm.ts'));
+  const { parse } = vmSpecSchema;
+  vmSpecSchema.parse = (input) => parse(change(parse(input)));
+}
 const { Replica }: typeof import('@n3x/core/loop/replica') = await import(join(packages, 'core/src/loop/replica.ts'));
 const { simulate }: typeof import('@n3x/sim/simulator') = await import(join(packages, 'sim/src/simulator.ts'));
 const { resolveRequest }: typeof import('@n3x/sim/commands/run-options') = await import(
@@ -55,8 +79,11 @@ function record(run: string): Recording {
 
 const folder = join(import.meta.dirname, commit, 'log');
 mkdirSync(folder, { recursive: true });
-for (const run of process.argv.slice(3)) {
-  const name = `${run.replaceAll(':', '-')}.json.gz`;
+for (const run of positionals.slice(1)) {
+  const name = `${run
+    .split(':')
+    .concat(values.source ?? [])
+    .join('-')}.json.gz`;
   writeFileSync(join(folder, name), gzipSync(JSON.stringify(record(run)), { level: 9 }));
   console.log(`wrote ${commit}/log/${name}`);
 }

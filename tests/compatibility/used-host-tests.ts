@@ -8,7 +8,8 @@ import type { Release } from '../e2e/released.ts';
 import { opens } from './stored-hosts.ts';
 import { digestsOf, SECRETS, unpackUsedHost } from './used-host.ts';
 
-async function revealsSecrets(t: Test, host: Host): Promise<void> {
+/** Checks that a host opens the secrets of `used.tgz`. */
+export async function revealsSecrets(t: Test, host: Host): Promise<void> {
   for (const [secret, expected] of Object.entries(SECRETS)) {
     const args = `secret get ${secret}`.split(' ');
     const { value } = await until('the secret opens', 60_000, () => host.json<{ value: string }>(args));

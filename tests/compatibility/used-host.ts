@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Point } from '@n3x/core/api/usage-history-routes';
 import type { Host } from '../e2e/cluster.ts';
 import type { Release } from '../e2e/released.ts';
 
@@ -20,6 +21,18 @@ export interface Written {
   readonly clusterId: string;
   /** After each boot of the VM `db`, it got the snapshot `boot-N` and a backup. The export is from the last one. */
   readonly boots: readonly { readonly backup: string; readonly images: Digests }[];
+}
+
+/** The content of `usage.json`, from bbaf659e on: the measured steps that the release showed at `atMs`. */
+export interface ShownUsage {
+  readonly atMs: number;
+  /** The uid of the VM. */
+  readonly uid: string;
+  readonly host: readonly Point[];
+  readonly pool: readonly Point[];
+  readonly vm: readonly Point[];
+  /** In half hours. The other steps are minutes. */
+  readonly vmWeek: readonly Point[];
 }
 
 /** Unpacks the archive into a directory. */

@@ -2,10 +2,11 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { digestsOf, unpackUsedHost } from '../compatibility/used-host.ts';
+import { revealsSecrets } from '../compatibility/used-host-tests.ts';
 import { consoleOf, items, ok } from './backup-tools.ts';
 import { Cluster } from './cluster.ts';
 
-for (const release of ['b6bebde5', 'e5356626'] as const) {
+for (const release of ['b6bebde5', 'e5356626', 'bbaf659e'] as const) {
   await t.test(release, async (t) => {
     const cluster = await Cluster.formed(1);
     t.teardown(() => cluster.destroy());
@@ -36,3 +37,17 @@ for (const release of ['b6bebde5', 'e5356626'] as const) {
     });
   });
 }
+
+await t.test('the state in a target of bbaf659e restores its cluster, with secrets and data', async (t) => {
+  const cluster = await Cluster.create(1);
+  t.teardown(() => cluster.destroy());
+  const host = cluster.host(0);
+  const { boots } = await unpackUsedHost('bbaf659e', cluster.directory);
+  const repository = join(cluster.directory, 'repository');
+  await host.start();
+  await ok(host, `cluster restore --from ${repository} --key-file ${repository}.key`);
+  const vms = await items<{ name: string }>(host, 'vm list -A');
+  t.same(vms.map(({ name }) => name).sort(), ['db', 'infra.db', 'infra.web-0', 'whole']);
+  t.same(await digestsOf(host, 'db'), boots.at(-1)?.images);
+  await revealsSecrets(t, host);
+});

@@ -10,7 +10,7 @@ import { Session } from './session.ts';
 const ROOT = join(import.meta.dirname, '../..');
 
 /** A released build whose programs are kept. */
-export type Release = '66b8f75' | 'b6bebde5' | 'e5356626';
+export type Release = '66b8f75' | 'b6bebde5' | 'e5356626' | 'bbaf659e';
 
 /** The programs of a released build. */
 export class ReleasedBuild {
@@ -26,7 +26,7 @@ export class ReleasedBuild {
   /** Unpacks it into a new folder of `parent`. */
   static async unpack(release: Release, parent: string): Promise<ReleasedBuild> {
     const directory = join(parent, 'released');
-    await mkdir(directory);
+    await mkdir(directory, { recursive: true });
     const archive = join(ROOT, 'tests/compatibility', release, 'programs.tgz');
     const unpacked = await run('tar', ['-xzf', archive, '-C', directory]);
     if (unpacked.code !== 0) throw new Error(`tar: ${unpacked.stderr}`);
