@@ -45,7 +45,7 @@ t.test('a key depends on the settings of the tests, and not on the machine', asy
   for (const [path, text] of Object.entries(FILES)) append(join(root, 'here'), path, text);
   cpSync(join(root, 'here'), join(root, 'there'), { recursive: true });
   const keyOf = (place: string, env = {}) => new Inputs(env, join(root, place)).keyOf('tests/one/a.test.ts');
-  t.equal(keyOf('there', { N3X_KVM: 'yes', HOME: '/home/ann' }), keyOf('here'));
+  t.equal(keyOf('there', { N3X_KVM: 'yes', USER: 'ann' }), keyOf('here'));
   for (const name of ['N3X_SEED', 'N3X_REWRITE', 'TAP_GREP'])
     t.not(keyOf('here', { [name]: '2' }), keyOf('here'), name);
 });
