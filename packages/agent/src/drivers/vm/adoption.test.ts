@@ -149,3 +149,16 @@ t.test('a directory with only the source of a share takes no name, and keeps its
   t.equal(host.observed[0]?.managed?.uid, vm.uid);
   t.equal(await readFile(host.path('web', 'persist/key'), 'utf8'), 'mine');
 });
+
+t.test('an adopted guest needs no login prompt, also if an earlier build has adopted it', async (t) => {
+  await using host = await TestHost.create();
+  const { spec } = vmOf('web');
+  const atLogin = { ...spec, readiness: { type: 'console', pattern: 'login:' }, readyTimeoutSeconds: 2 } as const;
+  for (const name of ['web', 'old']) await makeForeign(host, name);
+  await host.driver.adopt(vmOf('web', { spec: atLogin }));
+  t.equal((await host.until('web', ({ process }) => process !== undefined)).ready, true);
+  await host.driver.adopt(vmOf('old'));
+  t.equal((await host.until('old', ({ process }) => process !== undefined)).ready, false);
+  host.driver.watch([{ vm: vmOf('old', { spec: atLogin }), power: 'running' }]);
+  await host.until('old', ({ ready }) => ready);
+});

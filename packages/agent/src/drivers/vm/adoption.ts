@@ -164,7 +164,8 @@ export class Adoption {
       await closeVmFiles(layout, name);
       await layout.sign(directory);
       const run = await supervisor.takeOver(name, vm.fenced);
-      if (run !== undefined) await layout.updateMarker(name, (marker) => ({ ...marker, run: withRunner(run, marker) }));
+      if (run !== undefined)
+        await layout.updateMarker(name, (marker) => ({ ...marker, run: adoptedRun(run, marker, vm) }));
     } catch (error) {
       await putBack(directory, claim.kind === 'foreign' ? claim.left : undefined);
       await layout.handBack(name);
@@ -216,8 +217,9 @@ async function putBack(directory: string, left: Left | undefined): Promise<void>
   else await discard(join(directory, MARKER_FILE));
 }
 
-function withRunner(run: Run, marker: Marker): Run {
-  return { ...run, restarts: marker.restarts };
+/** The guest has printed its boot long ago, and perhaps to no log. Other probes can still be asked. */
+function adoptedRun(run: Run, { restarts }: Marker, { spec }: DriverVm): Run {
+  return { ...run, restarts, readySeen: run.readySeen || spec.readiness.type === 'console' };
 }
 
 /** Why a microVM cannot be adopted, in words. */

@@ -15,6 +15,7 @@ import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
 import { readForwards } from '../microvm/runner.ts';
 import type { VmProcess } from '../usage/counters.ts';
+import { printsToJournal } from './console/console.ts';
 import type { FrozenVms } from './frozen-vms.ts';
 import { managedOf, readBuild, readLastEnd, readRunners } from './observed-files.ts';
 import { listensOn } from './ports/host-sockets.ts';
@@ -288,16 +289,19 @@ export class Observer {
   #probed(name: string, marker: Marker, pid: number): Condition {
     const { run } = marker;
     if (run === null) return UNASKED;
-    const probed = this.#probes.get(name);
+    const last = this.#probes.get(name);
+    // An adoption declares its guest ready, perhaps after the probes have begun.
+    const probed = run.readySeen && last?.loop.condition.ready === false ? undefined : last;
     const known = probed?.runId === run.id ? probed.loop.condition : storedCondition(run);
     const vm = this.#watched.get(name);
     if (vm === undefined || vm.uid !== marker.uid || this.#isSuspended(name, pid)) return known;
     if (probed?.runId === run.id && probeSettings(probed.vm) === probeSettings(vm)) return known;
-    probed?.loop.stop();
+    last?.loop.stop();
     const loop = new ProbeLoop({
       vm,
       context: this.#context(name, pid),
       from: known,
+      lacksConsole: async () => run.unmarked === true || (run.supervisor === 'systemd' && (await printsToJournal(pid))),
       isPaused: () => this.#options.layout.has(name, noteFile('paused')).catch(() => false),
       startedAtMs: this.#continuedAtMs(name, pid) ?? startOf(run, this.#options.layout),
       onChange: (condition) => void this.#changed(name, run.id, condition),

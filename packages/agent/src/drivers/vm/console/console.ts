@@ -9,7 +9,7 @@ import type { Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import { lstat, O_PATH, open, readlink, realpath } from '../../../base/disk.ts';
 import { FileRefused } from '../../../base/failure.ts';
-import { unlessMissing } from '../../../base/files.ts';
+import { unlessGone, unlessMissing } from '../../../base/files.ts';
 import { discard, putInPlace, unlessRefused } from '../../../base/guarded-files.ts';
 import { inlineScript, scriptText } from '../../../base/inline-script.ts';
 import { fileSize, readRange } from '../../../base/log-file.ts';
@@ -61,6 +61,11 @@ export async function openInputPipe(directory: string, flags = 0): Promise<numbe
 /** Whether n3x keeps the console of a process. It does not for processes started by others or by an early n3xd. */
 export function isConsoleKept(directory: string, pid: number): Promise<boolean> {
   return hasOpen(pid, 1, directory, CONSOLE_OUTPUT);
+}
+
+/** Whether a process prints to a socket, as a unit does to the journal when n3x has not changed it. */
+export async function printsToJournal(pid: number): Promise<boolean> {
+  return (await unlessGone(readlink(`/proc/${pid}/fd/1`)))?.startsWith('socket:') === true;
 }
 
 /** Whether a process reads the console's input. */

@@ -36,6 +36,8 @@ export interface ProbeLoopOptions {
   readonly startedAtMs: number;
   /** Whether n3x has paused the guest, as for a snapshot. Never rejects. */
   readonly isPaused: () => Promise<boolean>;
+  /** Whether n3x did not start the process, and so may never see its login prompt. */
+  readonly lacksConsole?: () => Promise<boolean>;
   /** Called at each change. */
   readonly onChange: (condition: Condition) => void;
   readonly onError: (error: unknown) => void;
@@ -82,9 +84,9 @@ export class ProbeLoop {
     const { readiness } = this.#options.vm.spec;
     for (let wait = FIRST_PAUSE_MS; !signal.aborted; wait = Math.min(LONGEST_PAUSE_MS, wait * PAUSE_GROWTH)) {
       const answer = await this.#ask(readiness);
-      const byAgent = !answer.ok && (await this.#agentStandsIn());
+      const isReady = answer.ok || (await this.#agentStandsIn()) || (await this.#ageStandsIn());
       if (signal.aborted) return;
-      if (answer.ok || byAgent) {
+      if (isReady) {
         this.#become({ ready: true, unhealthy: false });
         return;
       }
@@ -96,6 +98,14 @@ export class ProbeLoop {
   async #agentStandsIn(): Promise<boolean> {
     const { vm, startedAtMs } = this.#options;
     return bootMs() - startedAtMs >= agentCountsAfterMs(vm.spec) && (await this.#ask({ type: 'agent' })).ok;
+  }
+
+  /** The journal has only whole lines, and forgets them. So such a process counts as ready after half of its time limit. */
+  async #ageStandsIn(): Promise<boolean> {
+    const { vm, startedAtMs, lacksConsole, onError } = this.#options;
+    const { readiness, readyTimeoutSeconds } = vm.spec;
+    if (readiness.type !== 'console' || bootMs() - startedAtMs < (readyTimeoutSeconds * 1000) / 2) return false;
+    return (await lacksConsole?.().catch(onError)) === true;
   }
 
   async #whileItRuns(answered: boolean): Promise<void> {

@@ -378,7 +378,8 @@ export class SystemdSupervisor implements Supervisor {
         runner,
         consoleOffset: 0,
         stopping: before.run?.stopping ?? false,
-        readySeen: false,
+        // An adoption may have recorded this process since `marker` was read.
+        readySeen: before.run?.id === unit.invocation && before.run.pid === unit.mainPid && before.run.readySeen,
       },
     }));
     if (this.#fence.knows('units', unitOf(name))) await this.#listMain(name, noted);
