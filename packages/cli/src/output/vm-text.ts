@@ -5,6 +5,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { COPY_KINDS } from '@n3x/core/model/copies';
 import { claimedDevices, DEVICE_MISSING, sharesOf } from '@n3x/core/model/device-uses';
+import { foreignRunnerText } from '@n3x/core/model/foreign-runner-text';
 import { VOLUMES_DIFFER } from '@n3x/core/model/found-volumes-text';
 import { KEYS_PENDING } from '@n3x/core/model/guest-keys';
 import { RESTART_NEEDED, VOLUME_FAILED } from '@n3x/core/model/hot-plug';
@@ -317,6 +318,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ['PID', status.pid === undefined ? undefined : String(status.pid)],
     ['Runner', status.currentRunner],
     ['Booted', bootedText(status)],
+    ['Warning', status.foreignRunner && `it ${foreignRunnerText(vm.name)}`],
     ['Set', vm.memberOf === undefined ? undefined : `${vm.memberOf.set}, revision ${vm.memberOf.template}`],
     ['Build', buildText(vm)],
     ['Restarts', `${vm.restarts} asked, ${status.observedRestarts} done`],

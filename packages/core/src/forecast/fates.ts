@@ -98,6 +98,8 @@ function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
   if (goal.reason === 'Pinned') return pinned(host.name);
   if (goal.reason === 'Manual') return byHand(`migrate ${vm.name} --to`);
   if (goal.reason === 'Stays') return { reason: 'Stays', message: goal.message, remedy };
+  if (goal.reason === 'ForeignRunner')
+    return { reason: 'Stays', message: goal.message, remedy: `n3xctl vm update ${vm.name} --rebuild` };
   return noRoom(goal.parts?.cause ?? goal.message, goal.parts?.remedy);
 }
 

@@ -201,6 +201,8 @@ export const vmStatusSchema = z.strictObject({
   bootedRunner: z.string().max(512).optional(),
   /** Who has reported these two. */
   agentId: agentIdSchema,
+  /** One of these two, if n3x did not build it. */
+  foreignRunner: since(8, 'omit', z.string().max(512).optional()),
   /** Resources that the built configuration needs, read from its evaluation. */
   evaluated: evaluatedSchema.optional(),
   /** Inputs of its last build. */

@@ -41,6 +41,7 @@ export const WARNING_CODES = {
   VmUnhealthy: 'error',
   VmLost: 'error',
   VmEmulated: 'warning',
+  ForeignRunner: 'warning',
   KeysPending: 'warning',
   ClockNotSet: 'warning',
   DeviceMissing: 'warning',

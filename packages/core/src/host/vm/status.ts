@@ -7,6 +7,7 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { BackoffView } from './backoff.ts';
 import { hasLostBuild, seenUpdating } from './build-trial.ts';
 import { recentRestarts } from './ended.ts';
+import { foreignRunnerOf, withUnknownData } from './foreign-runner.ts';
 import { type CpuHost, reportedBootState } from './guest-cpu.ts';
 import type { Seen } from './seen.ts';
 import { stopLimitOf } from './stop-limit.ts';
@@ -35,7 +36,9 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   if (own?.process !== undefined) status.pid = own.process.pid;
   if (own?.currentRunner !== undefined) status.currentRunner = own.currentRunner;
   if (own?.bootedRunner !== undefined) status.bootedRunner = own.bootedRunner;
-  if (evaluated !== undefined) status.evaluated = evaluated;
+  const foreignRunner = foreignRunnerOf(vm, own);
+  if (foreignRunner !== undefined) status.foreignRunner = foreignRunner;
+  if (evaluated !== undefined) status.evaluated = foreignRunner === undefined ? evaluated : withUnknownData(evaluated);
   if (built !== undefined) status.built = built;
   if (startedAgain !== 0) status.startedAgain = startedAgain;
   if (halt !== undefined) status.halt = halt;

@@ -1,4 +1,5 @@
 /** Shared rules for moving VMs: which VMs must stay, what counts where, and how a move is cancelled. */
+import { foreignRunnerText } from '../../model/foreign-runner-text.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import { isDisposable, type Vm, vmVolumes } from '../../model/vm.ts';
@@ -15,6 +16,8 @@ export function staysPut(
   vm: Vm,
   cause: MoveCause,
 ): { readonly reason: string; readonly message: string } | undefined {
+  if (vm.status.foreignRunner !== undefined && cause !== 'evacuate')
+    return { reason: 'ForeignRunner', message: foreignRunnerText(vm.name) };
   if (vm.foundVolumes !== undefined) {
     return {
       reason: 'HasData',

@@ -121,11 +121,21 @@ function withStatus(vm: Vm, status: VmStatus): Vm {
   return withoutUsedLookup({ ...base, status, ...kept });
 }
 
+/** A VM that gets a new directory, as in a failover or a rename, loses a runner that n3x did not build. */
+function revertedRunnerEvent(tx: Transaction, vm: Vm, status: VmStatus): void {
+  const { foreignRunner, currentRunner } = vm.status;
+  if (foreignRunner === undefined || status.foreignRunner !== undefined || vm.deleting) return;
+  if (currentRunner !== undefined && status.currentRunner !== undefined) return;
+  const message = `goes back to n3x's build, because n3x did not build ${foreignRunner}: run \`n3xctl vm update ${vm.name} --rebuild\``;
+  tx.event(aboutVm(vm.name), 'RunnerReverted', message, 'warning');
+}
+
 /** Records the events for the change of `vm` to `status`. `stored` is the VM after that change. */
 function statusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): void {
   if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
     tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
   }
+  revertedRunnerEvent(tx, vm, status);
   fallbackEvents(tx, vm, status);
   startOrderEvent(tx, vm, status);
   // Giving up deserves an event, even if the VM had already failed before.

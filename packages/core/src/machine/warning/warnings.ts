@@ -7,6 +7,7 @@ import { blockedText } from '../../model/bridge-text.ts';
 import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import { DEVICE_MISSING } from '../../model/device-uses.ts';
+import { foreignRunnerText } from '../../model/foreign-runner-text.ts';
 import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import { KEYS_PENDING } from '../../model/guest-keys.ts';
 import { type Host, hasKvm } from '../../model/host.ts';
@@ -295,6 +296,8 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   if (differs !== undefined) found.push(warning(vm, 'volumes', VOLUMES_DIFFER, differs));
   if (reason === DEVICE_MISSING) found.push(warning(vm, 'device', DEVICE_MISSING, message));
   if (reason === KEYS_PENDING) found.push(warning(vm, 'keys', KEYS_PENDING, message));
+  if (vm.status.foreignRunner !== undefined)
+    found.push(warning(vm, 'runner', 'ForeignRunner', `it ${foreignRunnerText(vm.name)}`));
   if (vm.status.clockNotSet === true) {
     const late = `its clock may be behind, because its guest agent did not set it after a pause: see \`n3xctl vm show ${vm.name}\``;
     found.push(warning(vm, 'clock', 'ClockNotSet', late));

@@ -178,8 +178,7 @@ export class InlineBuilder {
     const path = layout.path(name, directory);
     await layout.removeFolder(name, directory);
     for (const [file, text] of Object.entries(files)) await layout.writeFile(name, `${directory}/${file}`, text);
-    const ref = `path:${path.split('/').map(encodeURIComponent).join('/')}`;
-    return { ref, attribute: name, directory: layout.directory(name) };
+    return { ref: flakeAt(path), attribute: name, directory: layout.directory(name) };
   }
 
   async #note(name: string, line: string): Promise<void> {
@@ -187,4 +186,9 @@ export class InlineBuilder {
     log.write(`n3x: ${line}\n`);
     await log.end();
   }
+}
+
+/** The reference of the flake in a directory. */
+export function flakeAt(path: string): string {
+  return `path:${path.split('/').map(encodeURIComponent).join('/')}`;
 }

@@ -16,7 +16,7 @@ import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
 import { storedSource } from '../../../nix/flake-lock.ts';
 import { confirmSource } from '../../../nix/guest-sources.ts';
 import { isForOtherSystem } from '../../microvm/runner.ts';
-import { InlineBuilder, type InlineContext } from './inline-builder.ts';
+import { DEFINITION, flakeAt, InlineBuilder, type InlineContext } from './inline-builder.ts';
 
 /** Everything that building needs. */
 export interface BuilderContext extends InlineContext {
@@ -50,6 +50,7 @@ export class VmBuilder {
     const { made } = vm;
     const isHere = made !== undefined && (await this.obtain(vm.name, made.runner, signal));
     if (isHere && !(await isForOtherSystem(made.runner, this.#context.system))) {
+      await this.#nameFlake(vm);
       return { built: asBuilt(made), ...(made.evaluated === undefined ? {} : { resources: made.evaluated }) };
     }
     await BuildLog.rotate(this.#context.layout.path(vm.name, BUILD_LOG));
@@ -57,6 +58,7 @@ export class VmBuilder {
     if (before === undefined)
       return await this.#build(vm, vm.flakePin && (await this.#usable(vm.name, vm.flakePin, signal)), signal);
     const again = (await this.#ofStandby(vm, before)) ?? (await this.#again(vm, before, signal));
+    await this.#nameFlake(vm);
     if (again.built.runner !== before.runner) {
       const fields = { vm: vm.name, before: before.runner, now: again.built.runner };
       this.#context.journal.log('warn', 'microvm.builtDifferently', fields);
@@ -76,6 +78,13 @@ export class VmBuilder {
       (await this.#copies.run(async () => (await isHere()) || (await fetchPath(name, runner, signal)), signal)) ||
       (await this.#downloads.run(() => nix.substitute(runner, directory, signal), signal))
     );
+  }
+
+  /** For a runner that was built elsewhere. The `microvm` command gives up at a VM without the file `flake`. */
+  async #nameFlake({ name, spec: { source } }: DriverVm): Promise<void> {
+    const { layout } = this.#context;
+    const ref = source.kind === 'flake' ? source.ref : flakeAt(layout.path(name, DEFINITION));
+    await layout.writeFile(name, 'flake', `${ref}\n`);
   }
 
   async #ofStandby(vm: DriverVm, before: Built): Promise<MadeRunner | undefined> {

@@ -1,0 +1,30 @@
+/** Notices a runner that `microvm -u` or `microvm.deploy` has installed in place of n3x's build. */
+import type { Evaluated } from '../../model/revision.ts';
+import { buildGeneration, type Vm } from '../../model/vm.ts';
+import { wantedBuild } from '../../model/wanted-build.ts';
+import type { ObservedVm } from '../../ports/driver.ts';
+
+/** The runner that the VM has booted or will boot, if n3x did not build it. */
+export function foreignRunnerOf(vm: Vm, own: ObservedVm | undefined): string | undefined {
+  if (own === undefined) return undefined;
+  const { currentRunner, bootedRunner, built, managed } = own;
+  const known = vm.status.foreignRunner;
+  // Its process counts until it ends, unless n3x has built the same runner since.
+  if (known !== undefined && known === bootedRunner && known !== built?.runner) return known;
+  // The driver reports `built` only if that has produced `current`.
+  if (built !== undefined || currentRunner === undefined) return undefined;
+  if (currentRunner === known) return known;
+  const isInstalled = managed?.epoch === vm.assignment?.epoch && (managed?.builtGeneration ?? 0) >= buildGeneration(vm);
+  const expected = isInstalled ? expectedRunner(vm) : undefined;
+  return expected === undefined || expected === currentRunner ? undefined : currentRunner;
+}
+
+function expectedRunner(vm: Vm): string | undefined {
+  const restored = vm.revision?.restores === undefined ? undefined : vm.revision.runner;
+  return wantedBuild(vm)?.runner ?? restored ?? vm.status.built?.runner;
+}
+
+/** An evaluation without its knowledge of where the guest keeps data. Another runner may have more such places. */
+export function withUnknownData({ vcpu, memoryMib, taps, guest }: Evaluated): Evaluated {
+  return { vcpu, memoryMib, ...(taps && { taps }), ...(guest && { guest }) };
+}
