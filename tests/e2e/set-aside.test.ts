@@ -59,9 +59,9 @@ await t.test('the VM can come back, and its deletion keeps the mount and a copy 
 await t.test('the data in a directory that an earlier build was removing is set aside too', async (t) => {
   sh(first, 'mkdir -p .old.removed/nas; mount --bind web/persist .old.removed/nas; touch .old.removed/var.img');
   const clean = () => n1.call(['host', 'orphans', 'delete', first.name, '--force', '--yes']);
-  t.match(await clean(), { code: 1, stderr: /nas is a mount point/ });
+  t.match(await clean(), { code: 7, stderr: /nas is a mount point/ });
   sh(first, 'umount .old.removed/nas');
-  t.match(await clean(), { code: 1, stderr: /now set aside in \S+\.old@/ });
+  t.match(await clean(), { code: 7, stderr: /now set aside in \S+\.old@/ });
   t.equal((await setAside(first)).length, 3);
 });
 
@@ -69,7 +69,7 @@ await t.test('it is deleted only by name, and with consent', async (t) => {
   const command = ['host', 'orphans', 'delete', first.name];
   const names = (await setAside(first)).map(({ what }) => what);
   t.not((await n1.call([...command, ...names])).code, 0);
-  t.match(await n1.call([...command, `${first.stateDirectory}/web/persist`, '--yes']), { code: 1, stderr: /unmount/ });
+  t.match(await n1.call([...command, `${first.stateDirectory}/web/persist`, '--yes']), { code: 7, stderr: /unmount/ });
   await ctl(...command, ...names, '--yes');
   t.same(await setAside(first), []);
   t.equal(sh(first, 'cat web/persist/file'), 'nas');
