@@ -131,3 +131,22 @@ t.test('output without an error is told from its end', (t) => {
   t.match(errorOf('\u001b[31;1merror:\u001b[0m red'), { first: 'error: red' });
   t.end();
 });
+
+t.test('an error quotes only the log of its own derivation', async (t) => {
+  const log = ['check> line 7: no such option', 'check-more> fine', ...Array(9).fill('linux> copying')];
+  const quoted = (error: string) => errorOf([...log, error, 'linux> done'].join('\n')).whole;
+  for (const error of [
+    "error: builder for '/nix/store/abc-check.drv' failed with exit code 1",
+    "error: Cannot build '/nix/store/abc-check-1.2-etc.drv'.",
+  ]) {
+    t.equal(quoted(error), `${log[0]} | ${error}`);
+  }
+  for (const error of ["error: builder for '/nix/store/abc-silent.drv' failed", 'error: out of memory']) {
+    t.equal(quoted(error), error);
+  }
+});
+
+t.test('failed assertions of NixOS come without their trace', async (t) => {
+  const output = 'error:\n  at /flake.nix:1:1:\n\n  error:\n  Failed assertions:\n  - mount it elsewhere\n';
+  t.equal(errorOf(output).whole, 'error: Failed assertions: | - mount it elsewhere');
+});

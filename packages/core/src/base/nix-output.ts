@@ -11,6 +11,8 @@ const GIT_FETCH = /program ['"]git['"] failed|failed to fetch git repository/i;
 /** After a failed fetch, Nix before 2.31 goes on with its cache, and then only misses the commit. */
 const NO_REVISION = /Cannot find Git revision/;
 const GIT_SAYS = /^(?:fatal|ssh|[^\s@]+@[^\s:]+): /;
+/** `--print-build-logs` prefixes each line with the name of its derivation. */
+const BUILDER = /^([\w.+?=-]+)> /;
 /** Lines around an error in Nix's output: places in files, traces, advice. */
 const AROUND =
   /^(?:\d+\||\||\u2026 |\(use '--show-trace'|\(stack trace truncated|For full logs|nix log |Output paths:)/;
@@ -32,11 +34,19 @@ export function errorOf(output: string): ToldError {
   const at = lines.findIndex((line) => /^error:\s*\S/.test(line));
   const first = lines[at];
   if (first === undefined) return { first: lines.at(-1) ?? '', whole: lines.slice(-LOG_LINES).join(' | ') };
-  // `--print-build-logs` prefixes each line with the name of the derivation.
-  const log = lines.slice(0, at).filter((line) => /^[\w.+-]+> /.test(line));
-  const rest = lines.slice(at + 1).filter((line) => !line.startsWith('error:'));
+  const log = logOf(first, lines.slice(0, at));
+  const rest = lines.slice(at + 1).filter((line) => !line.startsWith('error:') && !BUILDER.test(line));
   const whole = [...log.slice(-LOG_LINES), first, ...rest.slice(0, ERROR_LINES)].join(' | ');
   return { first, whole };
+}
+
+/** The log of the derivation that an error names. Nix builds several at once, and mixes their lines. */
+function logOf(error: string, lines: readonly string[]): string[] {
+  const name = /\/[0-9a-z]+-([^/\s']+)\.drv\b/.exec(error)?.[1];
+  if (name === undefined) return [];
+  // Depending on its version, Nix leaves out the derivation's version: from the first dash that no letter follows.
+  const prefixes = [name, name.replace(/-[^A-Za-z].*/, '')];
+  return lines.filter((line) => prefixes.includes(BUILDER.exec(line)?.[1] ?? ''));
 }
 
 /** Why Nix could not reach a server. Undefined if it has failed for another reason. */
@@ -51,6 +61,7 @@ export function fetchProblem(output: string): string | undefined {
 function linesOf(output: string): string[] {
   return output
     .replace(/\p{Cc}\[[\d;?]*[A-Za-z]/gu, '')
+    .replace(/error:\s+(?=Failed assertions:)/, 'error: ')
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '' && !AROUND.test(line));
