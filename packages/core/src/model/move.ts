@@ -105,6 +105,14 @@ export function moveTargetId(vm: MayMove): number | undefined {
   return moveOf(vm)?.targetId;
 }
 
+/** Whether a host needs the things of a VM, because the VM is assigned to it or moves to it. Ask this before clearing any. */
+export function isExpectedOn(
+  vm: MayMove & { readonly assignment: { readonly hostId: number } | null },
+  hostId: number,
+): boolean {
+  return vm.assignment?.hostId === hostId || moveTargetId(vm) === hostId;
+}
+
 /** The VM without its move. Used when its host or target changes in another way. */
 export function withoutMove<T extends MayMove>(vm: T): Omit<T, 'moving'> {
   if (vm.moving === undefined) return vm;

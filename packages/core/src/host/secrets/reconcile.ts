@@ -1,9 +1,11 @@
 /** Compares a host's keys, wraps and plain values with the state. */
+
 import { WRAPS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import { canOpen, neededKeys, type Reader, wrapWork } from '../../machine/secret/readers.ts';
 import { secretUses } from '../../machine/secret/uses.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host.ts';
+import { isExpectedOn } from '../../model/move.ts';
 import { isForHost, SEAL_KEYS_MAX, type Secret } from '../../model/secret.ts';
 import { isHalted } from '../../model/vm.ts';
 import type { FoundSecrets, SecretAction, WrapOrder, Wrapped } from '../../ports/secrets.ts';
@@ -82,7 +84,7 @@ function fileWork({ state, current, host, found }: SecretsView): { writes: Secre
 function leftDisks({ state, host, found }: SecretsView): string[] {
   return found.disks.filter((name) => {
     const vm = state.vm(name);
-    return vm?.assignment?.hostId !== host.id || vm.power !== 'running' || isHalted(vm);
+    return vm === undefined || !isExpectedOn(vm, host.id) || vm.power !== 'running' || isHalted(vm);
   });
 }
 

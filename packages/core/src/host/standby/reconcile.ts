@@ -1,7 +1,9 @@
 /** The reconciler of the runners that a host holds in advance. Pure and level-triggered. */
+
 import { STANDBY_BATCH, type StandbyReport } from '../../machine/standby/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isConfined } from '../../machine/user/guarded.ts';
+import { isExpectedOn } from '../../model/move.ts';
 import type { StandbyHost, StandbyProblem } from '../../model/standby.ts';
 import { type Vm, vmPriority } from '../../model/vm.ts';
 import { wantedBuild } from '../../model/wanted-build.ts';
@@ -64,9 +66,11 @@ function reportOf(vm: Vm, known: StandbyHost, { held, troubles }: StandbyInput):
   return has === undefined ? { name, uid } : { name, uid, runner: has };
 }
 
-/** Whether the VM has come to this host, and its own directory has no link to its runner yet. */
+/** Whether the VM comes to this host, and its own directory may have no link to its runner yet. */
 function isArriving(vm: Vm | undefined, hostId: number): boolean {
-  if (vm?.assignment?.hostId !== hostId || vm.power !== 'running' || vm.deleting) return false;
+  if (vm === undefined || !isExpectedOn(vm, hostId) || vm.power !== 'running' || vm.deleting) return false;
+  // During a move, the status is still that of the old host.
+  if (vm.assignment?.hostId !== hostId) return true;
   return vm.status.currentRunner === undefined || vm.status.phase === 'building';
 }
 

@@ -2,7 +2,7 @@ import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isBackHome } from '../../machine/volume/volumes.ts';
 import { isLostIndex } from '../../model/cluster.ts';
-import { moveTargetId } from '../../model/move.ts';
+import { isExpectedOn } from '../../model/move.ts';
 import { isFenced, type Vm } from '../../model/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import { mayReturn } from './lease-lost.ts';
@@ -35,7 +35,7 @@ export function isLeftOver(state: ClusterState, { managed }: ObservedVm): boolea
 export function reconcileObserved(pass: Pass, found: ObservedVm): void {
   const { state, hostId } = pass.input;
   const vm = state.vm(found.name);
-  const isExpected = vm !== undefined && (vm.assignment?.hostId === hostId || moveTargetId(vm) === hostId);
+  const isExpected = vm !== undefined && isExpectedOn(vm, hostId);
   if (!isExpected) clearOrphan(pass, found);
   if (vm === undefined || vm.uid !== found.managed?.uid || !inForce(state, 3)) return;
   const host = state.host(hostId);

@@ -1,9 +1,10 @@
 /**
  * Decides which other host may read a volume's data: only the target of its move, and only while nobody writes to it.
  */
+
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
-import { moveOf } from '../../model/move.ts';
+import { isExpectedOn, moveOf } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { HostVolume, StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
@@ -78,5 +79,5 @@ function isStray({ state, hostId }: ServingHost, { name, managed, process }: Obs
   // A VM that another cluster left here has its own volumes.
   if (own !== undefined && managed.mark !== undefined && !isOwnMark(own, managed.mark)) return false;
   const vm = state.vm(name);
-  return vm?.uid !== managed.uid || vm.assignment?.hostId !== hostId;
+  return vm?.uid !== managed.uid || !isExpectedOn(vm, hostId);
 }
