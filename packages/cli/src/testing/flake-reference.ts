@@ -1,4 +1,5 @@
 /** `nix/cluster/options.nix` and the tables of `docs/reference/flake-options.md`, from the options of a flake. */
+
 import { nixData } from '../commands/collection/flake/nix-data.ts';
 import {
   type FlakeOption,
@@ -8,6 +9,7 @@ import {
   type PlainType,
   withOptionNames,
 } from '../commands/collection/flake/options.ts';
+import { UNLISTED_HYPERVISORS } from '../sdk/requests/choices.ts';
 import { table } from './reference.ts';
 import { unreadTerminal } from './tree.ts';
 
@@ -54,7 +56,9 @@ export function nixOptions(): string {
 function typeText(type: OptionType): string {
   if (typeof type === 'string') return TYPE_TEXTS[type];
   if ('each' in type) return 'set';
-  return 'choices' in type ? type.choices.map((word) => `\`"${word}"\``).join(', ') : type.range.join(' to ');
+  if ('range' in type) return type.range.join(' to ');
+  const listed = type.choices.filter((word) => !UNLISTED_HYPERVISORS.some((one) => one === word));
+  return listed.map((word) => `\`"${word}"\``).join(', ');
 }
 
 function rows(shown: readonly FlakeOption[], all: readonly FlakeOption[], prefix = ''): string[][] {

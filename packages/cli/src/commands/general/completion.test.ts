@@ -53,10 +53,10 @@ t.test('what may stand at the cursor', async (t) => {
     ['vm st', ['start', 'stop']],
     ['-o json token ', ['create', 'list', 'revoke', 'help']],
     ['vm create a --hyp', ['--hypervisor']],
-    ['vm create a --hypervisor c', ['cloud-hypervisor', 'crosvm']],
-    ['vm create a --hypervisor=c', ['--hypervisor=cloud-hypervisor', '--hypervisor=crosvm']],
+    ['vm create a --hypervisor c', ['cloud-hypervisor']],
+    ['vm create a --hypervisor=c', ['--hypervisor=cloud-hypervisor']],
     // bash makes three words of it.
-    ['vm create a --hypervisor = c', ['cloud-hypervisor', 'crosvm']],
+    ['vm create a --hypervisor = c', ['cloud-hypervisor']],
     ['vm update --label a = b --forward 80 : 80 wo', ['worker', 'workers']],
     ['apply --file ', [':file']],
     ['vm list -o y', ['yaml']],

@@ -19,13 +19,18 @@ function addListEdits(command: Command, { flag, noun, row }: EditableList): void
   }
 }
 
+function setChoices(option: Option, choices: readonly string[], unlisted: readonly string[] = []): void {
+  const { parseArg } = option.choices(choices);
+  option.argParser((word, before) => (unlisted.includes(word) ? word : parseArg?.(word, before)));
+}
+
 /** Adds the flags. For an update, flags with fixed choices also take the word that removes their setting. */
 export function withVmFlags(command: Command, use: 'create' | 'update'): Command {
   for (const [heading, rows] of Object.entries(VM_FLAG_GROUPS)) {
     for (const { usage, help, form, removes } of rows) {
-      const { repeats, choices } = form;
+      const { repeats, choices, unlisted } = form;
       const option = (repeats ? repeated(usage, help) : new Option(usage, help)).helpGroup(heading);
-      if (choices) option.choices(use === 'update' ? [...choices, ...removes] : choices);
+      if (choices) setChoices(option, use === 'update' ? [...choices, ...removes] : choices, unlisted);
       command.addOption(option.long === '--flake' ? option.conflicts(INLINE) : option);
     }
   }

@@ -5,16 +5,10 @@
 import { nearest } from '@n3x/core/base/near-miss';
 import { UsageError } from '../errors/usage-error.ts';
 
+/** Hypervisors that help, completion and forms do not offer, because they lack too much. They keep working. */
+export const UNLISTED_HYPERVISORS = ['crosvm', 'kvmtool', 'stratovirt', 'alioth'] as const;
 /** Hypervisors a VM may ask for. */
-export const HYPERVISORS = [
-  'qemu',
-  'cloud-hypervisor',
-  'firecracker',
-  'crosvm',
-  'kvmtool',
-  'stratovirt',
-  'alioth',
-] as const;
+export const HYPERVISORS = ['qemu', 'cloud-hypervisor', 'firecracker', ...UNLISTED_HYPERVISORS] as const;
 /** File systems of a volume. */
 export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none'] as const;
 /** Managers of VMs whose files `vm import` reads. */

@@ -25,6 +25,8 @@ type Parse<Value> = (flag: string, text: string, base: PathBase) => Value;
 interface Form {
   readonly repeats?: true;
   readonly choices?: readonly string[];
+  /** Further words that it takes, but does not offer. */
+  readonly unlisted?: readonly string[];
   /** The least and the most of a whole number. */
   readonly range?: readonly [number, number];
 }
@@ -105,9 +107,11 @@ export function all<Value>(read: Reader<Value>['read']): Reader<Value> {
   return { repeats: true, read };
 }
 
-/** One of some words. */
-export function oneOf<Word extends string>(choices: readonly Word[]): Reader<Word> {
-  return { ...one((flag, text) => parseChoice(flag, text, choices)), choices };
+/** One of some words. It does not offer those that are also in `unlisted`. */
+export function oneOf<Word extends string>(words: readonly Word[], unlisted: readonly Word[] = []): Reader<Word> {
+  const choices = words.filter((word) => !unlisted.includes(word));
+  const parse: Parse<Word> = (flag, text) => unlisted.find((word) => word === text) ?? parseChoice(flag, text, choices);
+  return { ...one(parse), choices, unlisted };
 }
 
 /** A whole number within `[least, most]`. */

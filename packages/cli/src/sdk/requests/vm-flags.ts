@@ -2,7 +2,15 @@
 import { DISK_BUSES, FIRMWARES, GUEST_SYSTEMS, NIC_MODELS } from '@n3x/core/model/boot-limits';
 import { DISK_CACHES, FIRST_HARDWARE, NET_QUEUES_MAX, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
 import { parseBootOrder, parsePasswordHash } from './boot.ts';
-import { FAILOVER_MODES, HYPERVISORS, PROBE_FORMS, RESTART_POLICIES, STRATEGIES, SYSTEMS } from './choices.ts';
+import {
+  FAILOVER_MODES,
+  HYPERVISORS,
+  PROBE_FORMS,
+  RESTART_POLICIES,
+  STRATEGIES,
+  SYSTEMS,
+  UNLISTED_HYPERVISORS,
+} from './choices.ts';
 import { parseSeconds } from './duration.ts';
 import { all, each, one, oneOf, VmFlag, whole } from './flag-kinds.ts';
 import { parseLabels } from './labels.ts';
@@ -79,7 +87,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
   ],
   'Guest:': [
     flag('--hypervisor <name>', 'hypervisor (default: qemu)')
-      .sets('source', 'hypervisor', oneOf(HYPERVISORS))
+      .sets('source', 'hypervisor', oneOf(HYPERVISORS, UNLISTED_HYPERVISORS))
       .ofGuest(),
     flag(
       '--cpu <model>',

@@ -39,11 +39,12 @@ export function flagField(flag: VmFlag, spec?: VmSpec): Field {
   const isCheck = usage === long;
   const initial = spec && presentTexts(spec, flag).join('\n');
   const mayBeEmpty = !initial || removes.length > 0 || isCheck || form.repeats === true;
+  const choices = form.choices?.concat(form.unlisted?.filter((word) => word === initial) ?? []);
   return {
     name,
     label: labelOf(flag),
     type: isCheck ? 'check' : form.repeats && 'lines',
-    options: form.choices && [...(mayBeEmpty ? [['', 'default'] as const] : []), ...optionsOf(form.choices)],
+    options: choices && [...(mayBeEmpty ? [['', 'default'] as const] : []), ...optionsOf(choices)],
     initial,
     required: !mayBeEmpty,
     hint: hintOf(flag),

@@ -73,9 +73,9 @@ const BY_USAGE: Readonly<Record<string, PlainType>> = {
 
 function typeOf({ flags, long, argChoices, parseArg }: Option): OptionType {
   const [, value] = /<(.*)>/.exec(flags) ?? [];
-  const range = VM_FLAGS.find((one) => one.long === long)?.form.range;
+  const { range, unlisted = [] } = VM_FLAGS.find((one) => one.long === long)?.form ?? {};
   if (value === undefined) return 'bool';
-  if (argChoices !== undefined) return { choices: argChoices };
+  if (argChoices !== undefined) return { choices: [...argChoices, ...unlisted] };
   if (range !== undefined) return { range };
   return parseArg === undefined ? (BY_USAGE[value] ?? 'string') : 'strings';
 }
