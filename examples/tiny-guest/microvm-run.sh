@@ -84,7 +84,7 @@ fi
 # Devices, folders and the watchdog from n3x are on PCI. A scan of that bus slows an emulated boot.
 case " $* "@kernelParams@" " in
   *" -readconfig "*) drivers='virtiofs xhci-pci' no_pci= ;;
-  *" tiny.pci "*) drivers= no_pci= ;;
+  *" tiny.pci "*) drivers=pvpanic-pci no_pci= ;;
   *) drivers= no_pci=pci=off ;;
 esac
 [ @arch@ = x86_64 ] || drivers="$drivers gpio_keys crc32c_generic ext4"

@@ -35,7 +35,8 @@ for library in $(LD_TRACE_LOADED_OBJECTS=1 "$dropbear" -V | grep -o '/[^ ]*'); d
   install -D "$library" "system$library"
 done
 sh "$here/modules.sh" "$modules" system/modules \
-  virtio_pci virtio_blk virtio_net button evdev vfat nls_cp437 nls_ascii nls_iso8859-1 crc32c_generic ext4 efivarfs tpm_tis
+  virtio_pci virtio_blk virtio_net button evdev vfat nls_cp437 nls_ascii nls_iso8859-1 crc32c_generic ext4 efivarfs tpm_tis \
+  pvpanic-mmio
 
 # Makes the file $1, an EFI system partition of $mib MiB that boots the folder `system`.
 make_esp() {

@@ -323,8 +323,8 @@
       description = "queues of each virtio NIC on a tap or a network of n3x (default: one for each vCPU, up to 8)";
     };
     hardware = {
-      type = { range = [ 1 2 ]; };
-      description = "revision of its virtual hardware (new VMs: 2)";
+      type = { range = [ 1 3 ]; };
+      description = "revision of its virtual hardware (new VMs: 3)";
     };
     diskCache = {
       type = { choices = [ "none" "writeback" ]; };
@@ -632,8 +632,8 @@
       description = "queues of each virtio NIC on a tap or a network of n3x (default: one for each vCPU, up to 8)";
     };
     hardware = {
-      type = { range = [ 1 2 ]; };
-      description = "revision of its virtual hardware (new VMs: 2)";
+      type = { range = [ 1 3 ]; };
+      description = "revision of its virtual hardware (new VMs: 3)";
     };
     diskCache = {
       type = { choices = [ "none" "writeback" ]; };

@@ -32,6 +32,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
     'guest-port.ts',
   ],
   Linux: ['checks/kernel.ts', 'device-lender.ts', 'board.ts'],
+  'Linux and systemd in a guest': ['console-signs.ts'],
   QEMU: ['live/transfers.ts'],
   'TypeScript sources': ['page-script.ts'],
   'npm packages': [

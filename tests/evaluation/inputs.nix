@@ -31,6 +31,7 @@ in
 known
 // {
   inherit (known.nixpkgs) lib;
+  inherit folders;
   # The flake in a folder. Its inputs may be `nixpkgs`, `microvm`, `n3x` and the flakes of --others, whatever their URLs are.
   callFlake = call "flake";
 }

@@ -1,8 +1,10 @@
 /** Everything that `npm run nix:eval` evaluates. */
+
 import { collectionItems } from './collections.ts';
 import { collisionItems } from './collisions.ts';
 import { exampleItems } from './examples.ts';
 import { flakeItems } from './flake.ts';
+import { guestBootItems } from './guest-boot.ts';
 import { guestItems } from './guests.ts';
 import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
@@ -19,6 +21,7 @@ const PROVIDERS: readonly (() => readonly Item[])[] = [
   machineItems,
   exampleItems,
   guestItems,
+  guestBootItems,
   webItems,
   collectionItems,
 ];

@@ -96,7 +96,8 @@ export async function shell(setup: Setup, script: string, files: Files = {}): Pr
 
 /**
  * Evaluates an expression in a process of its own, and writes its derivations into the store. The expression can use
- * the flakes `nixpkgs`, `microvm` and `n3x`, nixpkgs's `lib`, and `callFlake FOLDER`. `files` are in its folder, so
+ * the flakes `nixpkgs`, `microvm` and `n3x`, nixpkgs's `lib`, the `folders` of all flakes, and `callFlake FOLDER`.
+ * `files` are in its folder, so
  * `callFlake ./.` is the flake among them. Rejects with the message of Nix.
  */
 export async function evaluate(setup: Setup, expression: string, files: Files = {}): Promise<Evaluation> {
@@ -105,7 +106,7 @@ export async function evaluate(setup: Setup, expression: string, files: Files = 
   const here = mkdtempSync(join(directory, 'item-'));
   const folders = Object.entries(flakes).map(([name, folder]) => `${name} = /. + ${nixString(folder)};`);
   const inputs = `import ${nixString(join(import.meta.dirname, 'inputs.nix'))} { ${folders.join(' ')} }`;
-  const main = `let inherit (${inputs}) nixpkgs microvm n3x lib callFlake; in\n${expression}\n`;
+  const main = `let inherit (${inputs}) nixpkgs microvm n3x lib callFlake folders; in\n${expression}\n`;
   write(here, { ...files, 'evaluated.nix': main });
   const settings = {
     // Forbids downloads, variables of the environment, and files outside the folders of `-I`.

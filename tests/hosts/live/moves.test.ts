@@ -1,4 +1,5 @@
 /** Live moves with the real QEMU under a real systemd. `tests/nightly/live-moves.test.ts` has many more. */
+import { UNITS_MARK } from '@n3x/core/model/console-signs';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
 import { type Strike, strike } from './faults.ts';
@@ -67,6 +68,24 @@ await t.test('on a VXLAN, its name, its published port and its gateway follow', 
   t.equal(await page(from, address.trim()), before);
   t.notMatch(await to.must(['journalctl', '-u', 'n3xd']), 'notAnnounced');
   await ctl('vm delete web --yes --wait');
+});
+
+await t.test('a guest with a secret and other optional parts moves, and its failed units stay known', async (t) => {
+  await ctl('secret set word --random');
+  await scene.create('full', '--net home --memory 192M --secret word --volume data:64M:/data --volume bare:16M');
+  const guest = await scene.login('full');
+  const readDisk = 'echo 3 >/proc/sys/vm/drop_caches; md5sum $(grep -l .n3x-secrets /dev/vd[c-z] || echo none)';
+  const disk = await guest.ask(readDisk);
+  t.match(disk, /^[0-9a-f]{32} /);
+  await guest.ask(`echo '${UNITS_MARK} [app.service]' | tee /dev/console`);
+  await until('the unit is reported', PATIENCE_MS, async () => /app\.service/.test(await ctl('vm show full')));
+  for (let moves = 0; moves < 2; moves += 1) {
+    await ctl(`vm migrate full --live --to ${await scene.next('full')} --wait`);
+    t.equal(await guest.ask(readDisk), disk);
+    t.same((await scene.settled('full')).status.failedUnits, ['app.service']);
+  }
+  guest.close();
+  await ctl('vm delete full --yes --wait');
 });
 
 await t.test('the lab sees no second boot beside a running guest', async (t) => {

@@ -5,6 +5,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { COPY_KINDS } from '@n3x/core/model/copies';
 import { claimedDevices, DEVICE_MISSING, sharesOf } from '@n3x/core/model/device-uses';
+import { failedUnitsNow } from '@n3x/core/model/failed-units';
 import { foreignRunnerText } from '@n3x/core/model/foreign-runner-text';
 import { VOLUMES_DIFFER } from '@n3x/core/model/found-volumes-text';
 import { KEYS_PENDING } from '@n3x/core/model/guest-keys';
@@ -276,6 +277,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ['Project', vm.project === DEFAULT_PROJECT ? undefined : vm.project],
     ['Phase', `${paint(PHASE_TONES[vm.phase], vm.phase)} for ${formatAge(status.sinceMs, nowMs)}`],
     ['Reason', reasonText(status)],
+    ['Failed units', failedUnitsNow(status).join(', ') || undefined],
     ['Power', `${vm.power}${vm.deleting ? ', being deleted' : ''}`],
     ['Protected', vm.protected && `against deletion, until \`n3xctl vm unprotect ${vm.name}\``],
     ['Clone of', vm.clonedFrom?.name],

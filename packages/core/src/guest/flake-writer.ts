@@ -5,10 +5,11 @@
  * The values of one VM go only into its runner. So Nix gives VMs with the same modules and mounts the same store disk
  * and initrd.
  */
+
 import { assert } from '../base/assert.ts';
 import { usedDevices } from '../model/device-uses.ts';
 import { emulatedOn } from '../model/emulation.ts';
-import { FIRST_HARDWARE, hardwareOf } from '../model/hardware-revision.ts';
+import { FIRST_HARDWARE, hardwareOf, PANIC_HARDWARE } from '../model/hardware-revision.ts';
 import type { NixSystem } from '../model/names.ts';
 import {
   type Allocation,
@@ -20,8 +21,9 @@ import {
 } from '../model/vm.ts';
 import { localName } from '../model/vm-name.ts';
 import { type AttachedVolume, fileSystemLabel } from '../model/volume.ts';
+import { EMERGENCY_MODULE, UNITS_MODULE } from './boot-problems.ts';
 import { devicesModule } from './devices.ts';
-import { bootableMemoryMib, FIRECRACKER_MODULE, HARDWARE_MODULE } from './hardware.ts';
+import { bootableMemoryMib, FIRECRACKER_MODULE, HARDWARE_MODULE, PANIC_MODULE } from './hardware.ts';
 import { HYPERVISOR_SUPPORT, hasRoomForBalloon, hasRoomForSettings } from './hypervisor-support.ts';
 import { LOGIN_MODULE } from './login.ts';
 import { routeCommands } from './network.ts';
@@ -38,7 +40,7 @@ import { SECRETS_MODULE } from './secrets.ts';
 import { guestFiles, portsOfFirewalld, SETTINGS_DISK, SETTINGS_MODULE, settingsDisk } from './settings.ts';
 import { DEFAULTS_MODULE, IDENTITY_MODULE } from './shared-system.ts';
 import { idKeepers, USER_IDS_MODULE } from './user-ids.ts';
-import { AGENT_MODULE, mountOptions } from './volume-care.ts';
+import { AGENT_MODULE, mountOptions, PRIVATE_DIRECTORIES_MODULE } from './volume-care.ts';
 
 /** Everything needed to write a flake. */
 export interface FlakeInput {
@@ -101,10 +103,14 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     file('runner', RUNNER_MODULE),
     file('settings', SETTINGS_MODULE),
     file('live', LIVE_MODULE),
+    file('emergency', EMERGENCY_MODULE),
+    file('units', UNITS_MODULE),
+    file('private-directories', PRIVATE_DIRECTORIES_MODULE),
     ...(isEmulated ? [file('emulation', EMULATION_MODULE, `inputs.nixpkgs.legacyPackages.${input.system}`)] : []),
     ...(source.hypervisor === 'qemu' && hardwareOf(input) !== FIRST_HARDWARE
       ? [file('hardware', HARDWARE_MODULE, String(hasRoomForBalloon(input.spec)))]
       : []),
+    ...(source.hypervisor === 'qemu' && hardwareOf(input) >= PANIC_HARDWARE ? [file('panic', PANIC_MODULE)] : []),
     ...(source.hypervisor === 'firecracker' ? [file('firecracker', FIRECRACKER_MODULE)] : []),
     lastingOptions(input),
     portsOfFirewalld(source),

@@ -53,6 +53,16 @@ in
 }
 `;
 
+/** The events of the panic device: a panic, and the start of a crash kernel. The default depends on QEMU's version. */
+export const PANIC_EVENTS = 'events=3';
+
+/** What hardware revision 3 adds on QEMU. Its kernel may lack the driver, so n3xd looks for a panic on the console too. */
+export const PANIC_MODULE = `# Gives this guest a device by which its kernel reports a panic.
+{
+  microvm.qemu.extraArgs = [ "-device" "pvpanic-pci,${PANIC_EVENTS}" "-action" "panic=pause" ];
+}
+`;
+
 /** microvm.nix merges `extraConfig` into its own settings, where a list replaces the whole list. */
 export const FIRECRACKER_MODULE = `# Makes firecracker pass on the guest's flushes, which it ignores by default, and take any number of vCPUs.
 { config, lib, options, ... }:

@@ -7,6 +7,9 @@
 import type { InlineSource } from '../model/vm.ts';
 import { HYPERVISOR_SUPPORT } from './hypervisor-support.ts';
 
+/** With a user's name appended, the file in the guest from which sshd takes the VM's keys for that user. */
+export const KEYS_PREFIX = '/run/n3x/vm/ssh-keys.';
+
 /** Whether the guest's firewall lets ssh in. */
 export function opensSshPort({ sshKeys, interfaces, hypervisor }: InlineSource): boolean {
   // Only the host can connect through user networking. Other networks are not needed if there is vsock.
@@ -19,37 +22,43 @@ export function opensSshPort({ sshKeys, interfaces, hypervisor }: InlineSource):
  * So a module removes them when it replaces root's keys, and passes them on when it copies root's keys to a user.
  */
 export const LOGIN_MODULE = `# Lets the keys in this VM's settings log in as root.
-{ config, lib, pkgs, ... }:
+{ config, lib, ... }:
 let
   mark = "# The keys of this VM follow.";
   users = builtins.filter (user: builtins.elem mark user.openssh.authorizedKeys.keys) (builtins.attrValues config.users.users);
+  # Unlike a definition, this also extends a list that a module has set with mkForce.
+  withKeysOfVm = lib.mkOption {
+    apply = files: files ++ lib.optional (builtins.elem "/etc/ssh/authorized_keys.d/%u" files) "${KEYS_PREFIX}%u";
+  };
 in
 {
-  services.openssh = {
-    enable = lib.mkDefault true;
-    # The settings say whether the port is open.
-    openFirewall = lib.mkOverride 1200 false;
-    # A guest without a disk makes its host keys at each start, and an RSA key takes seconds.
-    hostKeys = lib.mkOverride 1200 [
-      {
-        type = "ed25519";
-        path = "/etc/ssh/ssh_host_ed25519_key";
-      }
-    ];
-    settings.PasswordAuthentication = lib.mkDefault false;
-    settings.KbdInteractiveAuthentication = lib.mkDefault false;
-  };
-  services.getty.autologinUser = lib.mkDefault "root";
-  users.users.root.openssh.authorizedKeys.keys = [ mark ];
+  options.services.openssh.authorizedKeysFiles = withKeysOfVm;
+  options.security.pam.sshAgentAuth.authorizedKeysFiles = withKeysOfVm;
 
-  # A mount leaves nothing on the guest's disk, so a key that is taken away is gone at the next start.
-  systemd.services.n3x-settings.postStart = lib.optionalString config.services.openssh.enable ''
-    for user in \${lib.escapeShellArgs (map (user: user.name) users)}; do
-      file=/etc/ssh/authorized_keys.d/$user
-      ! \${pkgs.util-linux}/bin/mountpoint -q "$file" || continue
-      { cat "$file"; echo; cat /run/n3x/vm/ssh-keys; } >"/run/n3x/vm/ssh-keys.$user"
-      \${pkgs.util-linux}/bin/mount --bind "/run/n3x/vm/ssh-keys.$user" "$file"
-    done
-  '';
+  config = {
+    services.openssh = {
+      enable = lib.mkDefault true;
+      # The settings say whether the port is open.
+      openFirewall = lib.mkOverride 1200 false;
+      # A guest without a disk makes its host keys at each start, and an RSA key takes seconds.
+      hostKeys = lib.mkOverride 1200 [
+        {
+          type = "ed25519";
+          path = "/etc/ssh/ssh_host_ed25519_key";
+        }
+      ];
+      settings.PasswordAuthentication = lib.mkDefault false;
+      settings.KbdInteractiveAuthentication = lib.mkDefault false;
+    };
+    services.getty.autologinUser = lib.mkDefault "root";
+    users.users.root.openssh.authorizedKeys.keys = [ mark ];
+
+    # The keys are in memory, so a key that is taken away is gone at the next start.
+    systemd.services.n3x-settings.postStart = lib.optionalString config.services.openssh.enable ''
+      for user in \${lib.escapeShellArgs (map (user: user.name) users)}; do
+        ln -sfn ssh-keys "${KEYS_PREFIX}$user"
+      done
+    '';
+  };
 }
 `;

@@ -2,8 +2,10 @@
  * The settings of a guest: its keys, addresses and open ports. They are no part of its system. They reach it on a small
  * disk when it starts, so VMs that differ only in them boot the same system.
  */
+
 import { assert } from '../base/assert.ts';
 import type { Allocation, InlineSource } from '../model/vm.ts';
+import { earlyStep } from './early-step.ts';
 import { opensSshPort } from './login.ts';
 import { networkFiles } from './network.ts';
 import { expression, type NixExpression, nixValue } from './nix-text.ts';
@@ -60,13 +62,32 @@ export function portsOfFirewalld(source: InlineSource): NixExpression {
         })`);
 }
 
+const UNPACK = earlyStep({
+  name: 'settings',
+  mark: MARK,
+  file: `\${builtIn}`,
+  packages: [],
+  before: ['network-pre.target', 'systemd-networkd.service', 'firewall.service', 'nftables.service'],
+  commands: `mkdir -p /run/n3x/vm
+last=
+tail -n +2 "$disk" | tr -s '\\n' | while read -r file line; do
+  [ -n "$file" ] || continue
+  [ "$file" = "$last" ] || { mkdir -p "/run/''\${file%/*}"; : >"/run/$file"; }
+  printf '%s\\n' "$line" >>"/run/$file"
+  last=$file
+done`,
+});
+
 /**
  * The module that reads the disk. NixOS enables a firewall by default, and a forwarded port behind it would be
  * unreachable. `ip46tables` and the chains come from NixOS's firewall-iptables.nix.
  */
 export const SETTINGS_MODULE = `# Unpacks the settings of this VM into /run, before the network and the firewall start.
-{ config, lib, options, ... }:
+{ config, lib, options, pkgs, ... }:
 let
+  # Without room for a disk, the settings are part of the system.
+  inherit (config.environment) etc;
+  builtIn = lib.optionalString (etc ? "n3x/settings") (etc."n3x/settings".source or "/etc/n3x/settings");
   ports = "/run/n3x/vm/ports.nft";
   backend = config.networking.firewall.backend or (if config.networking.nftables.enable then "nftables" else "iptables");
   # A module that sets openFirewall decides alone.
@@ -74,48 +95,10 @@ let
   opensSsh = openssh.enable && openssh.ports != [ ] && options.services.openssh.openFirewall.highestPrio > 1000;
 in
 {
-  systemd.services.n3x-settings = {
-    description = "n3x: settings of this VM";
-    wantedBy = [ "sysinit.target" ];
-    before = [
-      "sysinit.target"
-      "network-pre.target"
-      "systemd-networkd.service"
-      "firewall.service"
-      "nftables.service"
-    ];
-    unitConfig.DefaultDependencies = false;
-    serviceConfig.Type = "oneshot";
-    serviceConfig.RemainAfterExit = true;
-    # Not all hypervisors give a disk a serial number, so its first bytes identify it. Volumes are never read-only, so
-    # what a guest has written to one cannot pass for settings.
-    script = ''
-      find_settings() {
-        [ ! -e /etc/n3x/settings ] || { echo /etc/n3x/settings; return; }
-        for disk in /dev/vd?; do
-          [ "$(cat "/sys/block/''\${disk##*/}/ro" 2>/dev/null)" = 1 ] || continue
-          [ "$(head -c ${MARK.length} "$disk" | tr -cd a-z0-9-)" != ${MARK} ] || { echo "$disk"; return; }
-        done
-        return 1
-      }
-      tries=0
-      until settings=$(find_settings); do
-        [ $((tries += 1)) -le 150 ] || { echo "no disk has the settings of this VM" >&2; exit 1; }
-        sleep 0.2
-      done
-      mkdir -p /run/n3x/vm
-      last=
-      tail -n +2 "$settings" | tr -s '\\n' | while read -r file line; do
-        [ -n "$file" ] || continue
-        [ "$file" = "$last" ] || { mkdir -p "/run/''\${file%/*}"; : >"/run/$file"; }
-        printf '%s\\n' "$line" >>"/run/$file"
-        last=$file
-      done
-    '';
-    postStart = lib.optionalString opensSsh ''
-      [ ! -e /run/n3x/vm/open-ssh ] || printf 'tcp dport %s accept\\n' \${toString openssh.ports} >>\${ports}
-    '';
-  };
+${UNPACK}
+  systemd.services.n3x-settings.postStart = lib.optionalString opensSsh ''
+    [ ! -e /run/n3x/vm/open-ssh ] || printf 'tcp dport %s accept\\n' \${toString openssh.ports} >>\${ports}
+  '';
 
   networking.firewall.extraCommands = lib.mkIf (backend == "iptables") ''
     [ ! -e \${ports} ] || while read -r protocol _ port _; do

@@ -72,6 +72,10 @@ in
       # Nix would bring the source of nixpkgs into the store disk, and cannot write to that disk anyway.
       nix.enable = weak (microvm.writableStoreOverlay != null || config.nix.gc.automatic || config.nix.optimise.automatic);
       networking.useNetworkd = weak true;
+      # Without a screen, nobody can use a login on it.
+      systemd.services = lib.genAttrs [ "getty@tty1" "autovt@tty1" ] (
+        _: lib.mkIf (!microvm.graphics.enable) { enable = weak false; }
+      );
       # The kernel does not learn that its host has frozen it, and would take the lost time for a lockup.
       microvm.kernelParams = [ "nosoftlockup" ];
       # The runner stops a guest with Ctrl-Alt-Del. On x86_64 it adds a keyboard controller, and a second one loses the

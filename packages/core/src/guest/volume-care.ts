@@ -24,6 +24,35 @@ export function mountOptions(volumes: readonly Volume[]): NixExpression {
         })`);
 }
 
+/**
+ * With `DynamicUser`, systemd keeps a service's directories below `private`, and links to them (systemd.exec(5)). A mount
+ * in place of the link makes the service fail. A mount above the link gets none of the data.
+ */
+export const PRIVATE_DIRECTORIES_MODULE = `# Refuses a mount that a service with DynamicUser cannot use.
+{ config, lib, ... }:
+let
+  bases = { StateDirectory = "/var/lib"; CacheDirectory = "/var/cache"; LogsDirectory = "/var/log"; };
+  mounts = lib.mapAttrsToList (_: one: lib.removeSuffix "/" one.mountPoint) config.fileSystems;
+  isDynamic = _: service: service.enable && builtins.elem (service.serviceConfig.DynamicUser or false) [ true "true" "yes" "on" "1" 1 ];
+  # A value is a list or has spaces, and each entry may have options after a colon.
+  namesIn = value: map (entry: builtins.head (lib.splitString ":" entry)) (lib.splitString " " (toString value));
+  check = name: service: setting: base:
+    let
+      holds = mount: directory: lib.hasPrefix "\${mount}/" "\${base}/\${directory}/";
+      isWrong = mount: lib.hasPrefix "\${base}/" mount && builtins.any (holds mount) (namesIn (service.serviceConfig.\${setting} or ""));
+    in
+    map (mount: {
+      assertion = false;
+      message = "\${name}.service has DynamicUser, so it cannot use the mount at \${mount}: mount it at \${base}/private\${lib.removePrefix base mount} instead";
+    }) (builtins.filter isWrong mounts);
+in
+{
+  assertions = lib.flatten (
+    lib.mapAttrsToList (name: service: lib.mapAttrsToList (check name service) bases) (lib.filterAttrs isDynamic config.systemd.services)
+  );
+}
+`;
+
 /** A module for guests on QEMU. A serial port is closed to the guest's users, unlike a vsock. */
 export const AGENT_MODULE = `# Lets the host freeze this guest's file systems for a snapshot.
 { config, pkgs, ... }:

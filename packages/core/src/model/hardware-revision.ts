@@ -6,7 +6,9 @@
 /** The revision of VMs from before there were revisions. */
 export const FIRST_HARDWARE = 1;
 /** The revision of new VMs. A higher one needs a new command format. */
-export const NEWEST_HARDWARE = 2;
+export const NEWEST_HARDWARE = 3;
+/** The first revision with a panic device. It needs command format 8. */
+export const PANIC_HARDWARE = 3;
 /** Most queues of one network card. */
 export const NET_QUEUES_MAX = 64;
 /** Highest limit on the data of a VM's volumes, in MiB per second. */

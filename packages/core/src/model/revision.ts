@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { agentIdSchema, knownBuildSchema } from './built.ts';
+import { FAILED_UNITS_MAX, UNIT_NAME } from './console-signs.ts';
 import { attributeSchema } from './names.ts';
 import { since } from './since.ts';
 
@@ -50,6 +51,9 @@ export type Evaluated = z.infer<typeof evaluatedSchema>;
  */
 export const revisionStateSchema = z.enum(['pending', 'ready', 'failed']);
 
+/** The names of a guest's failed systemd units. */
+export const failedUnitsSchema = z.array(z.string().regex(UNIT_NAME)).max(FAILED_UNITS_MAX);
+
 /** The build that a VM should run. Absent while a VM has its first build. */
 export const revisionSchema = z.strictObject({
   /** Generation of the VM that requested it. */
@@ -77,6 +81,8 @@ export const revisionSchema = z.strictObject({
   held: evaluatedSchema.optional(),
   /** Set if it only adds these volumes, by uid, to a running VM. A process of `runner` goes on without a restart. */
   live: z.strictObject({ runner: z.string().max(512), volumes: z.array(z.string().max(32)).max(16) }).optional(),
+  /** The units that had failed before this update, and do not count against it. Absent if the guest did not tell. */
+  failedUnitsBefore: failedUnitsSchema.optional(),
   /** Reason of the failure, in one line. */
   message: z.string().max(1024).optional(),
 });

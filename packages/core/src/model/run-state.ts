@@ -5,6 +5,10 @@ export const CRASHED = 'Crashed';
 /** Reason in the status of a guest that waits for room on its disk. QEMU holds its last writes. */
 export const IO_ERROR = 'IoError';
 const PAUSED = 'Paused';
+/** Reason in the status of a guest whose boot has stopped at a shell. */
+export const EMERGENCY_MODE = 'EmergencyMode';
+/** n3x's own state for a guest that has shut down, while another hypervisor than QEMU runs on. That counts as a clean exit. */
+export const POWERED_OFF = 'powered-off';
 
 /** States that only a command on the monitor, or an argument of QEMU, brings about. */
 const ORDERED: ReadonlySet<string> = new Set([
@@ -27,14 +31,21 @@ const CRASHES: ReadonlyMap<string, string> = new Map([
   ['debug', 'the guest has stopped at a breakpoint'],
 ]);
 
+/** n3x's own states for a guest that a crash has reset. Only its console tells of that. */
+const RESETS: ReadonlyMap<string, string> = new Map([
+  ['reset-by-panic', "the guest's kernel has panicked"],
+  ['reset-by-watchdog', 'the guest hung, and its watchdog device has expired'],
+]);
+
 /** Why a guest stands still, as in a status. */
 export interface Standstill {
-  readonly reason: typeof CRASHED | typeof IO_ERROR | typeof PAUSED;
+  readonly reason: typeof CRASHED | typeof IO_ERROR | typeof PAUSED | 'PoweredOff';
   readonly message: string;
 }
 
 /** Explains any state but `running`. An unknown state is a crash. */
 export function standstillOf(runState: string): Standstill {
+  if (runState === POWERED_OFF) return { reason: 'PoweredOff', message: 'the guest has powered off' };
   if (runState === 'io-error') {
     const message =
       'the guest is paused, because the disk with its volumes is full: free some space on this host, and the guest continues. On LVM or ZFS, a failing disk pauses it too';
@@ -45,10 +56,11 @@ export function standstillOf(runState: string): Standstill {
     return { reason: PAUSED, message };
   }
   const cause = CRASHES.get(runState) ?? 'QEMU has stopped the guest';
-  return { reason: CRASHED, message: `${cause} (QEMU's state: ${runState})` };
+  return { reason: CRASHED, message: RESETS.get(runState) ?? `${cause} (QEMU's state: ${runState})` };
 }
 
-/** Whether QEMU has stopped the guest by itself. n3x never continues such a guest. */
+/** Whether the guest has stopped for good in a process that runs on. n3x never continues such a guest. */
 export function isCrash(runState: string | undefined): boolean {
+  if (runState === POWERED_OFF) return true;
   return runState !== undefined && runState !== 'running' && standstillOf(runState).reason === CRASHED;
 }

@@ -1,10 +1,15 @@
 /** How a host serves the disks and network cards of a QEMU guest. The guest cannot see this, so each start decides again. */
 import { z } from 'zod';
-import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE } from './hardware-revision.ts';
+import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE, PANIC_HARDWARE } from './hardware-revision.ts';
 import { since } from './since.ts';
 
 /** A revision of the virtual hardware. */
-export const hardwareRevisionSchema = since(7, 'refuse', z.int().min(FIRST_HARDWARE).max(NEWEST_HARDWARE));
+export const hardwareRevisionSchema = since(
+  8,
+  'refuse',
+  since(7, 'refuse', z.int().min(FIRST_HARDWARE).max(NEWEST_HARDWARE)),
+  (revision) => revision >= PANIC_HARDWARE,
+);
 
 /** The settings for all volumes of a VM. A change restarts it. */
 export const diskSettingFields = {

@@ -13,7 +13,7 @@ import { moveFailureSchema, movingSchema } from './move.ts';
 import { annotationsSchema, labelsSchema, nameSchema } from './names.ts';
 import { placementSchema } from './placement.ts';
 import { maxLossSecondsSchema, replicationSchema } from './protection.ts';
-import { evaluatedSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
+import { evaluatedSchema, failedUnitsSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
 import { vmSecretsSchema } from './secret.ts';
 import { since } from './since.ts';
 import { REMOVED_KEYS_MAX } from './ssh-key.ts';
@@ -223,6 +223,8 @@ export const vmStatusSchema = z.strictObject({
   emulated: since(7, 'omit', z.literal(true).optional()),
   /** Set from a pause after which its agent could not set its clock, until that works again. */
   clockNotSet: since(7, 'omit', z.literal(true).optional()),
+  /** The failed units that its guest has last reported. Only generated NixOS guests report them. */
+  failedUnits: since(8, 'omit', failedUnitsSchema.optional()),
   /** Set while it waits for the VMs in `after`: the Raft index at which it began. */
   waitIndex: since(7, 'omit', z.int().min(1).optional()),
   /** The highest `waitIndex` of another VM at which its host has seen it ready. */

@@ -44,6 +44,7 @@ export const WARNING_CODES = {
   ForeignRunner: 'warning',
   KeysPending: 'warning',
   ClockNotSet: 'warning',
+  UnitsFailed: 'warning',
   DeviceMissing: 'warning',
   BackupFailed: 'warning',
   BackupOverdue: 'error',

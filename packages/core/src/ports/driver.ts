@@ -6,6 +6,7 @@
 
 import type { BootIdentity } from '../model/boot.ts';
 import type { Built, Pin } from '../model/built.ts';
+import type { UnitsReport } from '../model/console-signs.ts';
 import type { NamedMapping } from '../model/device.ts';
 import type { Keyed, WantedKeys } from '../model/guest-keys.ts';
 import type { Killed } from '../model/killed.ts';
@@ -244,6 +245,10 @@ export interface ObservedVm {
   readonly emulated?: true;
   /** Set if its agent could not set its clock after the last pause, as far as this run of the daemon knows. */
   readonly clockNotSet?: true;
+  /** Its console shows that the boot has stopped in emergency mode. */
+  readonly emergency?: true;
+  /** What the guest of its process has last reported about its units. */
+  readonly units?: UnitsReport;
   readonly transfer?: Transfer;
   /** How this host serves the disks and network cards of its process. */
   readonly io?: VmIo;

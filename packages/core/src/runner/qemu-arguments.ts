@@ -4,13 +4,13 @@
  */
 
 import { DEVICES_FILE, sharedMemory } from '../guest/devices.ts';
-import { BALLOON, RARE_CARD_FEATURES } from '../guest/hardware.ts';
+import { BALLOON, PANIC_EVENTS, RARE_CARD_FEATURES } from '../guest/hardware.ts';
 import { backend, type Port } from '../guest/interfaces.ts';
 import { SECRETS_DISK } from '../guest/secrets.ts';
 import type { Boot } from '../model/boot.ts';
 import { CDROMS, EFI_VOLUME, isMachineVolume, VARIABLES_BYTES } from '../model/boot-limits.ts';
 import { usedDevices } from '../model/device-uses.ts';
-import { FIRST_HARDWARE } from '../model/hardware-revision.ts';
+import { FIRST_HARDWARE, PANIC_HARDWARE } from '../model/hardware-revision.ts';
 import { diskSerial } from '../model/hot-plug.ts';
 import { machineIdOf } from '../model/machine-id.ts';
 import { chipsetOf, versionRank } from '../model/qemu.ts';
@@ -221,7 +221,7 @@ export function vsockDevice({ allocation }: Machine): string {
   return `vhost-vsock-pci,${address(SLOTS.vsock)},guest-cid=${allocation.cid}`;
 }
 
-/** What hardware revision 2 adds beside the options of disks and cards. */
+/** What later hardware revisions add beside the options of disks and cards. */
 function* laterDevices({ hardware, boot, machineType }: Machine): Generator<QemuOption> {
   if (hardware === FIRST_HARDWARE) return;
   yield ['-object', `iothread,id=${IO_THREAD}`];
@@ -235,6 +235,10 @@ function* laterDevices({ hardware, boot, machineType }: Machine): Generator<Qemu
   if (chipsetOf(machineType) === 'q35') yield ['-global', 'ICH9-LPC.noreboot=off'];
   // After a reset within QEMU, nobody would learn that the guest had hung.
   yield ['-action', 'watchdog=pause'];
+  // Windows must go on after a blue screen, to write its memory dump.
+  if (hardware < PANIC_HARDWARE || boot.os === 'windows') return;
+  yield ['-device', `pvpanic,${PANIC_EVENTS}`];
+  yield ['-action', 'panic=pause'];
 }
 
 /** All arguments but those of the processor. */

@@ -8,7 +8,7 @@ import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { bootChangeProblem, bootProblem } from '../model/boot-rules.ts';
 import { commonMachine, type QemuFacts, qemuProblem } from '../model/qemu.ts';
 import { vmSpecSchema } from '../model/vm.ts';
-import { disksOf, type Machine } from './qemu-arguments.ts';
+import { disksOf, type Machine, qemuOptions } from './qemu-arguments.ts';
 import { programsText, writeRunner } from './runner-writer.ts';
 import { seedFiles } from './seed.ts';
 
@@ -196,7 +196,7 @@ t.test(
 t.test('new VMs get the newest hardware, and a limit on their disks restarts them', async (t) => {
   const cluster = new SampleCluster();
   cluster.create('a', { source: { kind: 'inline' } });
-  t.equal(cluster.state.vm('a')?.hardware, 2);
+  t.equal(cluster.state.vm('a')?.hardware, 3);
   const update = (more: object) =>
     cluster.apply({
       type: 'vmUpdate',
@@ -209,4 +209,14 @@ t.test('new VMs get the newest hardware, and a limit on their disks restarts the
   update({ diskIops: 100 });
   t.equal(cluster.state.vm('a')?.restarts, 1);
   t.match(update({ diskIops: 100, hypervisor: 'crosvm' }), { error: { code: 'N3X_INVALID', message: /need qemu/ } });
+});
+
+t.test('revision 3 adds only a panic device, and nothing for Windows', async (t) => {
+  const added = (os: string) => {
+    const optionsOf = (hardware: number) =>
+      qemuOptions({ ...machine({ os }), hardware }, []).map((one) => one.join(' '));
+    return optionsOf(3).filter((option) => !optionsOf(2).includes(option));
+  };
+  t.same(added('linux'), ['-device pvpanic,events=3', '-action panic=pause']);
+  t.same(added('windows'), []);
 });

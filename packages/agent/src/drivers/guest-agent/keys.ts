@@ -1,6 +1,8 @@
 /** Sets and reads the ssh keys of a guest through its agent. */
+
 import { createHash } from 'node:crypto';
 import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
+import { KEYS_PREFIX } from '@n3x/core/guest/login';
 import { keysWithout, type WantedKeys } from '@n3x/core/model/guest-keys';
 import { keysText, SSH_KEY } from '@n3x/core/model/ssh-key';
 import { KEYS_TOO_EARLY, keysScript } from '@n3x/core/runner/seed-keys';
@@ -39,7 +41,9 @@ export async function readRootKeys(agent: GuestAgent, isNixos: boolean): Promise
   const listed = await unlessRefused(agent.execute('guest-ssh-get-authorized-keys', { username: 'root' }));
   const own = listed?.keys ?? (await linesInHome());
   const declared = isNixos ? await linesOf('/etc/ssh/authorized_keys.d/root') : undefined;
-  return (own ?? declared) && [...(own ?? []), ...(declared ?? [])].flatMap(keyIn);
+  const ofVm = declared && (await linesOf(`${KEYS_PREFIX}root`));
+  // In a guest of an older n3x, these two files are the same.
+  return (own ?? declared) && [...(own ?? []), ...new Set([...(declared ?? []), ...(ofVm ?? [])])].flatMap(keyIn);
 }
 
 /** Keys as a report has them. The fingerprint is as from `ssh-keygen -l`. */

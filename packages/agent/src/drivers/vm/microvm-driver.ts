@@ -51,6 +51,7 @@ import { Observer } from './observer.ts';
 import { closeOldFiles } from './old-files.ts';
 import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { openGuestPort } from './ports/guest-port.ts';
+import { bootStartMs } from './probes/guest-boot.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice } from './supervise/supervisor-choice.ts';
@@ -471,7 +472,8 @@ export class MicrovmDriver implements DriverPort {
     const { pid, startedAtMs, booted } = await this.#running(vm.name);
     const context = { vm, directory: this.#layout.directory(vm.name), pid, runner: await readRunner(booted) };
     const staticAddresses = (await readGuest(this.#layout, vm.name))?.addresses;
-    return { stream: await openGuestPort({ ...context, staticAddresses }, port), startedAtMs };
+    const bootedAtMs = Math.round((await bootStartMs(context.runner.hypervisor, pid)) ?? startedAtMs);
+    return { stream: await openGuestPort({ ...context, staticAddresses }, port), startedAtMs: bootedAtMs };
   }
 
   /** A connection to a VM's VNC server. Rejects with `N3X_UNREACHABLE` when the VM is not running. */

@@ -1,6 +1,7 @@
 /** Finds the VMs on the host by inspecting it, and reports changes. */
 
 import { same } from '@n3x/core/machine/state/difference';
+import { sinceLastShutdown } from '@n3x/core/model/console-signs';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
@@ -13,13 +14,14 @@ import { noteFile } from '../guests/running-guests.ts';
 import type { Claim, Layout } from '../microvm/layout.ts';
 import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
-import { readForwards } from '../microvm/runner.ts';
+import { readForwards, readRunner } from '../microvm/runner.ts';
 import type { VmProcess } from '../usage/counters.ts';
-import { printsToJournal } from './console/console.ts';
+import { CONSOLE_LOG, printsToJournal } from './console/console.ts';
 import type { FrozenVms } from './frozen-vms.ts';
 import { managedOf, readBuild, readLastEnd, readRunners } from './observed-files.ts';
 import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
+import { GuestSigns } from './probes/guest-signs.ts';
 import type { ProbeContext } from './probes/probe.ts';
 import { type Condition, ProbeLoop, UNASKED } from './probes/probe-loop.ts';
 import { StalledGuests } from './probes/stalled-guests.ts';
@@ -75,6 +77,8 @@ export class Observer {
   #quickTimer: NodeJS.Timeout | undefined;
   readonly #probes = new Map<string, Probed>();
   readonly #stalled = new StalledGuests(() => this.refresh());
+  /** By pid. */
+  readonly #signs = new Map<number, GuestSigns>();
   readonly #volumes: UsedVolumes;
   /** Pids at the last check, by VM. */
   #running = new Map<string, number>();
@@ -162,7 +166,9 @@ export class Observer {
     this.processes = found.flatMap(({ name, managed, process, bootedRunner: runner }) =>
       managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
     );
-    this.#stalled.keep(new Set(running.values()));
+    const pids = new Set(running.values());
+    this.#stalled.keep(pids);
+    for (const pid of this.#signs.keys()) if (!pids.has(pid)) this.#signs.delete(pid);
     return this.#options.agents?.tend(found) ?? found;
   }
 
@@ -182,6 +188,8 @@ export class Observer {
     const running = process ?? endingOf(claim.marker);
     const isReceiving = live.transfer?.side === 'receiver' && isUnderWay(live.transfer);
     const condition = running === undefined || isReceiving ? UNASKED : this.#condition(name, claim.marker, running.pid);
+    // After the condition, so that the signs of a ready guest include all that it has printed before.
+    if (process !== undefined) await this.#readSigns(name, process.pid, links.bootedRunner, condition);
     const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
     return {
       name,
@@ -222,11 +230,39 @@ export class Observer {
     return { claim, process, live };
   }
 
-  #processOf({ run }: Marker, process: RunningProcess): Pick<ObservedVm, 'process' | 'runState'> {
-    const runState = this.#stalled.runState(process.pid);
+  /** After a reboot within its process, a guest has to get ready again. */
+  async #readSigns(name: string, pid: number, runner: string | undefined, { ready }: Condition): Promise<void> {
+    if (runner === undefined) return;
+    const signs =
+      this.#signs.get(pid) ??
+      new GuestSigns({
+        pid,
+        hypervisor: (await readRunner(runner)).hypervisor,
+        log: this.#options.layout.path(name, CONSOLE_LOG),
+        consoleText: () => this.#consoleText(name),
+      });
+    this.#signs.set(pid, signs);
+    const { reboots } = signs;
+    await signs.update(ready).catch(this.#options.onError);
+    const probed = this.#probes.get(name);
+    if (signs.reboots === reboots || probed === undefined) return;
+    probed.loop.stop();
+    this.#probes.delete(name);
+    await this.#store(name, probed.runId, UNASKED);
+    this.refresh();
+  }
+
+  #processOf(
+    { run }: Marker,
+    process: RunningProcess,
+  ): Pick<ObservedVm, 'process' | 'runState' | 'emergency' | 'units'> {
+    const signs = this.#signs.get(process.pid);
+    const runState = this.#stalled.runState(process.pid) ?? signs?.runState;
     return {
       process: { pid: process.pid, startedAtMs: startOf(run ?? process, this.#options.layout) },
       ...(runState === undefined ? {} : { runState }),
+      ...(signs?.isInEmergency && { emergency: true }),
+      ...(signs?.units && { units: signs.units }),
     };
   }
 
@@ -240,10 +276,10 @@ export class Observer {
     return this.#options.frozen.has(name) || this.#stalled.runState(pid) !== undefined;
   }
 
-  /** When the guest last resumed after a freeze or a pause. */
+  /** When the guest last resumed after a freeze or a pause, or began to reboot. */
   #continuedAtMs(name: string, pid: number): number | undefined {
     const thawedAtMs = this.#options.frozen.thawedAtMs(name);
-    const continuedAtMs = this.#stalled.continuedAtMs(pid);
+    const continuedAtMs = this.#stalled.continuedAtMs(pid) ?? this.#signs.get(pid)?.rebootedAtMs;
     return continuedAtMs === undefined ? thawedAtMs : Math.max(continuedAtMs, thawedAtMs ?? 0);
   }
 
@@ -314,7 +350,10 @@ export class Observer {
   #context(name: string, pid: number): ProbeContext {
     const { layout, exec } = this.#options;
     return {
-      consoleText: () => this.#consoleText(name),
+      consoleText: async () => {
+        const text = await this.#consoleText(name);
+        return this.#signs.get(pid)?.reboots ? sinceLastShutdown(text) : text;
+      },
       notified: async () => {
         const claim = await layout.claim(name);
         if (claim.kind !== 'managed') return { ok: false, said: 'notify: the VM no longer exists' };
@@ -335,9 +374,14 @@ export class Observer {
     };
   }
 
-  /** Stores the condition, so that a restarted daemon continues from it. */
-  async #changed(name: string, runId: string, { ready, unhealthy, said }: Condition): Promise<void> {
+  async #changed(name: string, runId: string, condition: Condition): Promise<void> {
     if (this.#probes.get(name)?.runId !== runId) return;
+    await this.#store(name, runId, condition);
+    await this.observe();
+  }
+
+  /** Stores the condition, so that a restarted daemon continues from it. */
+  async #store(name: string, runId: string, { ready, unhealthy, said }: Condition): Promise<void> {
     try {
       await this.#options.layout.updateMarker(name, (marker) => {
         if (marker.run?.id !== runId) return marker;
@@ -349,7 +393,6 @@ export class Observer {
     } catch (error) {
       this.#options.onError(error);
     }
-    await this.observe();
   }
 
   async #consoleText(name: string): Promise<string> {

@@ -1,6 +1,8 @@
 /** Judges a new build that has to prove itself, by the outcome of the build, of its start and of its guest. */
+import { firstFew } from '../../base/first-few.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
 import { lateVolumes } from '../../model/hot-plug.ts';
+import { EMERGENCY_MODE } from '../../model/run-state.ts';
 import { buildGeneration, type Vm } from '../../model/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import type { Attempt } from './backoff.ts';
@@ -17,6 +19,9 @@ interface Judged {
 
 /** Consecutive failed starts after which a build is given up. */
 const STARTS_MAX = 3;
+
+/** Time in ms beyond its ready timeout for a guest's list of failed units. The guest waits up to 130 s for its units. */
+const UNITS_MS = 150_000;
 
 const NOTHING: Judged = {};
 
@@ -57,10 +62,21 @@ export function judgeStart(vm: Vm, exit: LastExit | undefined, attempt: Attempt 
   return judged(vm, 'failed', `${failure.reason}: ${failure.message}`);
 }
 
-/** A guest that gets ready proves its build. If it is not ready in time, the build has failed. */
-export function judgeGuest(vm: Vm, observed: ObservedVm, { reason, message }: Seen): Judged {
-  if (observed.ready) return judged(vm, 'ready', '');
-  return reason === 'NotReadyInTime' ? judged(vm, 'failed', message) : NOTHING;
+/** Whether a status has the reason of a guest that has failed to boot. */
+export function hasFailedToBoot({ reason }: Pick<Seen, 'reason'>): boolean {
+  return reason === 'NotReadyInTime' || reason === EMERGENCY_MODE;
+}
+
+/** A guest proves its build if it gets ready in time, and has no newly failed unit. It has run for `upMs`. */
+export function judgeGuest(vm: Vm, { ready, units }: ObservedVm, seen: Seen, upMs: number): Judged {
+  if (!ready) return hasFailedToBoot(seen) ? judged(vm, 'failed', seen.message) : NOTHING;
+  // A restored build has proved itself before, and nothing better would follow it.
+  const before = vm.revision?.restores === undefined ? vm.revision?.failedUnitsBefore : undefined;
+  if (units === undefined || before === undefined) return judged(vm, 'ready', '');
+  if (!units.isComplete && upMs < vm.spec.readyTimeoutSeconds * 1000 + UNITS_MS) return NOTHING;
+  const newlyFailed = units.failed.filter((unit) => !before.includes(unit));
+  if (newlyFailed.length === 0) return judged(vm, 'ready', '');
+  return judged(vm, 'failed', `${firstFew(newlyFailed, 3)} failed in the guest`);
 }
 
 /** The status of a VM that still runs its previous build while the next one is being made. */

@@ -3,7 +3,7 @@
 import { backoffDelay } from '../../base/backoff.ts';
 import { restartOf } from '../../model/care.ts';
 import type { Restart } from '../../model/health.ts';
-import { standstillOf } from '../../model/run-state.ts';
+import { POWERED_OFF, standstillOf } from '../../model/run-state.ts';
 import { type Vm, wishGeneration } from '../../model/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
@@ -57,7 +57,7 @@ function span(seconds: number): string {
 export function afterEnd(vm: Vm, observed: ObservedVm, exit: LastExit): AfterEnd {
   const restart = restartOf(vm.spec);
   const { policy, maxRestarts, windowSeconds } = restart;
-  const clean = exit.code === 0;
+  const clean = exit.code === 0 || exit.crashed === POWERED_OFF;
   if (policy === 'never' || (policy === 'on-failure' && clean)) {
     const message = `the process ${exitText(exit)}, and its restart policy is ${policy}: start it again with \`n3xctl vm start ${vm.name}\``;
     return { type: 'halt', phase: clean ? 'stopped' : 'failed', reason: 'Exited', message };

@@ -21,6 +21,7 @@ import { hasOpenedMirrors } from '../mirrors/receiver.ts';
 import { networkHold } from '../networks/host-networks.ts';
 import type { VolumeHold, VolumeView } from '../volumes/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
+import { hasFailedToBoot } from './build-trial.ts';
 import { withCdroms } from './cdroms.ts';
 import { secretHold } from './secret-hold.ts';
 import type { Seen } from './seen.ts';
@@ -100,7 +101,7 @@ function resumeStep({ backoff, nowMs }: Turn, vm: Vm, move: number): LiveStep | 
     uid,
     move,
     volumes,
-    isReady: vm.status.reason !== 'NotReadyInTime',
+    isReady: !hasFailedToBoot(vm.status),
   };
   const attempt = backoff.attempt(name, 'resume', purposeOf(action));
   if (attempt === undefined) return { action };

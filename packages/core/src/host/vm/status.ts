@@ -49,7 +49,18 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   if (own?.bootState !== undefined) status.bootState = reportedBootState(input, own.bootState);
   if (own?.emulated === true) status.emulated = true;
   if (own?.clockNotSet === true) status.clockNotSet = true;
+  const failedUnits = failedUnitsOf(vm, own);
+  if (failedUnits !== undefined) status.failedUnits = failedUnits;
   return status;
+}
+
+/**
+ * The last list stays while the VM is stopped, for the verdict on its next update. It also stays while the same runner
+ * runs on, because the console's log begins anew after a live migration.
+ */
+function failedUnitsOf({ status }: Vm, own: ObservedVm | undefined): VmStatus['failedUnits'] {
+  if (own?.units !== undefined) return [...own.units.failed];
+  return own?.process === undefined || own.bootedRunner === status.bootedRunner ? status.failedUnits : undefined;
 }
 
 /** Inputs of the VM's build, as found on the host or as known before. */

@@ -2,7 +2,7 @@ import t from 'tap';
 import { checkInvariants } from '../../machine/invariants.ts';
 import { SampleCluster, sampleSpec } from '../../machine/sample.ts';
 import type { Vm, VmSpecInput } from '../../model/vm.ts';
-import type { DriverAction } from '../../ports/driver.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { Backoff } from './backoff.ts';
 import { ModelDriver } from './model-driver.test-data.ts';
 import type { Reconciliation } from './pass.ts';
@@ -256,4 +256,51 @@ t.test('the history is bounded, and keeps the last build that was ready', (t) =>
   t.match(host.vm.revisions?.[0], { generation: 1, outcome: 'ready' });
   t.match(host.vm.revisions?.at(-1), { generation: 9, outcome: 'replaced' });
   t.end();
+});
+
+/** Lets the guest show something, and the host act on that. */
+function shows(host: Host, signs: Pick<ObservedVm, 'units' | 'emergency'>): void {
+  Object.assign(host.driver.vms.get('web') ?? {}, signs);
+  host.settle();
+}
+
+/** A host whose updated guest is ready, and still starts units. `before` had failed in the previous build. */
+function updatedAfter(before?: string[]): Host {
+  const host = new Host();
+  if (before !== undefined) shows(host, { units: { failed: before, isComplete: true } });
+  host.update({ memoryMib: 777 });
+  host.settle();
+  host.driver.boot();
+  shows(host, { units: { failed: [], isComplete: false } });
+  return host;
+}
+
+t.test('only a newly failed unit fails an update', async (t) => {
+  const kept = updatedAfter(['old.service']);
+  t.equal(kept.vm.revision?.state, 'pending', 'a login prompt is not enough');
+  shows(kept, { units: { failed: ['old.service'], isComplete: true } });
+  t.same([kept.vm.revision?.state, kept.vm.status.failedUnits], ['ready', ['old.service']]);
+
+  const broken = updatedAfter(['old.service']);
+  shows(broken, { units: { failed: ['app.service', 'old.service'], isComplete: true } });
+  t.equal(broken.vm.revisions?.at(-1)?.message, 'app.service failed in the guest');
+  broken.driver.boot();
+  broken.settle();
+  t.match(broken.vm.revision, { restores: 1, state: /^ready$/ }, 'units do not count against the restored build');
+});
+
+t.test('an update passes if one of its two builds gives no list of units', async (t) => {
+  t.equal(updatedAfter().vm.revision?.state, 'ready');
+  const silent = updatedAfter([]);
+  silent.nowMs += 3_600_000;
+  silent.settle();
+  t.equal(silent.vm.revision?.state, 'ready');
+});
+
+t.test('emergency mode fails an update at once', async (t) => {
+  const host = new Host();
+  host.update({ memoryMib: 777 });
+  host.settle();
+  shows(host, { emergency: true });
+  t.match(host.vm.revisions?.at(-1)?.message, /^the guest is in emergency mode: .*`n3xctl vm console web`/);
 });

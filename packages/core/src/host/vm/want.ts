@@ -5,7 +5,7 @@ import type { LeaseState } from '../../lease/host-lease.ts';
 import { restartOf } from '../../model/care.ts';
 import type { Halt } from '../../model/health.ts';
 import { awaitsImages } from '../../model/image-uses.ts';
-import { CRASHED, IO_ERROR, isCrash, standstillOf } from '../../model/run-state.ts';
+import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, POWERED_OFF, standstillOf } from '../../model/run-state.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
 import { awaitsLookup, ownPins } from '../../model/vm-pins.ts';
 import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
@@ -189,6 +189,12 @@ function seenHalted(halt: Halt): Seen {
   return { phase: halt.phase, reason: halt.reason, message: halt.message, halt };
 }
 
+/** Whether the cluster has yet to learn of a crash. It must do so first, since the restart may be over before the next report. */
+function mustReport({ status }: Vm, pid: number | undefined, crashed: string, { isAlone }: Clocks): boolean {
+  const isReported = status.pid === pid && (status.reason === CRASHED || status.phase === 'stopping');
+  return !isReported && isAlone !== true && crashed !== POWERED_OFF;
+}
+
 /** Restarts a VM whose process has exited, or halts it. */
 function stepAfterEnd(vm: Vm, start: StartAction, observed: ObservedVm, exit: LastExit, from: StepContext): Step {
   const { backoff, nowMs, bootMs } = from;
@@ -196,6 +202,10 @@ function stepAfterEnd(vm: Vm, start: StartAction, observed: ObservedVm, exit: La
   if (after.type === 'halt') {
     const { phase, reason, message } = after;
     return { seen: seenHalted({ phase, reason, message, generation: vm.generation, restarts: vm.restarts }) };
+  }
+  // The crash itself may have ended the process. Then the cluster still believes that it runs.
+  if (exit.crashed !== undefined && vm.status.pid !== undefined && mustReport(vm, vm.status.pid, exit.crashed, from)) {
+    return { seen: { phase: 'failed', ...standstillOf(exit.crashed) } };
   }
   const again: DriverAction = { ...start, again: true };
   const next = step(again, vm.name, backoff, nowMs);
@@ -235,6 +245,10 @@ export function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen 
     if (observed.unhealthy !== true) return seen('running');
     return seen('unhealthy', 'ProbeFails', said === '' ? 'its health probe fails' : said);
   }
+  if (observed.emergency === true) {
+    const message = `the guest is in emergency mode: see why and repair it with \`n3xctl vm console ${vm.name}\``;
+    return seen('unhealthy', EMERGENCY_MODE, message);
+  }
   const { readyTimeoutSeconds } = vm.spec;
   if (bootingMs(observed, bootMs) >= readyTimeoutSeconds * 1000) {
     const message = `not ready ${readyTimeoutSeconds} s after its start`;
@@ -270,10 +284,9 @@ function stepWhileRunning(vm: Vm, observed: ObservedVm, from: StepContext): Step
 }
 
 /** Ends the process of a guest that QEMU has stopped in the state `crashed`. Its restart policy decides what follows. */
-function stepAfterCrash({ name, uid, status }: Vm, { process }: ObservedVm, crashed: string, from: StepContext): Step {
-  // The restart may be over before the next report, so the cluster must know the reason first.
-  const isReported = status.pid === process?.pid && (status.reason === CRASHED || status.phase === 'stopping');
-  if (!isReported && from.isAlone !== true) return { seen: { phase: 'unhealthy', ...standstillOf(crashed) } };
+function stepAfterCrash(vm: Vm, { process }: ObservedVm, crashed: string, from: StepContext): Step {
+  const { name, uid } = vm;
+  if (mustReport(vm, process?.pid, crashed, from)) return { seen: { phase: 'unhealthy', ...standstillOf(crashed) } };
   return step({ type: 'stop', name, uid, timeoutSeconds: 0, unhealthy: true, crashed }, name, from.backoff, from.nowMs);
 }
 
@@ -328,7 +341,7 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
   if (isForced(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
   if (!runsBuild(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
   const next = stepWhileRunning(vm, observed, from);
-  return { ...next, ...judgeGuest(vm, observed, next.seen) };
+  return { ...next, ...judgeGuest(vm, observed, next.seen, bootingMs(observed, from.bootMs)) };
 }
 
 /** Why a VM cannot use its name on this host: a microVM that n3x does not manage has it. */

@@ -88,6 +88,13 @@ export function withSurvivingFields({ state }: Transaction, vm: Vm, next: NextBu
   return { ...next, spec: rolledBackSpec(state, vm, next.restores) };
 }
 
+/** The failed units of the last build that has proved itself. A status has none before command format 8. */
+function knownFailures({ revision, status }: Vm): { failedUnitsBefore?: string[] } {
+  const isProven = revision === undefined || revision.state === 'ready';
+  const failedUnitsBefore = isProven ? status.failedUnits : revision.failedUnitsBefore;
+  return failedUnitsBefore === undefined ? {} : { failedUnitsBefore };
+}
+
 /** The VM with its new spec. The allocation is left unchanged. */
 export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   const { spec, rebuild, restores, failure } = next;
@@ -119,6 +126,7 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
       ...(runner === undefined ? {} : { runner, ...agentOf(restores) }),
       ...(evaluated === undefined ? {} : { evaluated }),
       ...(built === undefined ? {} : { built }),
+      ...knownFailures(vm),
       // Without a host, no process of the old build can be running.
       ...(vm.assignment === null ? {} : { held: vmResources(vm) }),
     },

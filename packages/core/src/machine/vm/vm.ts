@@ -205,7 +205,8 @@ export function draftVm(
     createdAtMs: at.atMs,
     deleting: false,
     generation: 1,
-    ...(spec.source.kind === 'inline' && inForce(state, 7) && { hardware: spec.source.hardware ?? NEWEST_HARDWARE }),
+    ...(spec.source.kind === 'inline' &&
+      inForce(state, 7) && { hardware: spec.source.hardware ?? newestHardware(state) }),
     kind: 'vm',
     modifiedIndex: at.index,
     name,
@@ -359,4 +360,9 @@ export function deleteVm(tx: Transaction, vm: Vm): void {
 export function removeVm(tx: Transaction, vm: Vm): void {
   deleteVm(tx, vm);
   releaseVolumes(tx, vm);
+}
+
+/** The newest hardware revision that all hosts know, from command format 7 on. */
+function newestHardware(state: ClusterState): number {
+  return inForce(state, 8) ? NEWEST_HARDWARE : 2;
 }

@@ -7,6 +7,7 @@ import { blockedText } from '../../model/bridge-text.ts';
 import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import { DEVICE_MISSING } from '../../model/device-uses.ts';
+import { failedUnitsNow } from '../../model/failed-units.ts';
 import { foreignRunnerText } from '../../model/foreign-runner-text.ts';
 import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import { KEYS_PENDING } from '../../model/guest-keys.ts';
@@ -301,6 +302,11 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   if (vm.status.clockNotSet === true) {
     const late = `its clock may be behind, because its guest agent did not set it after a pause: see \`n3xctl vm show ${vm.name}\``;
     found.push(warning(vm, 'clock', 'ClockNotSet', late));
+  }
+  const units = failedUnitsNow(vm.status);
+  if (units.length > 0) {
+    const failed = `${firstFew(units, 3)} failed in the guest: run \`systemctl status --failed\` there`;
+    found.push(warning(vm, 'units', 'UnitsFailed', failed));
   }
   if (isNeedlesslyEmulated(state, vm)) {
     const slow = `it is emulated and slow, because it started before its host had KVM: run \`n3xctl vm restart ${vm.name}\``;

@@ -1,9 +1,11 @@
+import { crashIn } from '@n3x/core/model/console-signs';
 import { isFull } from '../../../base/files.ts';
 import { discard, unlessRefused } from '../../../base/guarded-files.ts';
 import { ticksMs } from '../../../base/process-identity.ts';
 import type { FenceDirectory } from '../../fence/fence-directory.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import type { Run } from '../../microvm/marker.ts';
+import { consoleEnd } from '../console/console.ts';
 
 /** Name of that file, in the VM's state directory. */
 const LEASE_LOST_FILE = 'lease-lost';
@@ -37,10 +39,13 @@ export async function noteEnd(
   const isFenced = exit !== undefined && (await wasFenced(layout, fence, run));
   if (isFenced) await noteLostLease(layout, name);
   else await forgetLostLease(layout, name);
+  // In microvm.nix's runners, a panic resets the guest, and the hypervisor then exits as after a shutdown.
+  const crashed = exit?.code === 0 ? crashIn(await consoleEnd(layout.directory(name), run.consoleOffset)) : undefined;
+  const crash = crashed && ({ code: null, signal: crashed, unhealthy: true } as const);
   await layout.noteMarker(name, (marker) => {
     if (marker.run?.id !== run.id) return marker;
     const isOwn = exit !== undefined && !isFenced && !marker.run.stopping;
-    return { ...marker, run: null, ...(isOwn ? { lastExit: { ...exit, atMs: layout.markerMs() } } : {}) };
+    return { ...marker, run: null, ...(isOwn ? { lastExit: { ...exit, ...crash, atMs: layout.markerMs() } } : {}) };
   });
 }
 

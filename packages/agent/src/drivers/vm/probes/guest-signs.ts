@@ -1,0 +1,60 @@
+/** Follows what a guest shows without being asked: on its console, and by a reboot within its process. */
+import { crashIn, showsEmergency, showsPowerOff, type UnitsReport, unitsReportIn } from '@n3x/core/model/console-signs';
+import { POWERED_OFF } from '@n3x/core/model/run-state';
+import { fileSize } from '../../../base/log-file.ts';
+import { bootStartMs } from './guest-boot.ts';
+
+/** The process of a guest. */
+export interface SignsSource {
+  readonly pid: number;
+  readonly hypervisor: string | undefined;
+  /** The path of its console's log. */
+  readonly log: string;
+  /** The end of its console's output. */
+  consoleText(): Promise<string>;
+}
+
+/** What is known about one process, as of the last {@link GuestSigns.update}. */
+export class GuestSigns {
+  readonly #source: SignsSource;
+  #logBytes = 0;
+  #bootStartMs: number | undefined;
+  /** The newest report. It stays when other output has displaced it. */
+  units: UnitsReport | undefined;
+  isInEmergency = false;
+  /** Set once the process must be ended, because its guest has crashed or powered off. */
+  runState: string | undefined;
+  /** The reboots that this run of the daemon has seen. */
+  reboots = 0;
+  /** The first reboot since the guest was last ready, on the boot clock. So a boot loop gains no time. */
+  rebootedAtMs: number | undefined;
+
+  constructor(source: SignsSource) {
+    this.#source = source;
+  }
+
+  /** Looks again. Reads the console only if it has new output. `wasReady`: what the probes have found so far. */
+  async update(wasReady: boolean): Promise<void> {
+    const { hypervisor = 'qemu', log, consoleText } = this.#source;
+    const hasRebooted = await this.#noteReboot(wasReady);
+    const logBytes = await fileSize(log);
+    if (logBytes === this.#logBytes && !hasRebooted) return;
+    const text = await consoleText();
+    this.#logBytes = logBytes;
+    this.units = unitsReportIn(text) ?? this.units;
+    this.isInEmergency = showsEmergency(text);
+    // The text of a panic alone is no reason to end a guest: it may be old, or part of a log that somebody displays.
+    if (hasRebooted) this.runState ??= crashIn(text);
+    // On x86, firecracker has no device by which a guest could switch its machine off.
+    if (hypervisor !== 'qemu' && showsPowerOff(text)) this.runState ??= POWERED_OFF;
+  }
+
+  async #noteReboot(wasReady: boolean): Promise<boolean> {
+    const before = this.#bootStartMs;
+    this.#bootStartMs = (await bootStartMs(this.#source.hypervisor, this.#source.pid)) ?? before;
+    if (before === undefined || before === this.#bootStartMs) return false;
+    this.reboots += 1;
+    if (wasReady) this.rebootedAtMs = this.#bootStartMs;
+    return true;
+  }
+}

@@ -1,0 +1,62 @@
+/** How a generated guest deals with a boot that goes wrong: it offers a shell, and it names its failed units. */
+import { FAILED_UNITS_MAX, UNITS_MARK } from '../model/console-signs.ts';
+
+/** The shell needs no password, because everyone who can open the console can rebuild the guest too. */
+export const EMERGENCY_MODULE = `# Gives a root shell on the console when the boot fails, in the initrd and after it.
+{ config, lib, ... }:
+let
+  isOpen = config.boot.initrd.systemd.emergencyAccess == true;
+  # Otherwise sulogin refuses a root account that has no password.
+  shell.environment.SYSTEMD_SULOGIN_FORCE = lib.mkDefault "1";
+in
+{
+  boot.initrd.systemd.emergencyAccess = lib.mkOverride 1200 true;
+  microvm.kernelParams = lib.optional (isOpen && !(config.boot.initrd.systemd.enable or true)) "boot.shell_on_fail";
+  systemd.services.emergency = lib.mkIf (isOpen && config.systemd.enableEmergencyMode) shell;
+  systemd.services.rescue = lib.mkIf isOpen shell;
+}
+`;
+
+/**
+ * Prints the failed units after the boot, and then at each change. A service that waits for its restart after an error
+ * counts too, because it may never reach the state `failed`. After the boot, it has 30 seconds to recover.
+ * The script opens the console for each line, because getty hangs up on all who have it open.
+ */
+export const UNITS_SCRIPT = `units_in() {
+  systemctl list-units --state="$1" --plain --full --no-legend | while read -r unit _; do
+    [ "$(systemctl show --property=Result --value -- "$unit")" = success ] || printf '%s\\n' "$unit"
+  done | head -n ${FAILED_UNITS_MAX} | paste -sd ' '
+}
+timeout 100 systemctl is-system-running --wait >/dev/null || true
+for _ in $(seq 6); do
+  sleep 5
+  [ -n "$(units_in auto-restart)" ] || break
+done
+last=unknown
+while true; do
+  now=$(units_in failed,auto-restart)
+  [ "$now" = "$last" ] || printf '${UNITS_MARK} [%s]\\n' "$now" >/dev/console
+  last=$now
+  sleep 15
+done`;
+
+/** The console is the only channel to the host that all hypervisors have. */
+export const UNITS_MODULE = `# Tells the host which units have failed.
+{
+  systemd.services.n3x-units = {
+    description = "n3x: reports failed units";
+    wantedBy = [ "basic.target" ];
+    # The host must know that a list will follow before any probe finds the guest ready.
+    before = [ "basic.target" "shutdown.target" ];
+    after = [ "sysinit.target" ];
+    conflicts = [ "shutdown.target" ];
+    unitConfig.DefaultDependencies = false;
+    serviceConfig.Restart = "on-failure";
+    serviceConfig.RestartSec = 15;
+    preStart = "echo '${UNITS_MARK} not known yet' >/dev/console";
+    script = ''
+${UNITS_SCRIPT.replace(/^/gm, '      ')}
+    '';
+  };
+}
+`;

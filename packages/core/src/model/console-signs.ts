@@ -1,0 +1,68 @@
+/** What the console of a Linux guest tells about its state. The patterns are the words of Linux, systemd and NixOS. */
+
+/** The beginning of the lines in which a generated guest reports its failed units. */
+export const UNITS_MARK = 'n3x: failed units:';
+/** Maximum number of failed units in a report. */
+export const FAILED_UNITS_MAX = 32;
+/** The name of a unit (systemd.unit(5)). */
+export const UNIT_NAME = /^[\w:.@\\-]{1,255}$/;
+
+/** A guest's report about its units. */
+export interface UnitsReport {
+  readonly failed: readonly string[];
+  /** False while the guest is still starting them. */
+  readonly isComplete: boolean;
+}
+
+/** The report may follow a prompt in the same line. */
+const UNITS = new RegExp(`${UNITS_MARK} (?:not known yet|\\[([^[\\]\\n]*)\\])`, 'g');
+const EMERGENCY = /You are in (?:emergency|rescue) mode\. |^An error occurred in stage 1 of the boot process/gm;
+const LOGIN = /(?:^|\s)login: /m;
+
+/** The kernel's messages may follow a prompt too. */
+const PANIC = /Kernel panic - not syncing: /;
+/** cloud-hypervisor logs this before it resets the guest (virtio-devices/src/watchdog.rs). */
+const WATCHDOG = /Watchdog triggered: \d+ seconds since last ping/;
+/** The kernel's last line after an orderly shutdown (kernel/reboot.c). */
+const SHUTDOWN = /reboot: (?:Restarting system|Power down|System halted|Power off not available)/g;
+const HALTED = /(?:\n|\d\] )reboot: (?:Power down|System halted|Power off not available: System halted instead)\r*\n$/;
+
+/** The text after the last match. Undefined without a match. */
+function after(pattern: RegExp, text: string): string | undefined {
+  const last = [...text.matchAll(pattern)].at(-1);
+  return last && text.slice(last.index + last[0].length);
+}
+
+/** The newest report about units. Undefined if the text has none. */
+export function unitsReportIn(text: string): UnitsReport | undefined {
+  const last = [...text.matchAll(UNITS)].at(-1);
+  if (last === undefined) return undefined;
+  const names = (last[1] ?? '').split(' ').filter((name) => UNIT_NAME.test(name));
+  return { failed: names.slice(0, FAILED_UNITS_MAX), isComplete: last[1] !== undefined };
+}
+
+/** Whether the boot has stopped in emergency mode, and has not reached a login since. */
+export function showsEmergency(text: string): boolean {
+  const rest = after(EMERGENCY, sinceLastShutdown(text));
+  return rest !== undefined && !LOGIN.test(rest);
+}
+
+/**
+ * The crash that has reset a guest, as a state for `standstillOf`. Undefined if an orderly shutdown follows, because
+ * then somebody has only displayed an old log.
+ */
+export function crashIn(text: string): 'reset-by-panic' | 'reset-by-watchdog' | undefined {
+  const lastBoot = sinceLastShutdown(text);
+  if (PANIC.test(lastBoot)) return 'reset-by-panic';
+  return WATCHDOG.test(lastBoot) ? 'reset-by-watchdog' : undefined;
+}
+
+/** Whether the very last line says that the kernel has stopped for good. */
+export function showsPowerOff(text: string): boolean {
+  return HALTED.test(text);
+}
+
+/** The output of the current boot, for a guest that reboots without a new process. */
+export function sinceLastShutdown(text: string): string {
+  return after(SHUTDOWN, text) ?? text;
+}
