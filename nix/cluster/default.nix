@@ -4,10 +4,17 @@
   inputs,
   modules,
   lib ? inputs.nixpkgs.lib,
+  # The argument `pkgs` of the modules here, and the default packages of the guests in `microvm.vms`.
+  pkgs ? inputs.nixpkgs.legacyPackages.x86_64-linux,
+  # Further arguments of the modules here.
+  specialArgs ? { },
 }:
 let
   groups = import ./options.nix;
   inherit (import ./types.nix lib) eachOf;
+  microvmVms = import ./microvm-vms.nix { inherit inputs lib pkgs; };
+  arguments = { inherit inputs; } // specialArgs;
+  packagesModule._module.args.pkgs = lib.mkOptionDefault pkgs;
 
   collectionModule =
     { options, ... }:
@@ -20,6 +27,7 @@ let
           description = "The ${group} of the collection, by name.";
         }
       ) groups // {
+        microvm.vms = microvmVms.option;
         _definitions = lib.mkOption {
           type = lib.types.raw;
           internal = true;
@@ -29,14 +37,19 @@ let
     };
 
   root.options.n3x.collections = lib.mkOption {
-    type = lib.types.attrsOf (lib.types.submodule collectionModule);
+    type = lib.types.attrsOf (
+      lib.types.submoduleWith {
+        modules = [ collectionModule packagesModule ];
+        specialArgs = arguments;
+      }
+    );
     default = { };
     description = "The collections of the cluster, by name.";
   };
 
   evaluated = lib.evalModules {
-    modules = [ root ] ++ modules;
-    specialArgs = { inherit inputs; };
+    modules = [ root packagesModule ] ++ modules;
+    specialArgs = arguments;
   };
   declared = evaluated.config.n3x.collections;
 
@@ -58,18 +71,37 @@ let
         value
     ) (lib.filterAttrs (_: value: value != null) values);
 
-  collections = lib.mapAttrs (
-    _: collection: lib.mapAttrs (group: table: lib.mapAttrs (_: plain table) collection.${group}) groups
-  ) declared;
+  # The path of an attribute cannot have a dot, so the guest of shop.db is shop_db.
+  keyOf = lib.replaceStrings [ "." ] [ "_" ];
 
-  # The path of an attribute cannot have a dot, so the module of shop.db is shop_db.
+  blocksOf =
+    { microvm, vms, ... }: lib.mapAttrs (name: microvmVms.evaluate name (vms.${name}.system or null)) microvm.vms;
+
+  # A block of `microvm.vms` is a VM from this flake. `vms` may have further options for it.
+  vmOfBlock =
+    vms: name: block:
+    lib.throwIf (vms ? ${name}.flake) "microvm.vms.${name} and vms.${name}.flake both define the guest: remove one" (
+      { flake = ".#n3x.guests.${keyOf name}"; }
+      // lib.optionalAttrs (!block.autostart) { power = "stopped"; }
+      // vms.${name} or { }
+    );
+
+  plainCollection =
+    collection:
+    let
+      objects = lib.mapAttrs (group: table: lib.mapAttrs (_: plain table) collection.${group}) groups;
+    in
+    objects // { vms = objects.vms // lib.mapAttrs (vmOfBlock objects.vms) (blocksOf collection); };
+
+  collections = lib.mapAttrs (_: plainCollection) declared;
+
   guestModule =
     name: guest:
     let
       own = lib.filter (module: !isReference module) (if guest.modules == null then [ ] else guest.modules);
     in
     lib.optionalAttrs (own != [ ]) {
-      ${lib.replaceStrings [ "." ] [ "_" ] name} = {
+      ${keyOf name} = {
         imports = own;
         _module.args.inputs = lib.mkDefault inputs;
       };
@@ -99,6 +131,10 @@ in
   inherit collections;
 
   guestModules = lib.concatMapAttrs (_: { vms, sets, ... }: lib.concatMapAttrs guestModule (vms // sets)) declared;
+
+  guests = lib.concatMapAttrs (
+    _: collection: lib.mapAttrs' (name: block: lib.nameValuePair (keyOf name) block.guest) (blocksOf collection)
+  ) declared;
 
   places = lib.filterAttrs (_: place: place != null) (
     lib.listToAttrs (

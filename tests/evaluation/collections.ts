@@ -13,12 +13,12 @@ import type { Item, Nix } from './item.ts';
 import type { Files } from './nix.ts';
 
 /** Without the generated options.nix, so that another help text needs no evaluation. */
-const SOURCES = ['nix/cluster/default.nix', 'nix/cluster/types.nix'];
+const SOURCES = ['nix/cluster/default.nix', 'nix/cluster/microvm-vms.nix', 'nix/cluster/types.nix'];
 const OWN_SOURCES = [...SOURCES, 'tests/evaluation/collections.ts'];
 const TYPES = JSON.stringify(GROUPS, (key, value) => (key === 'help' ? undefined : value));
 
 const output = (modules: string) =>
-  `import (n3x + "/nix/cluster") { inputs = { inherit nixpkgs; }; modules = [ ${modules} ]; }`;
+  `import (n3x + "/nix/cluster") { inputs = { inherit nixpkgs microvm; }; modules = [ ${modules} ]; }`;
 const plain = (value: unknown) => JSON.parse(JSON.stringify(value));
 
 /** The declarations of an output `n3x`, which must pass its own check. */

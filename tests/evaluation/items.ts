@@ -9,6 +9,7 @@ import { guestItems } from './guests.ts';
 import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
 import { k3sItems } from './k3s.ts';
+import { microvmVmsItems } from './microvm-vms.ts';
 import { machineItems } from './new-machines.ts';
 import { webItems } from './web.ts';
 
@@ -24,6 +25,7 @@ const PROVIDERS: readonly (() => readonly Item[])[] = [
   guestBootItems,
   webItems,
   collectionItems,
+  microvmVmsItems,
 ];
 
 /** All items. */

@@ -5,6 +5,7 @@ import t from 'tap';
 import { exec } from '../base/exec.ts';
 import { inlineVm, NIX_CONFIG, TestHost, TINY_GUEST } from '../drivers/vm/test-host.ts';
 import { Nix } from './nix-build.ts';
+import { HOST_FLAKE } from './test-host-flake.ts';
 
 t.setTimeout(300_000);
 
@@ -38,6 +39,42 @@ t.test('a source that was built before is not built again, and another one is', 
   const text = await readFile(join(flake, 'flake.nix'), 'utf8');
   await writeFile(join(flake, 'flake.nix'), text.replace('mem = 256', 'mem = 257'));
   t.match(await build('third'), { evaluated: { memoryMib: 257 } });
+});
+
+t.test('guests of a host and of a collection are built', async (t) => {
+  await using host = await TestHost.create();
+  const flake = join(host.directory, 'flake');
+  await cp(TINY_GUEST.slice('path:'.length), flake, { recursive: true });
+  await writeFile(join(flake, 'flake.nix'), HOST_FLAKE);
+  const build = async (name: string, attribute: string) =>
+    await host.act({ type: 'build', vm: await flakeVm(name, `path:${flake}`, attribute) });
+  for (const [name, attribute, memoryMib, guest] of [
+    ['wiki', 'n1', 160, { attribute: 'n1.microvm.vms.wiki', vsockCid: 77 }],
+    ['shop.mail', 'n1', 161, { attribute: 'n1.microvm.vms.mail', addresses: ['10.177.0.2'] }],
+    ['other', 'n1.microvm.vms.dns', 162, { attribute: 'n1.microvm.vms.dns' }],
+    ['chat', 'n3x.guests.chat', 163, undefined],
+  ] as const) {
+    t.same(await build(name, attribute), { ok: true }, name);
+    const { evaluated } = await host.until(name, () => true);
+    t.same([evaluated?.memoryMib, evaluated?.guest], [memoryMib, guest]);
+  }
+  for (const [attribute, message] of [
+    ['n1', /has no microvm.vms.none: it has dns, mail, wiki; choose one with #n1.microvm.vms.NAME$/],
+    ['n2.microvm.vms.wiki', /has no nixosConfigurations.n2: it has dns, n1$/],
+    ['dns.microvm.vms.wiki', /it has no guests/],
+    ['n3x.guests.wiki', /has no n3x.guests.wiki: it has chat$/],
+  ] as const) {
+    t.match(await build('none', attribute), { reason: 'AttributeMissing', message });
+  }
+});
+
+t.test('a module that sets what n3x sets gets a way out', async (t) => {
+  await using host = await TestHost.create();
+  const vm = await inlineVm('own', { modules: '{ microvm.mem = 333; }' });
+  t.match(await host.act({ type: 'build', vm }), {
+    reason: 'BuildFailed',
+    message: /^a module sets microvm.mem.*--memory/,
+  });
 });
 
 t.test('a flake need not declare interfaces, and gets one line about a wrong value', async (t) => {

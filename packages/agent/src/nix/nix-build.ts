@@ -30,6 +30,8 @@ export interface BuildTarget {
   readonly attribute: string;
   /** The name of the VM, which selects the guest if `attribute` names a host. */
   readonly vm?: string;
+  /** Whether n3x has written the flake. */
+  readonly isGenerated?: boolean;
   /** Directory for the log and for the link that roots the result. */
   readonly directory: string;
   /** Whether Nix must look up cached sources again. */
@@ -162,7 +164,7 @@ export class Nix {
     const root = await this.#root(target.directory, link);
     const log = await BuildLog.append(join(target.directory, BUILD_LOG));
     try {
-      return await this.#make(target, root, log, signal, what);
+      return await this.#make({ ...target, isGenerated: true }, root, log, signal, what);
     } finally {
       await log.end();
     }

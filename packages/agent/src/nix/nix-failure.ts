@@ -16,9 +16,34 @@ const OFFLINE = /> curl: \((?:5|6|7|28|35|52|55|56)\)/;
 const KILLED = /failed (?:due to signal 9\b|with exit code 137\b)/;
 const NO_FLAKE =
   /getting status of|(?:path|repository|tarball) .* does not exist|is not a flake|does not contain a \S*flake\.nix|cannot find flake|unsupported tarball|is not an absolute path|unrecogni[sz]ed URL|not a valid flake|is not a valid URL/i;
+/** An option that n3x sets in a generated guest, and to which a module gives another value. */
+const CONFLICT = /option `microvm\.(mem|vcpu|hypervisor|vsock\.cid)['`] has conflicting definition/;
+const FLAG_OF_OPTION: Readonly<Record<string, string>> = {
+  mem: '--memory',
+  vcpu: '--vcpu',
+  hypervisor: '--hypervisor',
+};
+/** NixOS says this in the trace of a module that uses an unknown argument. */
+const MODULE_ARGUMENT = /while evaluating the module argument `([\w-]+)'/g;
+const AS_OWN_GUEST = 'put the module into `microvm.vms` of a collection, or into a flake for --flake';
+
+/** Why a module that was written for a guest of its own does not fit a generated guest. Undefined for other errors. */
+function moduleProblem(stderr: string, error: string): string | undefined {
+  const [, option] = CONFLICT.exec(error) ?? [];
+  if (option !== undefined) {
+    const flag = FLAG_OF_OPTION[option];
+    const fix = flag === undefined ? 'remove that line' : `give ${flag} the same value`;
+    return `a module sets microvm.${option}, which n3x sets too: ${fix}, or ${AS_OWN_GUEST}`;
+  }
+  const argument = [...stderr.matchAll(MODULE_ARGUMENT)].at(-1)?.[1];
+  const isInImports = error.includes('infinite recursion') && argument !== 'pkgs';
+  if (argument === undefined || !(isInImports || error.includes(`attribute '${argument}' missing`))) return undefined;
+  return `a module needs the argument \`${argument}\`, and a generated guest has no specialArgs: ${AS_OWN_GUEST}`;
+}
+
 /** Finds out why a call of Nix failed. Its time limit must have been `options.buildTimeoutMs`, which the message names. */
 export function classify(
-  target: { readonly ref: string; readonly attribute: string },
+  target: { readonly ref: string; readonly attribute: string; readonly isGenerated?: boolean },
   result: RunResult,
   options: NixOptions,
 ): DriverFailure {
@@ -40,6 +65,8 @@ export function classify(
   if (/No space left on device|Disk quota exceeded/.test(stderr)) {
     return new DriverFailure('DiskFull', `the host's disk is full: ${nixError.whole}`, true);
   }
+  const ofModule = target.isGenerated ? moduleProblem(stderr, nixError.first) : undefined;
+  if (ofModule !== undefined) return new DriverFailure('BuildFailed', ofModule, false);
   if (/does not provide attribute|attribute 'declaredRunner' missing|attribute 'microvm' missing/.test(stderr)) {
     const message = `${target.ref} has no nixosConfigurations.${target.attribute} that defines a microVM`;
     return new DriverFailure('AttributeMissing', message, false);

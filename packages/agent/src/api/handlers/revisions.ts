@@ -37,10 +37,11 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   };
 }
 
-/** A flake in the Nix store gives the same runner again. Only a VM without a working build of record can gain from that. */
+/** A flake in the Nix store gives the same runner again. That helps only a VM whose runner is unknown or broken. */
 function refuseSameBuild({ name, spec, status }: Vm, next: VmSpec): void {
   if (spec.source.kind !== 'flake' || !isInStore(spec.source.ref) || !isDeepStrictEqual(spec, next)) return;
-  if (status.built === undefined || status.built.runner !== status.currentRunner || status.phase === 'failed') return;
+  if (status.built?.runner !== status.currentRunner) return;
+  if (status.phase === 'failed' && status.reason !== 'NotAdopted') return;
   const [note] = fixedFlakeNotes(name, spec);
   if (note !== undefined) throw new N3xError('N3X_REFUSED', note.message, { details: { name } });
 }

@@ -1,10 +1,12 @@
 /** Evaluates the output `n3x` of a flake, and makes declarations of it. docs/reference/flake-options.md has its form. */
+
 import { type Declaration, firstTwins, isNamedInProject } from '@n3x/core/api/collection-routes';
 import { FLAKE_COLLECTIONS_MAX } from '@n3x/core/api/flake-content';
 import { nixName, nixString } from '@n3x/core/guest/nix-text';
 import { ROOT_VOLUME } from '@n3x/core/model/boot-limits';
 import { SOURCE_ROLES } from '@n3x/core/model/built';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
+import { parseAttribute } from '@n3x/core/model/flake-attribute';
 import { imageNameFor } from '@n3x/core/model/image';
 import { describeIssues, issueLine } from '@n3x/core/model/issues';
 import type { VmSpec } from '@n3x/core/model/vm';
@@ -83,8 +85,10 @@ function withOwnFlake(name: string, values: Values, { hosts, n3x }: Output, { se
   const [isOwn, written] = /^(?:\.|\.?#(?:nixosConfigurations\.)?(.*))$/.exec(String(flake)) ?? [];
   if (isOwn === undefined) return { ...values, ...own };
   const attribute = written || nameInProject(name);
-  if (hosts.includes(attribute)) return { ...values, ...own, flake: `${self}#${attribute}` };
-  throw new UsageError(`--flake: this flake has no nixosConfigurations.${attribute}`);
+  const { output, configuration } = parseAttribute(attribute);
+  if (output === 'n3x.guests' || hosts.includes(configuration))
+    return { ...values, ...own, flake: `${self}#${attribute}` };
+  throw new UsageError(`--flake: this flake has no nixosConfigurations.${configuration}`);
 }
 
 /** Gives a generated guest the inputs of the flake, and a disk without a size the room for its image. */

@@ -1,7 +1,9 @@
 /** Evaluates the derivations of guests, and remembers them on disk. */
+
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { configurationPath, findGuest, guestName } from '@n3x/core/guest/flake-guest';
 import { writeFlake } from '@n3x/core/guest/flake-writer';
 import { expression, nixString } from '@n3x/core/guest/nix-text';
 import { NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
@@ -13,6 +15,7 @@ import type { Programs } from './programs.ts';
 /** Most derivations on disk. Beyond that, the half that was used least recently goes. */
 const REMEMBERED_MAX = 4096;
 const DERIVATION = /^\/\S+\.drv$/;
+const RUNNER = 'config.microvm.declaredRunner.drvPath';
 const OUTPUT = 'n3xDerivation';
 
 /** The same for every guest, so that only its sources make a difference. */
@@ -28,15 +31,18 @@ function madeUp({ interfaces, forwards }: InlineSource): Allocation {
 /** A flake whose {@link OUTPUT} is the derivation of a guest's runner. A generated guest must name its sources. */
 function flakeOf(name: string, spec: VmSpec, system: NixSystem): Readonly<Record<string, string>> {
   const { source } = spec;
-  const runner = (flake: string, attribute: string) =>
-    `${flake}.nixosConfigurations.${nixString(attribute)}.config.microvm.declaredRunner.drvPath`;
   if (source.kind === 'flake') {
-    const outputs = `{ self, it }: { ${OUTPUT} = ${runner('it', source.attribute)}; }`;
+    const { attribute } = source;
+    const missing = nixString(`${attribute} names no guest: the host has no microvm.vms.${guestName(attribute, name)}`);
+    const outputs = `{ self, it }:
+      let found = (${findGuest(attribute, name)}) it.${configurationPath(attribute)};
+      in { ${OUTPUT} = if found ? guests then throw ${missing} else found.${RUNNER}; }`;
     return { 'flake.nix': `{ inputs.it.url = ${nixString(source.ref)}; outputs = ${outputs}; }\n` };
   }
   const fixed = { uid: 'compared', hardware: NEWEST_HARDWARE, nixpkgs: '', microvm: '' };
   const input = { ...fixed, name, spec, system, allocation: madeUp(source) };
-  return writeFlake(input, { [OUTPUT]: expression(runner('inputs.self', name)) }).files;
+  return writeFlake(input, { [OUTPUT]: expression(`inputs.self.nixosConfigurations.${nixString(name)}.${RUNNER}`) })
+    .files;
 }
 
 /** The cache only saves time, so a disk that refuses it is no failure. */
