@@ -24,8 +24,8 @@ let
       {
         # Without this reference, the host's system no longer contains the guest's.
         restartTriggers = mkForce [ ];
-        # n3xd chooses the type, in a drop-in that this one would override.
-        serviceConfig.Type = mkForce [ ];
+        # This drop-in overrides n3xd's. With `notify`, systemd would kill a later build that sends no notification.
+        serviceConfig = lib.optionalAttrs (config.microvm.vms ? ${name}) { Type = mkForce "simple"; };
       }
     ];
     "microvm-tap-interfaces@${name}" = keepsRunning;

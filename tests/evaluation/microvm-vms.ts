@@ -91,7 +91,7 @@ async function handOver(nix: Nix): Promise<void> {
     for (const template of ['microvm', 'microvm-tap-interfaces', 'microvm-pci-devices', 'microvm-virtiofsd']) {
       const dropIn = units[`${template}@${name}.service`] ?? '';
       match(dropIn, /^X-RestartIfChanged=false$/m);
-      doesNotMatch(dropIn, /^(?:X-RestartIfChanged=true|X-Restart-Triggers=|Type=|Environment="PATH=)/m);
+      doesNotMatch(dropIn, /^(?:X-RestartIfChanged=true|X-Restart-Triggers=|Type=notify|Environment="PATH=)/m);
     }
   }
 }

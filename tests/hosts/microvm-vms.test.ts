@@ -6,8 +6,8 @@ import { until } from '../e2e/until.ts';
 import { Lab } from './lab.ts';
 import { STATE_DIRECTORY } from './microvm-units.ts';
 
-const timeoutMs = 300_000;
-t.setTimeout(4 * timeoutMs);
+const timeoutMs = 120_000;
+t.setTimeout(8 * timeoutMs);
 
 const lab = await Lab.start({ hosts: 3 });
 t.teardown(() => lab.destroy());
@@ -46,6 +46,8 @@ async function handOver(name: string): Promise<void> {
 await ctl('cluster set lease-ttl=20s');
 await sh('cp -r /opt/n3x/lib/n3x/examples/tiny-guest /srv/infra');
 await n1.write({ 'srv/infra/flake.nix': HOST_FLAKE });
+// n3xctl looks for the path on its own machine. No host but n1 can build the guests.
+await n2.write({ 'srv/infra/flake.nix': '{ outputs = _: { }; }' });
 
 await t.test('a guest is adopted once its host has handed it over, and goes back to it', async (t) => {
   await declare('mail', 'evaluatedConfig');
