@@ -74,6 +74,7 @@ t.test('every option of the NixOS module is described', async (t) => {
     for (const [, name] of read(`nix/${part}.nix`).matchAll(/(\w+) = (?:(?:lib\.)?mk(?:Enable)?Option|hook )/g))
       names.push(`${part}.${name}`);
   }
+  names.push(...(read('nix/adopted-vms.nix').match(/\w+(?= = lib\.mkOption)/g) ?? []));
   const described = [...read('docs/reference/nixos-module.md').matchAll(/^\| `services\.n3x\.([\w.]+)` \|/gm)].map(
     ([, name]) => name,
   );

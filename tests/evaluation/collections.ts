@@ -110,7 +110,10 @@ const REPOSITORY = {
     };
   }`,
   'infra/n3x/flake.nix': '{ outputs = _: { }; }',
-  'infra/cluster.nix': '{\n  n3x.collections.home.vms.db = { disk = "20G"; modules = [ ./db.nix ]; };\n}',
+  'infra/cluster.nix': `{
+    n3x.collections.home.vms.db = { disk = "20G"; modules = [ ./db.nix ]; };
+    n3x.collections.home.microvm.vms.wiki.config.microvm.mem = 700;
+  }`,
   'infra/db.nix':
     '{ inputs, ... }: { imports = [ ./motd.nix ]; environment.etc.lib.text = inputs.nixpkgs.lib.version; }',
   'infra/motd.nix': '{ environment.etc.motd.source = ./motd; }',
@@ -153,6 +156,7 @@ async function guest(nix: Nix): Promise<void> {
   const printed = await nix.shell(`${programs}\n${COMMITS}`, REPOSITORY);
   const [first = '', readme, motd = '', small = '', typo = '', check] = printed.split('\n');
   match(first, /"attribute":"n3x.guestModules.db"}\],"nixpkgs":"path:[^"]+narHash=[^"]+","microvm":"path:/);
+  match(first, /"attribute":"n3x.guests.wiki"/);
   equal(readme, first, 'a README changes the guest');
   match(motd, /^{"content"/);
   match(small, /"cluster.nix:2: vms.db: `disk`: \\"100M\\" is too small/);

@@ -43,6 +43,11 @@ async function handOver(name: string): Promise<void> {
   await sh(`ln -sf /dev/null /etc/systemd/system/install-microvm-${name}.service; systemctl daemon-reload`);
 }
 
+/** A guest that is still booting ignores a request to shut down. */
+async function kill(name: string): Promise<void> {
+  await sh(`systemctl kill --signal=SIGKILL microvm@${name}; systemctl stop microvm@${name}`);
+}
+
 await ctl('cluster set lease-ttl=20s');
 await sh('cp -r /opt/n3x/lib/n3x/examples/tiny-guest /srv/infra');
 await n1.write({ 'srv/infra/flake.nix': HOST_FLAKE });
@@ -68,7 +73,9 @@ await t.test('a guest is adopted once its host has handed it over, and goes back
   await sh('ip address add 10.177.0.1/24 dev vm-mail');
   await sh('systemd-run --unit=forward "$(command -v n3xctl)" vm port-forward mail 18080:80');
   await until('the guest answers at its static address', timeoutMs, async () => {
-    return (await n1.run(['curl', '--silent', '--noproxy', '*', '--max-time', '10', 'http://127.0.0.1:18080/'])).code === 0;
+    return (
+      (await n1.run(['curl', '--silent', '--noproxy', '*', '--max-time', '10', 'http://127.0.0.1:18080/'])).code === 0
+    );
   });
   await sh('systemctl stop forward');
 
@@ -77,13 +84,14 @@ await t.test('a guest is adopted once its host has handed it over, and goes back
   t.equal(await mainPid('mail'), pid, 'the same process all along');
   await declare('mail', 'evaluatedConfig');
   t.notOk([0, pid].includes(await mainPid('mail')), 'the host has restarted it');
-  await sh('systemctl stop microvm@mail');
+  await kill('mail');
 });
 
 await t.test('a flake in the store is not rebuilt', async (t) => {
   await declare('dns', 'flake.nixosConfigurations.dns');
   await handOver('dns');
-  await sh(`systemctl stop microvm@dns; nix-store --add /srv/infra >${STATE_DIRECTORY}/dns/flake`);
+  await kill('dns');
+  await sh(`nix-store --add /srv/infra >${STATE_DIRECTORY}/dns/flake`);
   t.match(await ctl('vm adopt dns'), { code: 0, stderr: /a copy in the Nix store/ });
   t.match(await ctl('vm update dns --rebuild'), { code: 1, stdout: /^$/, stderr: /vm update dns --flake FLAKE/ });
   t.match(await ctl('vm update dns --flake path:/srv/infra#n1 --rebuild'), { code: 0 });

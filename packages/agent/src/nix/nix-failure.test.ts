@@ -150,3 +150,17 @@ t.test('failed assertions of NixOS come without their trace', async (t) => {
   const output = 'error:\n  at /flake.nix:1:1:\n\n  error:\n  Failed assertions:\n  - mount it elsewhere\n';
   t.equal(errorOf(output).whole, 'error: Failed assertions: | - mount it elsewhere');
 });
+
+// The lines are from Nix 2.26.3 with nixpkgs 26.11.
+t.test('a module that was written for a guest of its own', async (t) => {
+  const target = { ref: 'path:/web', attribute: 'web', isGenerated: true };
+  const trace = `error:\n  … while evaluating the module argument \`site' in ":anon-2058:anon-1":\n`;
+  for (const [stderr, expected] of [
+    [`${trace}  error: infinite recursion encountered`, /^a module needs the argument `site`/],
+    [`${trace}  error: attribute 'site' missing`, /^a module needs the argument `site`/],
+    ["error: The option `microvm.mem' has conflicting definition values:", /give --memory the same value/],
+  ] as const) {
+    t.match(classify(target, { ...RESULT, stderr }, OPTIONS).message, expected);
+    t.match(told('path:/web', stderr), /the build failed/, 'the user’s own flake keeps the error of Nix');
+  }
+});

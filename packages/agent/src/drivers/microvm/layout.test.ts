@@ -1,4 +1,4 @@
-import { mkdir, readdir, readlink, stat, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { scratch } from '../../base/test-scratch.ts';
@@ -76,4 +76,13 @@ t.test('markers are changed one after the other', async (t) => {
     layout.updateMarker('none', (marker) => marker),
     { reason: 'NotManaged', message: /not on this host/ },
   );
+});
+
+t.test('a share named source stays, and the flake is still rooted', async (t) => {
+  const { layout } = await setUp(t);
+  await mkdir(layout.path('web', 'source/work'), { recursive: true });
+  await layout.occupy('web', MARKER);
+  await layout.setLink('web', 'source', '/nix/store/flake');
+  t.ok(await layout.has('web', 'source/work'));
+  t.equal(await readlink(layout.rootPath('web', 'source')), '/nix/store/flake');
 });

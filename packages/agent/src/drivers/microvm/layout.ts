@@ -362,6 +362,10 @@ export class Layout {
   async setLink(name: string, link: LinkName, storePath: string): Promise<void> {
     await mkdir(this.#options.gcrootsDir, { recursive: true });
     const path = this.path(name, link);
+    // A share may have this name. The link serves only as a root, so the root can do without it.
+    if (link === 'source' && (await unlessMissing(lstat(path)))?.isDirectory()) {
+      return await replaceLink(this.rootPath(name, link), storePath);
+    }
     await replaceLink(this.rootPath(name, link), path);
     await replaceLink(path, storePath);
   }

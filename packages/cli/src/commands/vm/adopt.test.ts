@@ -1,6 +1,6 @@
 import t from 'tap';
 import { ApiDouble } from '../../testing/api-double.ts';
-import { makeVm } from '../../testing/objects.ts';
+import { makeHost, makeVm } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';
 
 t.test('microVMs are adopted by name or all at once, and one is released', async (t) => {
@@ -61,4 +61,30 @@ t.test('microVMs are adopted by name or all at once, and one is released', async
     t.match(await vm('adopt', ...args), { code: 2, stderr: /--all/ });
   }
   t.match(await vm('release', 'web'), { code: 0, stdout: /^vm web: released/ });
+});
+
+t.test('--all with the flake of a host adopts its guests, and others keep their own flakes', async (t) => {
+  const api = await ApiDouble.start(t);
+  api.on('listHosts', () => ({ items: [makeHost({ name: 'n2' })], index: 1, stale: false }));
+  const found = (name: string, flake: string | null) => ({
+    name,
+    kind: 'foreign' as const,
+    pid: 7,
+    flake,
+    adoptable: flake !== null,
+    reason: '',
+  });
+  api.on('listFound', () => ({
+    host: 'n2',
+    items: [found('wiki', null), found('dns', '/nix/store/a-source'), found('web', 'github:me/vms')],
+  }));
+  api.on('adoptVm', () => ({ vm: makeVm(), changed: true, index: 9 }));
+  const adopt = (...args: string[]) => runCli(['vm', 'adopt', '--all', ...args, '--socket', api.socket]);
+  t.match(await adopt('--flake', 'github:me/infra#wiki', '--host', 'n2'), { code: 2, stderr: /write #n2/ });
+  t.match(await adopt('--flake', 'github:me/infra#n2'), { code: 0, stdout: /adopted on n2/ });
+  const ofHost = { flake: 'github:me/infra', attribute: 'n2' };
+  t.same(
+    api.seen('adoptVm').map(({ body }) => body),
+    [{ vm: 'wiki', ...ofHost }, { vm: 'dns', ...ofHost }, { vm: 'web' }],
+  );
 });

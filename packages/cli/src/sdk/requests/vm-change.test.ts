@@ -21,3 +21,18 @@ t.test('limits on disks are set as `vm show` writes them, and removed by the usu
   }
   t.throws(() => change({ diskRate: '64T' }), /not a rate from 1M to 1T/);
 });
+
+t.test('--flake keeps the guest of a host, unless it names another configuration', async (t) => {
+  const spec = vmSpecSchema.parse({ source: { kind: 'flake', ref: 'github:a/b', attribute: 'n1.microvm.vms.wiki' } });
+  for (const [flake, attribute] of [
+    ['github:a/c', 'n1.microvm.vms.wiki'],
+    ['github:a/c#n1', 'n1.microvm.vms.wiki'],
+    ['github:a/c#n2', 'n2'],
+  ] as const) {
+    t.same(Object(changedSpec(spec, 'renamed', { flake }, { cwd: '/', home: '/' })).source, {
+      kind: 'flake',
+      ref: 'github:a/c',
+      attribute,
+    });
+  }
+});

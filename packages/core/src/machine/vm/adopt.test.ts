@@ -71,3 +71,22 @@ t.test('what has no host, or is going, cannot be handed back', async (t) => {
     error: { code: 'N3X_CONFLICT', message: /is being deleted: it cannot be handed back/ },
   });
 });
+
+t.test('a renamed VM keeps the guest that its name had selected', async (t) => {
+  const cluster = new SampleCluster();
+  const source = { kind: 'flake', ref: 'github:me/infra', attribute: 'n1' } as const;
+  const { index: epoch } = cluster.apply(adopt({ spec: sampleSpec({ source, disposable: true }) }));
+  const guest = { attribute: 'n1.microvm.vms.web' };
+  const status = {
+    phase: 'running',
+    reason: '',
+    message: '',
+    sinceMs: 0,
+    observedGeneration: 1,
+    observedRestarts: 0,
+    evaluated: { vcpu: 1, memoryMib: 64, guest },
+  } as const;
+  cluster.apply({ type: 'vmReport', hostId: 1, reports: [{ name: 'web', uid: 'vm-1', epoch, status }] });
+  t.match(cluster.apply({ type: 'vmRename', name: 'web', to: 'shop' }), { ok: true });
+  t.same(cluster.state.vm('shop')?.spec.source, { ...source, ...guest });
+});

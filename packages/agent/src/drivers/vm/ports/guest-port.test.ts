@@ -141,3 +141,14 @@ t.test('a forwarded port, else the guest’s own address', async (t) => {
     "the host's own port is not the guest's",
   );
 });
+
+t.test('a static address of a flake is used, unless the host has it too', async (t) => {
+  const server = await listen(t, { host: '127.0.0.2', port: 0 }, (socket) => void socket.end('guest'));
+  const port = Number(Object(server.address()).port);
+  const runner = { hypervisor: 'cloud-hypervisor', interfaces: [], macs: [], pciDevices: [] };
+  const source = { kind: 'flake', ref: 'github:me/infra', attribute: 'n1' } as const;
+  const open = (address: string) =>
+    openGuestPort(context(scratch(t), source, { runner, staticAddresses: [address] }), port);
+  t.equal(await heard(await open('127.0.0.2'), 5), 'guest');
+  await t.rejects(open('127.0.0.1'), { message: /knows no address/ });
+});
