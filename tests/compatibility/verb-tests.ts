@@ -51,6 +51,9 @@ export function testVerbs(commit: string): void {
       const { least, most, flags, runs } = released;
       const verb = released.verb || 'version';
       const cases = Object.entries(flags).map(([typed, values]) => [`${least} ${typed}`, values] as const);
+      // One assertion covers all lines of a verb, because thousands of assertions take seconds.
+      const found: [string, Values][] = [];
+      const meant: [string, Values][] = [];
       for (const [rest, values] of [[least, {}], [most, {}], ...cases] as const) {
         const line = `${verb} ${rest}`;
         const now = parsed.get(line) ?? (await valuesOf(today, line));
@@ -58,8 +61,10 @@ export function testVerbs(commit: string): void {
         const isEarly = commit === '66b8f75' || commit === 'b6bebde5';
         const wanted = isEarly ? expected(released, values, now) : { ...released.defaults, ...values };
         const updated = { ...renamed(wanted, RENAMED_LATER[verb]), ...ADDED_LATER[verb] };
-        t.strictSame(now, commit === 'bbaf659e' ? wanted : updated, line);
+        found.push([line, now]);
+        meant.push([line, commit === 'bbaf659e' ? wanted : updated]);
       }
+      t.strictSame(found, meant, `the flags of ${verb}`);
       // Since b6bebde5 it reads the VM first, to name the volumes that go with it.
       if ('vm delete x' in runs) runs['vm delete x'] = 'GET /v1/vms/x?consistency=linearizable';
       t.strictSame(await runsOf(today, Object.keys(runs)), runs, `what ${verb} does`);

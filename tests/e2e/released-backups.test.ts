@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { digestsOf, unpackUsedHost } from '../compatibility/used-host.ts';
 import { revealsSecrets } from '../compatibility/used-host-tests.ts';
-import { consoleOf, items, ok } from './backup-tools.ts';
+import { consoleOf, ctl, items, ok } from './backup-tools.ts';
 import { Cluster } from './cluster.ts';
 
 for (const release of ['b6bebde5', 'e5356626', 'bbaf659e'] as const) {
@@ -45,7 +45,8 @@ await t.test('the state in a target of bbaf659e restores its cluster, with secre
   const { boots } = await unpackUsedHost('bbaf659e', cluster.directory);
   const repository = join(cluster.directory, 'repository');
   await host.start();
-  await ok(host, `cluster restore --from ${repository} --key-file ${repository}.key`);
+  const restored = await ctl(host, `cluster restore --from ${repository} --key-file ${repository}.key`);
+  t.match(restored, { code: 3, stderr: /vault has no backup of infra.db, whole:/ }, 'the release backed up only db');
   const vms = await items<{ name: string }>(host, 'vm list -A');
   t.same(vms.map(({ name }) => name).sort(), ['db', 'infra.db', 'infra.web-0', 'whole']);
   t.same(await digestsOf(host, 'db'), boots.at(-1)?.images);
