@@ -1,6 +1,8 @@
 /** The mount points that n3xd sees. The kernel lists them without asking their file systems, so a dead server holds up nothing. */
-import { join } from 'node:path';
-import { readFile, realpath } from './disk.ts';
+
+import { basename, dirname, join } from 'node:path';
+import { openTree, readFile, realpath } from './disk.ts';
+import { DriverFailure } from './failure.ts';
 import { unlessMissing } from './files.ts';
 
 /** The fifth field of a line, in which the kernel escapes white space and backslashes: proc_pid_mountinfo(5). */
@@ -20,4 +22,17 @@ export async function mountPointsIn(path: string): Promise<string[]> {
   const points = (await readFile('/proc/self/mountinfo', 'utf8')).split('\n').map(mountPointOf);
   const found = points.filter((point) => point === real || point.startsWith(inside));
   return [...new Set(found)].sort().map((point) => join(path, point.slice(real.length)));
+}
+
+/** Rejects with a `DriverFailure` if something is mounted at or below a path that a user wants to delete. */
+export async function refuseMounts(path: string): Promise<void> {
+  await using parent = await openTree(dirname(path));
+  await using entry = await parent.child(basename(path));
+  const mount = entry?.kind === 'file' ? undefined : (await mountPointsIn(path)).at(-1);
+  if (mount === undefined) return;
+  throw new DriverFailure(
+    'Collision',
+    `${mount} is a mount point, and n3x deletes nothing in it: unmount it first`,
+    false,
+  );
 }

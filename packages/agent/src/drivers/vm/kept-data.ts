@@ -6,7 +6,7 @@ import { type HostFacts, SET_ASIDE_MAX } from '@n3x/core/model/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { openTree, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { mountPointsIn } from '../../base/mounts.ts';
+import { mountPointsIn, refuseMounts } from '../../base/mounts.ts';
 import { type SetAside, setAsideIn } from '../../base/set-aside.ts';
 import type { TreeEntry } from '../../base/tree.ts';
 import { Watcher } from '../../base/watcher.ts';
@@ -41,19 +41,6 @@ async function addSize(entry: TreeEntry, size: Size, untilMs: number): Promise<v
     }
     await addSize(child, size, untilMs);
   }
-}
-
-/** Rejects with a `DriverFailure` if something is mounted at or below a path that a user wants to delete. */
-export async function refuseMounts(path: string): Promise<void> {
-  await using parent = await openTree(dirname(path));
-  await using entry = await parent.child(basename(path));
-  const mount = entry?.kind === 'file' ? undefined : (await mountPointsIn(path)).at(-1);
-  if (mount === undefined) return;
-  throw new DriverFailure(
-    'Collision',
-    `${mount} is a mount point, and n3x deletes nothing in it: unmount it first`,
-    false,
-  );
 }
 
 /** Finds, measures and deletes that data. */

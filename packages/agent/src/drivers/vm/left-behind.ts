@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
 import { readdir, readlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
+import { refuseMounts } from '../../base/mounts.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import type { SnapshotStore } from '../storage/snapshots/snapshot-store.ts';
 import type { LeftVolume, VolumeStore } from '../storage/volumes/volume-store.ts';
-import { refuseMounts } from './kept-data.ts';
 import type { Orphan } from './orphans.ts';
 
 /** A volume left by another cluster or host, and the microVM that still uses it. */

@@ -7,10 +7,10 @@ import { basename, join } from 'node:path';
 import { readFile, readlink, rm } from '../../base/disk.ts';
 import { type Exec, signalProcess } from '../../base/exec.ts';
 import { exists, namesIn, unlessMissing } from '../../base/files.ts';
+import { refuseMounts } from '../../base/mounts.ts';
 import { findStrayProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { readRunner } from '../microvm/runner.ts';
-import { refuseMounts } from './kept-data.ts';
 import { restoreUnit } from './supervise/unit-drop-in.ts';
 
 /** Kinds of remains. */
