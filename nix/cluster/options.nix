@@ -405,6 +405,10 @@
       type = "bool";
       description = "any move, failover or preemption may delete its disks";
     };
+    sharedStorage = {
+      type = "strings";
+      description = "all hosts have the same data in this path, so its images and shares there let it move";
+    };
     failover = {
       type = { choices = [ "restart" "off" "stay" ]; };
       description = "high availability: after its host fails, restart elsewhere, or wait for it with off. stay is off, and drains skip the VM too (default: restart; off for VMs with volumes, their own flake or `host`)";
@@ -713,6 +717,10 @@
     disposable = {
       type = "bool";
       description = "any move, failover or preemption may delete its disks";
+    };
+    sharedStorage = {
+      type = "strings";
+      description = "all hosts have the same data in this path, so its images and shares there let it move";
     };
     failover = {
       type = { choices = [ "restart" "off" "stay" ]; };

@@ -14,6 +14,7 @@ const IN_DAEMON: Removals = {
     'base/set-aside.ts': 1,
     'drivers/network/arping.ts': 1,
     'drivers/storage/copy/copy-store.ts': 1,
+    'drivers/storage/declared/attach.ts': 1,
     'drivers/storage/images/image-store.ts': 1,
     'drivers/storage/images/image-work.ts': 2,
     'drivers/storage/images/intake/convert.ts': 1,

@@ -17,6 +17,12 @@ export const DIRECTORY = `${STATE_DIRECTORY}/wiki`;
 /** The build step of `microvm -c` and `microvm -u`, in the VM's directory. */
 const BUILD = 'nix build -o current "$(cat flake)#nixosConfigurations.wiki.config.microvm.declaredRunner"';
 
+/** A container has no udev, so its host would lack these nodes. */
+const LOOP_DEVICES = [
+  'c /dev/loop-control 0600 - - - 10:237\n',
+  ...Array.from({ length: 64 }, (_, number) => `b /dev/loop${number} 0600 - - - 7:${number}\n`),
+].join('');
+
 /** What the guest has printed at its boot. `version` is that of its configuration. */
 export interface Boots {
   readonly image: number;
@@ -49,7 +55,8 @@ export async function startLab(options: LabOptions = {}): Promise<Lab> {
     for (const host of lab.hosts) {
       await host.write(filesOf(join(CHECKOUT, 'examples/tiny-guest'), `${FLAKE}/tiny`));
       await host.write(filesOf(join(import.meta.dirname, 'flake'), FLAKE));
-      await sh(host, `mv ${FLAKE}/guest-init.sh ${FLAKE}/tiny`);
+      await host.write({ 'etc/tmpfiles.d/loop.conf': LOOP_DEVICES });
+      await sh(host, `mv ${FLAKE}/guest-init.sh ${FLAKE}/tiny; systemd-tmpfiles --create loop.conf`);
     }
     await lab.form();
     return lab;

@@ -391,6 +391,7 @@ export class TestHost implements ApiBackend {
       this.orphans = this.orphans.filter((orphan) => !cleaned.includes(orphan));
       return { cleaned, failed: [] };
     },
+    measure: async (_, places) => places.map(({ path, sizeMib = 1 }) => ({ path, mib: sizeMib })),
     adopt: async (vm) => void this.adopted.push(vm),
     release: async (name, uid) => {
       const vm = this.cluster.state?.vm(name);

@@ -55,6 +55,9 @@ export interface RunResult {
 /** Runs programs. Tests may substitute their own. */
 export type Exec = (argv: readonly [string, ...string[]], options: RunOptions) => Promise<RunResult>;
 
+/** Runs a program outside the sandbox of n3xd. */
+export const IN_UNIT = ['systemd-run', '--quiet', '--collect', '--no-ask-password'] as const;
+
 const KEEP_BYTES = 1_048_576;
 
 /**

@@ -30,6 +30,7 @@ export type FailureReason =
   | 'StillRunning'
   | 'Collision'
   | 'VolumeMissing'
+  | 'DataDropped'
   | 'VolumeStale'
   | 'ImageMissing'
   | 'SecretNotReady'

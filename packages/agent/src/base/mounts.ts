@@ -3,12 +3,35 @@
 import { basename, dirname, join } from 'node:path';
 import { openTree, readFile, realpath } from './disk.ts';
 import { DriverFailure } from './failure.ts';
-import { unlessMissing } from './files.ts';
+import { readIfThere, unlessMissing } from './files.ts';
 
-/** The fifth field of a line, in which the kernel escapes white space and backslashes: proc_pid_mountinfo(5). */
-function mountPointOf(line: string): string {
-  const field = line.split(' ')[4] ?? '';
+/** A mounted file system. */
+export interface Mount {
+  readonly point: string;
+  readonly options: readonly string[];
+  readonly type: string;
+  readonly source: string;
+}
+
+/** Both lists of mounts escape white space and backslashes. */
+function unescaped(field = ''): string {
   return field.replace(/\\([0-7]{3})/g, (_escape, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+}
+
+/** All mounts, oldest first: proc_pid_mountinfo(5). */
+export async function listMounts(): Promise<Mount[]> {
+  const lines = (await readFile('/proc/self/mountinfo', 'utf8')).trimEnd().split('\n');
+  return lines.map((line) => {
+    const fields = line.split(' ');
+    const [type = '', source] = fields.slice(fields.indexOf('-') + 1);
+    return { point: unescaped(fields[4]), options: fields[5]?.split(',') ?? [], type, source: unescaped(source) };
+  });
+}
+
+/** The mount points in fstab(5), mounted or not. NixOS lists all of its `fileSystems` there. */
+export async function configuredMounts(): Promise<string[]> {
+  const lines = ((await readIfThere('/etc/fstab')) ?? '').split('\n');
+  return lines.flatMap((line) => /^\s*[^#\s]\S*\s+(\/\S*?)\/*\s/.exec(line)?.[1] ?? []).map(unescaped);
 }
 
 /**
@@ -19,7 +42,7 @@ export async function mountPointsIn(path: string): Promise<string[]> {
   const real = await unlessMissing(realpath(path));
   if (real === undefined) return [];
   const inside = join(real, '/');
-  const points = (await readFile('/proc/self/mountinfo', 'utf8')).split('\n').map(mountPointOf);
+  const points = (await listMounts()).map(({ point }) => point);
   const found = points.filter((point) => point === real || point.startsWith(inside));
   return [...new Set(found)].sort().map((point) => join(path, point.slice(real.length)));
 }

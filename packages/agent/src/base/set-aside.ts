@@ -118,6 +118,22 @@ async function moveWhole(path: string, { keepIn, owner }: Clearing): Promise<str
   return kept;
 }
 
+/** Sets one entry of a directory aside. `entry` is relative to it, and has no mount point. Rejects with a system error. */
+export async function setEntryAside(directory: string, entry: string, owner: string): Promise<void> {
+  const isMount = (await mountPointsIn(directory)).includes(directory);
+  const isSeparate = isMount || (await lstat(`${directory}/.`)).dev !== (await lstat(`${dirname(directory)}/.`)).dev;
+  const kept = await unusedPath(isSeparate ? directory : dirname(directory), owner);
+  await mkdir(kept, 0o700);
+  await syncDirectory(dirname(kept));
+  try {
+    await rename(join(directory, entry), join(kept, basename(entry)));
+  } catch (error) {
+    await rmdir(kept);
+    throw error;
+  }
+  await syncDirectory(kept);
+}
+
 async function deleteRecords(path: string, { records }: Clearing): Promise<void> {
   for (const record of records) await discard(join(path, record));
 }

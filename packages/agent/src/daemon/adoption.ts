@@ -4,6 +4,7 @@ import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostAdoption } from '../api/calls/backend.ts';
 import { DriverFailure } from '../base/failure.ts';
+import { measurePlaces } from '../drivers/storage/declared/measure.ts';
 import { type Adoptable, type FoundVm, whyNot } from '../drivers/vm/adoption.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import type { Orphan } from '../drivers/vm/orphans.ts';
@@ -41,6 +42,7 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
       return { cleaned, failed };
     },
     adopt: (vm, examined) => explained(async () => driver.adopt(vm, examined ?? (await examineAgain(driver, vm)))),
+    measure: (name, places) => explained(() => measurePlaces(driver.vmHost.layout, name, places)),
     release: (name, uid) => explained(() => driver.release(name, uid)),
   };
 }

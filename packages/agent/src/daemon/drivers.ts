@@ -101,6 +101,7 @@ export async function createDrivers(
   });
   const volumes: VolumeDriver = new VolumeDriver({
     guests: () => driver.guests,
+    vmHost: () => driver.vmHost,
     pools,
     mirrors,
     hostName: config.name,
@@ -140,6 +141,7 @@ export async function createDrivers(
   const snapshots = new SnapshotDriver({
     volumes: volumes.store,
     snapshots: volumes.snapshots,
+    vmHost: driver.vmHost,
     guests: driver.guests,
     mirrors: mirrors.data,
     journal,

@@ -2,6 +2,7 @@
 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { LIST_PLACES, readPlaces } from '@n3x/core/guest/data-places';
 import { configurationPath, findGuest, guestName, STATIC_ADDRESSES } from '@n3x/core/guest/flake-guest';
 import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
 import type { Pin } from '@n3x/core/model/built';
@@ -367,8 +368,8 @@ export class Nix {
     const { guests } = answerOf(z.object({ guests: z.array(z.string()).optional() }), result, target);
     if (guests !== undefined) throw missingGuest(target, guestName(attribute, vm), guests);
     const found = answerOf(foundGuestSchema, result, target);
-    const { vcpu, mem, disks, taps } = answerOf(resourcesSchema, result, target);
-    const resources = { vcpu, memoryMib: mem, disks, ...(taps.length === 0 ? {} : { taps }) };
+    const { vcpu, mem, disks, places, taps } = answerOf(resourcesSchema, result, target);
+    const resources = { vcpu, memoryMib: mem, disks, places, ...(taps.length === 0 ? {} : { taps }) };
     return { path: found.path, resources: { ...resources, ...guestFacts(attribute, vm, found) } };
   }
 
@@ -417,11 +418,12 @@ const NO_ATTRIBUTE = /does not provide attribute/;
 const GIT_REFUSES = /not owned by current user|dubious ownership|program 'git' failed/;
 
 /** Expression that reads a configuration. A flake without microvm.nix's module need not declare interfaces. */
-const RESOURCES = `microvm: { inherit (microvm) vcpu mem; disks = (${COUNT_DISKS}) microvm; taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }`;
+const RESOURCES = `microvm: { inherit (microvm) vcpu mem; disks = (${COUNT_DISKS}) microvm; places = (${LIST_PLACES}) microvm; taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }`;
 const resourcesSchema = z.object({
   vcpu: z.int().min(1),
   mem: z.int().min(1),
   disks: z.int().min(0),
+  places: z.unknown().optional().transform(readPlaces),
   taps: z.array(z.object({ name: z.string(), mac: z.string() })).default([]),
 });
 

@@ -1,4 +1,5 @@
 /** `cluster restore`: reads the state of a lost cluster from a repository, and plans its first state on this host. */
+
 import { randomBytes } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
@@ -7,8 +8,8 @@ import { N3xError } from '@n3x/core/base/errors';
 import { chooseState, statesText } from '@n3x/core/machine/backup/saved-states';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { Listing, SavedState } from '@n3x/core/model/stored-backup';
-import { hasOwnDisks } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
+import { leavesDataBehind } from '@n3x/core/model/vm-data';
 import { departureNotes } from '@n3x/core/notes/host';
 import { type NewHost, type Renewed, renew } from '@n3x/core/recovery/renew';
 import { noteOn } from '@n3x/core/recovery/total-loss';
@@ -117,7 +118,7 @@ export async function planRestore(
   const targets = [...state.table('backuptarget').all()];
   const clusterId = randomBytes(16).toString('hex');
   // No VM starts without its volumes. Only a user's Nix code would make new, empty disks.
-  const withDisks = new Set([...state.vms()].filter(hasOwnDisks).map(({ name }) => name));
+  const withDisks = new Set([...state.vms()].filter(leavesDataBehind).map(({ name }) => name));
   const held = [...(await withoutData(state, config))].filter(([name]) => withDisks.has(name));
   const renewed = renew(state, {
     clusterId,

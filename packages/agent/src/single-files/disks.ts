@@ -1,4 +1,5 @@
 /** The volumes of a backup or a snapshot, as disks that can be read at any offset. */
+
 import { Writable } from 'node:stream';
 import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
@@ -8,6 +9,7 @@ import { sharesOf } from '@n3x/core/model/device-uses';
 import type { Snapshot } from '@n3x/core/model/snapshot';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
+import type { VmVolume } from '@n3x/core/model/volume';
 import { parseManifest } from '../backups/archive.ts';
 import { indexSchema, placeOf, sha256, WINDOW } from '../backups/pieces.ts';
 import type { Restic } from '../backups/restic.ts';
@@ -43,7 +45,11 @@ interface StoredPiece {
   readonly hash: string;
 }
 
-function mountPointOf(spec: VmSpec | undefined, volume: string): string | undefined {
+type Declared = readonly Pick<VmVolume, 'name' | 'declared'>[];
+
+function mountPointOf(spec: VmSpec | undefined, volume: string, others: Declared = []): string | undefined {
+  const declared = others.find(({ name }) => name === volume)?.declared;
+  if (declared !== undefined) return declared.mountPoint;
   return spec && volumeSpecs(spec).find(({ name }) => name === volume)?.mountPoint;
 }
 
@@ -104,7 +110,7 @@ class PieceCache {
 /** The disks of a backup. They fetch only the pieces that are read. */
 export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
   const text = await restic.file(id, MANIFEST_FILE);
-  const { spec, volumes } = parseManifest(text, `backup ${shortId(id)}`);
+  const { spec, volumes, declared } = parseManifest(text, `backup ${shortId(id)}`);
   const index = indexSchema.safeParse(parseJson(await restic.file(id, INDEX_FILE))).data;
   if (index?.manifest !== (await sha256(Buffer.from(text))))
     throw damaged(id, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
@@ -118,7 +124,7 @@ export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
     ({ name, sizeMib }, position): Disk => ({
       name,
       bytes: sizeMib * MIB,
-      mountPoint: mountPointOf(spec, name),
+      mountPoint: mountPointOf(spec, name, declared),
       read: async (offset, length) => {
         const data = Buffer.alloc(length);
         for (let number = Math.floor(offset / WINDOW); number * WINDOW < offset + length; number++) {
@@ -152,6 +158,7 @@ export async function snapshotDisks(
   images: Pick<SnapshotImages, 'part'>,
   { id, parts }: Snapshot,
   spec: VmSpec | undefined,
+  declared?: Declared,
 ): Promise<Saved> {
   const disks: Disk[] = [];
   for (const { uid, name, sizeMib } of parts) {
@@ -161,7 +168,7 @@ export async function snapshotDisks(
     disks.push({
       name,
       bytes: sizeMib * MIB,
-      mountPoint: mountPointOf(spec, name),
+      mountPoint: mountPointOf(spec, name, declared),
       read: (offset, length) => readImage(path, offset, length),
     });
   }

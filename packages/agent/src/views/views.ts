@@ -1,4 +1,5 @@
 /** Objects in the form for clients: the stored fields, and values derived from the rest of the state. */
+
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { LockView } from '@n3x/core/api/lock-schemas';
 import type { NetworkView } from '@n3x/core/api/network-schemas';
@@ -25,6 +26,7 @@ import type { Project } from '@n3x/core/model/project';
 import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { dataView } from './data-view.ts';
 
 /** A VM with its host's name, its ports, and the status to show. */
 export function vmView(state: ClusterState, vm: Vm): VmView {
@@ -39,6 +41,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     ...shown,
     ...(moving === undefined ? {} : { moving: shownMove(moving) }),
     ...to,
+    ...dataView(state, vm),
     ...(standby === undefined ? {} : { standby }),
     project: projectOf(vm.name),
     status,

@@ -94,6 +94,7 @@ export function volumeView(state: ClusterState, owned: Owned): VolumeView {
     pool,
     sizeMib,
     fsType,
+    ...(volume.declared && { declared: volume.declared }),
     writer,
     state: stateOf(state, owned),
     vm: vm?.name ?? null,

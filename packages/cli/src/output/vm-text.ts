@@ -290,6 +290,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ['CPU model', cpuText(vm)],
     ['Memory', formatMemory(needs.memoryMib)],
     ...inlineFields(vm),
+    ...(vm.data ?? []).map(({ title, message }) => [printable(title), printable(message)] as const),
     ...interfaceFields(vm),
     ['Shape', shapeText(vm.shape)],
     ['Ports', portsText(vm)],

@@ -1,8 +1,11 @@
 /** Routes for microVMs and leftovers that n3x finds on hosts; `routes.ts` joins them with all others. */
+
 import { z } from 'zod';
+import { PLACES_MAX, placePathSchema } from '../model/data-place.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from '../model/names.ts';
 import { failoverSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { volumeSizeSchema } from '../model/volume.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, vmChangeResponseSchema } from './schemas.ts';
@@ -153,12 +156,34 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, ...ON_HOST],
   },
+  adoptVolumes: {
+    method: 'POST',
+    path: '/v1/vms/:name/adopt-volumes',
+    tag: 'vms',
+    summary: 'Turn the images and shares of a VM into volumes',
+    description:
+      "Takes over what the guest's own configuration keeps in the VM's directory, or only `paths`. The host stops the guest " +
+      'for that, and starts it again. The VM has `volumeTransfer` meanwhile, and `transferFailure` if its data stays as it was.',
+    access: { action: 'write', resource: 'vm', verb: 'update' },
+    params: z.strictObject({ name: vmNameSchema }),
+    body: z.strictObject({
+      /** Paths on the host, or mount points in the guest. */
+      paths: z.array(placePathSchema).min(1).max(PLACES_MAX).optional(),
+      pool: nameSchema.optional(),
+      /** The size of each share's volume. */
+      shareMib: volumeSizeSchema.optional(),
+    }),
+    answer: { type: 'json', schema: vmChangeResponseSchema },
+    errors: [...CHANGE, ...ON_HOST, 'N3X_VERSION'],
+  },
   releaseVm: {
     method: 'POST',
     path: '/v1/vms/:name/release',
     tag: 'vms',
     summary: 'Hand a VM back to its host, still running',
-    description: 'n3x forgets the VM. Its process and files stay on the host as a plain microvm.nix microVM.',
+    description:
+      'n3x forgets the VM. Its process and files stay on the host as a plain microvm.nix microVM. ' +
+      'Volumes for its own images and shares go back into its directory first, which restarts the guest. If that takes long, the error has `isTransferring`: repeat the request.',
     access: { action: 'govern', resource: 'vm', verb: 'release' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,

@@ -75,6 +75,17 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
   hostName: z.string().nullable(),
   /** Name of the host that it is moving to; absent when it is not moving. */
   movingTo: z.string().optional(),
+  /** Each place in `dataPlaces`, and what protects it. With `keeping: host`, it keeps the VM on its host. */
+  data: z
+    .array(
+      z.object({
+        path: z.string(),
+        keeping: z.enum(['volume', 'host', 'shared', 'none']),
+        title: z.string(),
+        message: z.string(),
+      }),
+    )
+    .optional(),
   /** Why it cannot move live. Empty when it can. */
   liveObstacle: z.string().optional(),
   /** The hosts that cannot take it live although others can, and why. Only in the answer for a single VM. */

@@ -74,7 +74,7 @@ const createBody = z.strictObject({
 });
 const created = {
   type: 'json',
-  schema: changeResponseSchema.extend({ snapshot: snapshotViewSchema }),
+  schema: vmChangeResponseSchema.omit({ vm: true }).extend({ snapshot: snapshotViewSchema }),
 } as const;
 
 /** The volumes that the request has replaced. */

@@ -1,6 +1,7 @@
 /** Routes of volumes; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
+import { declarationSchema } from '../model/data-place.ts';
 import { keptVolumesSchema } from '../model/found-volumes.ts';
 import { mirrorEngineSchema } from '../model/mirror.ts';
 import { nameSchema } from '../model/names.ts';
@@ -53,6 +54,8 @@ export const volumeViewSchema = z.object({
   pool: z.string(),
   sizeMib: z.int(),
   fsType: fileSystemSchema,
+  /** The image or share of its guest's own configuration that it serves, or has served. */
+  declared: declarationSchema.optional(),
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().nullable(),
   /** Epoch of its last writer; 0 until a VM has started with it. A restored volume has data before that. */

@@ -21,7 +21,7 @@ const UNSET = { replicateSeconds: null, replicas: null, snapshotSeconds: null, r
 
 function asItIs(vm: Vm, volume: Volume): Volume {
   const real = vmVolumes(vm).find(({ name }) => name === volume.name);
-  if (real === undefined) return volume;
+  if (real === undefined || real.fsType === 'share') return volume;
   const { from: _from, ...rest } = volume;
   const { sizeMib, fsType, pool } = real;
   return { ...rest, sizeMib, fsType, ...(pool !== (volume.pool ?? DEFAULT_POOL) && { pool }) };

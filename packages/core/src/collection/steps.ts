@@ -1,4 +1,5 @@
 /** The commands that bring one object to its declaration, or delete it. A string is the reason why none can. */
+
 import type { Declaration } from '../api/collection-routes.ts';
 import type { Step } from '../machine/collection/commands.ts';
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
@@ -23,8 +24,9 @@ import {
 } from '../model/network.ts';
 import { VXLAN_MAX } from '../model/network-limits.ts';
 import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
-import { hasOwnDisks, mayLoseData, type VmSpec } from '../model/vm.ts';
+import type { VmSpec } from '../model/vm.ts';
 import { wantedAddresses } from '../model/vm-address.ts';
+import { declaredVolumes, leavesDataBehind, mayLoseData } from '../model/vm-data.ts';
 import { templateRevision } from '../model/vm-set.ts';
 import { specToStore } from './described.ts';
 
@@ -125,7 +127,8 @@ function vmSteps(state: ClusterState, declared: Declared<'vm'>, uid: () => strin
   const { name, power, volumes = {} } = declared;
   const vm = state.vm(name);
   const spec = vm === undefined ? declared.spec : specToStore(state, vm, declared.spec);
-  const unknown = Object.keys(volumes).find((one) => !volumeSpecs(spec).some((volume) => volume.name === one));
+  const known = [...volumeSpecs(spec), ...declaredVolumes(vm ?? {})];
+  const unknown = Object.keys(volumes).find((one) => !known.some((volume) => volume.name === one));
   if (unknown !== undefined) return `"volumes" names ${unknown}, which spec.source.volumes lacks: correct the name`;
   const protect: Step[] = declared.protected && !vm?.protected ? [{ type: 'vmProtect', name, isOn: true }] : [];
   if (vm === undefined) return [{ type: 'vmCreate', name, uid: uid(), spec, power: power ?? 'running' }, ...protect];
@@ -144,7 +147,9 @@ function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => s
     return [{ type: 'vmSetCreate', ...settings, uid: uid(), replicas, ...(power === 'stopped' && { power }) }];
   }
   const leaving = membersOf(state, set).filter(({ memberOf }) => (memberOf?.ordinal ?? 0) >= replicas);
-  const withData = leaving.find((vm) => hasOwnDisks(vm) || (!mayLoseData(vm) && vm.volumes?.some(({ keep }) => !keep)));
+  const withData = leaving.find(
+    (vm) => leavesDataBehind(vm) || (!mayLoseData(vm) && vm.volumes?.some(({ keep }) => !keep)),
+  );
   if (replicas < set.replicas && withData !== undefined) {
     return `fewer VMs would delete the data of ${withData.name}: if you want that, run \`n3xctl vm scale ${name} --count ${replicas}\` first`;
   }
@@ -228,8 +233,8 @@ export function pruneSteps(state: ClusterState, object: Declarable): Step[] | st
   if (object.kind === 'backuptarget') return [{ type: 'backupTargetRemove', name }];
   if (object.kind === 'backupschedule') return [{ type: 'backupScheduleRemove', name }];
   if (object.kind !== 'vm' && object.kind !== 'vmset') return [{ type: `${object.kind}Delete`, name }];
-  if ((object.kind === 'vm' ? [object] : membersOf(state, object)).some(hasOwnDisks)) {
-    return `its flake or modules may have disks, which n3x cannot keep: delete it with \`n3xctl vm delete ${name}\``;
+  if ((object.kind === 'vm' ? [object] : membersOf(state, object)).some(leavesDataBehind)) {
+    return `its flake or modules keep data outside of volumes: delete it with \`n3xctl vm delete ${name}\``;
   }
   return [{ type: object.kind === 'vm' ? 'vmDelete' : 'vmSetDelete', name, keepVolumes: true }];
 }

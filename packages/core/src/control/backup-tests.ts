@@ -11,6 +11,7 @@ import type { BackupSchedule } from '../model/backup-schedule.ts';
 import type { Cluster } from '../model/cluster.ts';
 import { copyMib } from '../model/mirror.ts';
 import { vmVolumes } from '../model/vm.ts';
+import { declarationsOf } from '../model/vm-data.ts';
 import { projectOf, qualifiedName } from '../model/vm-name.ts';
 
 function isFounded(state: ClusterState): state is ClusterState & { readonly cluster: Cluster } {
@@ -34,7 +35,7 @@ export function planTest(
   const saved = { ...vm, volumes: vmVolumes(vm).map((one) => ({ ...one, sizeMib: copyMib(one) })) };
   const spec = testSpec(restoredSpec(saved, { name }));
   if (spec === undefined) return { ...command, plan: 'n3x cannot take the network from a flake of yours' };
-  const plan = planRestore(state, spec, { name, mustStart: true }, wallMs);
+  const plan = planRestore(state, spec, { name, mustStart: true, declared: declarationsOf(vm) }, wallMs);
   if (!plan.ok) return plan.isBrief ? undefined : { ...command, plan: clip(plan.message, 480) };
   const uid = `${good.id.slice(0, 16)}-${state.index}`;
   return { ...command, plan: restoreCommand(saved, plan, { name, uid, after: 'test' }) };

@@ -19,7 +19,7 @@ import type { Rollout } from '../model/rollout.ts';
 import { hasNewSystem, isThrough, type RolloutHost } from '../model/rollout-host.ts';
 import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '../model/start-order.ts';
 import type { Vm } from '../model/vm.ts';
-import { isDisposable } from '../model/vm.ts';
+import { isDisposable } from '../model/vm-data.ts';
 import { isBetterOn, mayMove } from '../scheduler/rebalance.ts';
 
 /** Times on the leader's monotonic clock. Each lasts for as long as every pass asks for it. */

@@ -1,4 +1,5 @@
 /** Says what has become of a VM after an event, why, and what would help. */
+
 import type { VmFate } from '../api/forecast-routes.ts';
 import { findProject } from '../machine/project/find.ts';
 import { setHold } from '../machine/set/spare.ts';
@@ -6,9 +7,11 @@ import { chooseFailover } from '../machine/snapshot/failover.ts';
 import { newestReplica } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster.ts';
+import { dataPlacesText, placeAdvice } from '../model/data-place-text.ts';
 import { roughDuration } from '../model/duration.ts';
 import type { Host } from '../model/host.ts';
-import { failoverWord, isDisposable, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { failoverWord, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { bindingPlaces, mayLoseData } from '../model/vm-data.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { explainUnplaceable } from '../scheduler/feasible.ts';
 import { relocate } from '../scheduler/relocation.ts';
@@ -29,18 +32,23 @@ function pinned(host: string): Why {
 }
 
 function hasData(vm: Vm, host: string): Why {
-  const isKnown = vmVolumes(vm).length > 0;
+  const places = bindingPlaces(vm);
+  const [first] = places;
+  const advice =
+    first === undefined
+      ? 'keep a backup of its data, or give it --max-loss on a pool with snapshots'
+      : placeAdvice(vm, first);
   return {
     reason: 'HasData',
-    message: isKnown ? `has volumes on ${host}` : `has its own flake, which may keep data on ${host}`,
-    remedy: `${isKnown ? 'keep a backup of its data, or give it --max-loss on a pool with snapshots. ' : ''}${isKnown ? 'If' : 'if'} it needs no data, create it with --disposable`,
+    message: first === undefined ? `has volumes on ${host}` : `has data on ${host}, in ${dataPlacesText(places)}`,
+    remedy: `${advice}. If it needs no data, create it with --disposable`,
   };
 }
 
 /** Why a VM with a replica does not continue from it automatically. Undefined when it has none. */
 function hasReplica(state: ClusterState, vm: Vm, from: string): Why | undefined {
   const replica = newestReplica(state, vm);
-  if (replica === undefined) return undefined;
+  if (replica === undefined || bindingPlaces(vm).length > 0) return undefined;
   const holders = replica.hosts.map(({ name }) => name).join(', ');
   const remedy = `continue from it: n3xctl vm failover ${vm.name} --accept-loss`;
   if (vm.spec.maxLossSeconds === undefined) {
@@ -73,7 +81,7 @@ function dataAfterLoss(vm: Vm): string {
 
 /** Why a VM does not leave its dead host. */
 function boundTo(vm: Vm, host: string): Why {
-  if (!isDisposable(vm)) return hasData(vm, host);
+  if (!mayLoseData(vm)) return hasData(vm, host);
   if (vm.spec.placement.host !== undefined) return pinned(host);
   return {
     reason: 'Stays',

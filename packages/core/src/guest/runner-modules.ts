@@ -1,7 +1,9 @@
 /** Modules that replace parts of microvm.nix and NixOS with the way n3x does them. */
+
 import { z } from 'zod';
 import { stateVersionSchema } from '../model/built.ts';
 import { START_ARGUMENTS } from '../model/live.ts';
+import { LIST_PLACES } from './data-places.ts';
 import { expression, type NixExpression, nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
 import { SETTINGS_DISK } from './settings.ts';
@@ -44,6 +46,8 @@ export const runnerNotesSchema = z.object({
   mem: z.int().min(1),
   /** Volumes and directories of the host that it keeps data in. */
   disks: z.int().min(0),
+  /** The result of {@link LIST_PLACES}. Runners of earlier versions lack it. */
+  places: z.unknown().optional(),
   stateVersion: stateVersionSchema.optional().catch(undefined),
   /** A shell, and a search path with coreutils and iproute2. */
   shell: z.string(),
@@ -68,10 +72,12 @@ let
   inherit (config) microvm;
   host = microvm.vmHostPackages or pkgs;
   countDisks = ${COUNT_DISKS};
+  listPlaces = ${LIST_PLACES};
   notes = builtins.toJSON {
     inherit (microvm) vcpu mem;
     inherit (config.system) stateVersion;
     disks = countDisks microvm;
+    places = listPlaces microvm;
     shell = host.runtimeShell;
     path = lib.makeBinPath [ host.coreutils host.iproute2 ];
   };

@@ -1,4 +1,5 @@
 /** Backup jobs: work that one host does with a repository or with an exported file. */
+
 import { z } from 'zod';
 import { bootIdentitySchema } from './boot.ts';
 import { pinSchema, stateVersionSchema } from './built.ts';
@@ -9,7 +10,13 @@ import { VOLUMES_MAX, vmSpecSchema } from './vm.ts';
 import { backupIdSchema } from './vm-backups.ts';
 import { hardwareRevisionSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
-import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
+import {
+  declaredVolumeSchema,
+  fileSystemSchema,
+  snapshotIdSchema,
+  volumeSizeSchema,
+  volumeUidSchema,
+} from './volume.ts';
 
 const savedFields = {
   name: vmNameSchema,
@@ -23,8 +30,10 @@ const savedFields = {
   hardware: hardwareRevisionSchema.optional(),
   /** Of a VM that boots its own system. */
   identity: bootIdentitySchema.optional(),
-  /** Number of the disks and shares that its flake or its modules declared. The backup lacks them. */
+  /** Number of the disks and shares of its flake or its modules that were no volumes. The backup lacks them. */
   otherDisks: z.int().min(1).optional(),
+  /** The volumes that served images and shares of its own configuration. They follow those of the spec. */
+  declared: z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional(),
   /** The volumes that had settings of their own. A restore names them, and does not apply them. */
   protections: z
     .array(z.object({ ...protectionSchema.shape, volume: nameSchema }))
@@ -54,7 +63,10 @@ export const manifestSchema = z.object({
 /** `vm.json`. */
 export type Manifest = z.infer<typeof manifestSchema>;
 /** The part of `vm.json` from which a restore is planned. */
-export type SavedVm = Pick<Manifest, 'name' | 'uid' | 'spec' | 'volumes' | 'stateVersion' | 'hardware' | 'identity'>;
+export type SavedVm = Pick<
+  Manifest,
+  'name' | 'uid' | 'spec' | 'volumes' | 'declared' | 'stateVersion' | 'hardware' | 'identity'
+>;
 
 /** The kinds of settings that a restore can leave out. Most are named after their flag. */
 const LEFT_OUT_RULES = [

@@ -1,6 +1,9 @@
 /** The volumes that a guest really uses, after a recovery of the cluster has lost the entries that gave them to it. */
+
 import { z } from 'zod';
+import { declarationSchema } from './data-place.ts';
 import { nameSchema } from './names.ts';
+import { since } from './since.ts';
 import { VOLUMES_MAX } from './vm-source.ts';
 import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
 
@@ -11,6 +14,7 @@ const foundVolumeSchema = z.strictObject({
   pool: nameSchema,
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
+  declared: since(8, 'omit', declarationSchema.optional()),
 });
 /** A volume that a guest uses. */
 export type GuestVolume = z.infer<typeof foundVolumeSchema>;

@@ -40,6 +40,7 @@ export const NOTE_LEVELS = {
   PlacementEnds: 'warning',
   FailoverEnds: 'warning',
   DataDisposable: 'warning',
+  DataStays: 'warning',
   KeysReturn: 'warning',
   StaysWithOriginal: 'warning',
   HostSettingsEnd: 'warning',

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { agentIdSchema, knownBuildSchema } from './built.ts';
 import { FAILED_UNITS_MAX, UNIT_NAME } from './console-signs.ts';
+import { dataPlacesSchema } from './data-place.ts';
 import { attributeSchema } from './names.ts';
 import { since } from './since.ts';
 
@@ -38,6 +39,8 @@ export const evaluatedSchema = z.strictObject({
   memoryMib: z.int(),
   /** Number of volumes and host directories that it keeps data in. Absent when this was not evaluated. */
   disks: z.int().min(0).optional(),
+  /** Where its own Nix code keeps data. Absent when this was not evaluated. */
+  places: since(8, 'omit', dataPlacesSchema.optional()),
   /** In the order of its interfaces. Absent when there are none, or when this was not evaluated. */
   taps: since(3, 'omit', z.array(evaluatedTapSchema).max(TAPS_MAX).optional()),
   /** Absent when it would be empty. */

@@ -11,7 +11,7 @@ import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
 import { networkChoiceSchema } from './vm-address.ts';
 import { diskSettingFields, hardwareRevisionSchema } from './vm-io.ts';
-import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
+import { diskFileSystemSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
 
 /** Hypervisors that microvm.nix supports on Linux. */
 export const hypervisorSchema = z.enum([
@@ -37,7 +37,7 @@ export const volumeSchema = z.strictObject({
     .regex(/^\/[^\s"'`$\\]*$/, 'a mount point is an absolute path without spaces, quotes, $ or backslashes')
     .max(255)
     .optional(),
-  fsType: since(6, 'refuse', fileSystemSchema.default('ext4'), ['none']),
+  fsType: since(6, 'refuse', diskFileSystemSchema.default('ext4'), ['none']),
   /** Pool on its host that holds the image; the default pool when absent. */
   pool: nameSchema.optional(),
   /** Whether it is kept when the VM is deleted. */

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { bootIdentitySchema } from './boot.ts';
 import { agentIdSchema, knownBuildSchema, lookupSchema, PINS_MAX, pinSchema, stateVersionSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
+import { dataPlaceSchema, PLACES_MAX, placePathSchema } from './data-place.ts';
 import { decisionSchema } from './decision.ts';
 import { foundVolumesSchema } from './found-volumes.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
@@ -24,7 +25,7 @@ import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
 import { hardwareRevisionSchema, vmIoSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX, type Volume } from './vm-source.ts';
-import { vmVolumeSchema } from './volume.ts';
+import { vmVolumeSchema, volumeTransferSchema } from './volume.ts';
 
 export * from './vm-source.ts';
 
@@ -76,8 +77,10 @@ export const vmSpecSchema = z
     placement: placementSchema.default({ requireLabels: {} }),
     /** When resources are short, VMs with a higher priority go first and may preempt others. 0 when absent. */
     priority: z.int().min(-1000).max(1000).optional(),
-    /** Whether its disks may be deleted when it is preempted. Default: true if it has no volumes that n3x manages. */
+    /** Whether its disks may be deleted when it is preempted. Default: true if it has none. */
     disposable: z.boolean().optional(),
+    /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
+    sharedStorage: since(8, 'refuse', z.array(placePathSchema).min(1).max(PLACES_MAX).optional()),
     /**
      * What happens when its host is lost. Default: see {@link vmFailover}. With `off` and `stay` it waits for the host, and
      * `stay` also keeps it there in a drain.
@@ -297,8 +300,14 @@ export const vmSchema = z.strictObject({
   takenFrom: assignmentSchema.extend({ wish: z.string() }).optional(),
   /** A longer grace that its process may still have; see `machine/vm/grace.ts`. */
   formerGraceSeconds: z.int().min(1).optional(),
-  /** Its volumes, in the order of the spec; absent when n3x manages none for it. */
+  /** Its volumes in the order of the spec, and then the declared ones; absent when n3x manages none for it. */
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
+  /** Where its own Nix code keeps data; see `vm-data.ts`. Absent if it never had such code, and before command format 8. */
+  dataPlaces: z.array(dataPlaceSchema).optional(),
+  /** Set while its host turns places into volumes, or back. */
+  volumeTransfer: volumeTransferSchema.optional(),
+  /** Why the last transfer has failed, and the Raft index of its request. */
+  transferFailure: z.strictObject({ index: z.int().min(1), message: z.string().max(512) }).optional(),
   /** Set when its guest has used other volumes than these, until a user decides which it keeps. */
   foundVolumes: foundVolumesSchema.optional(),
   /** A build up to this generation may be of a spec that a recovery has lost. It runs on, but does not start again. */
@@ -315,7 +324,7 @@ export const vmSchema = z.strictObject({
   clonedFrom: z.strictObject({ name: vmNameSchema, pins: z.array(pinSchema).max(PINS_MAX).optional() }).optional(),
   /** Its last name, and the generation at which that changed. Older builds have the old name. */
   renamed: z.strictObject({ from: vmNameSchema, generation: z.int().min(1) }).optional(),
-  /** The host that may have data of it that n3x does not manage. Only for VMs with the user's own flake. */
+  /** The host that may have data of it that n3x does not manage. */
   home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
   /** Set while a move is being prepared or the VM is leaving its host. */
   moving: movingSchema.optional(),
@@ -408,7 +417,7 @@ export function isRenaming({ assignment, renamed, status }: Vm): boolean {
 export function vmFailover(spec: VmSpec): Failover {
   if (spec.failover !== undefined) return spec.failover === 'off' ? 'stay' : spec.failover;
   const { host, strategy } = spec.placement;
-  return isDisposable({ spec }) && host === undefined && strategy !== 'manual' ? 'restart' : 'stay';
+  return isDisposableSpec(spec) && host === undefined && strategy !== 'manual' ? 'restart' : 'stay';
 }
 
 /** The value of `--failover` that a VM has. Typing it changes nothing, also where it is only the default. */
@@ -433,19 +442,8 @@ export function vmPriority(vm: Vm): number {
   return vm.spec.priority ?? 0;
 }
 
-/**
- * Whether it may start on a host without its data. For a user's own flake, the evaluation shows whether it keeps data
- * on disks.
- */
-export function mayLoseData(vm: Pick<Vm, 'spec' | 'status'>): boolean {
-  return isDisposable(vm) || (vm.spec.disposable === undefined && vm.status.evaluated?.disks === 0);
-}
-
-/**
- * Whether it may be moved by creating it again elsewhere. For a user's own flake it is not known here whether it keeps
- * data on disks, so its VM stays where it is unless the user has said otherwise.
- */
-export function isDisposable({ spec }: Pick<Vm, 'spec'>): boolean {
+/** Whether a spec gives up its data, or names none. Its modules may still have some: `vm-data.ts` has the whole answer. */
+export function isDisposableSpec(spec: VmSpec): boolean {
   return spec.disposable ?? (spec.source.kind === 'inline' && spec.source.volumes.length === 0);
 }
 
@@ -459,14 +457,6 @@ export function isHalted(vm: Vm): boolean {
   const { halt } = vm.status;
   if (halt === undefined || vm.power !== 'running') return false;
   return halt.restarts === vm.restarts && halt.generation >= wishGeneration(vm);
-}
-
-/** Whether its flake or its modules may have disks. n3x does not manage them, so it cannot keep them. */
-export function hasOwnDisks(vm: Vm): boolean {
-  const { source } = vm.spec;
-  // Without volumes, only the disks of a module can be the data that `disposable: false` protects.
-  const mayHave = source.kind === 'flake' || (source.modules.length > 0 && source.volumes.length === 0);
-  return mayHave && (vm.home !== undefined || vm.assignment !== null) && !mayLoseData(vm);
 }
 
 /** The spec with each of its volumes changed. */

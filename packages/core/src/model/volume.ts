@@ -1,17 +1,24 @@
 /** Volumes as the cluster records them: their properties, the host with the data, and the last writer. */
 
 import { z } from 'zod';
+import { type Declaration, declarationSchema } from './data-place.ts';
 import { volumeMirrorSchema } from './mirror.ts';
 import { moveFailureSchema } from './move.ts';
 import { nameSchema } from './names.ts';
 import { protectionSchema } from './protection.ts';
+import { since } from './since.ts';
 import { vmNameSchema } from './vm-name.ts';
 
 /** The pool that every host has: a directory next to the state of its VMs. */
 export const DEFAULT_POOL = 'default';
 
-/** File systems that a volume may have. With `none`, its content is the guest's business. */
-export const fileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none']);
+/** File systems of a guest's disk. With `none`, its content is the guest's business. */
+export const diskFileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none']);
+/**
+ * File systems that a volume may have. `share` is an ext4 that the host mounts and shares. A volume never changes its
+ * value, and no spec can ask for this one. So no guest writes the blocks that a host's kernel reads.
+ */
+export const fileSystemSchema = since(8, 'refuse', z.enum([...diskFileSystemSchema.options, 'share']), ['share']);
 /** A file system. */
 export type FileSystem = z.infer<typeof fileSystemSchema>;
 
@@ -71,6 +78,8 @@ const fields = {
   pool: nameSchema,
   /** Name in its file system's label, if the volume was renamed since. */
   madeAs: nameSchema.optional(),
+  /** Set if it serves an image or a share of the guest's own configuration. */
+  declared: declarationSchema.optional(),
   /** Absent until a host is chosen. */
   place: volumePlaceSchema.optional(),
   /** Where the old copy is after a move. It is kept until a VM has run with the new one. */
@@ -84,6 +93,8 @@ const fields = {
   writer: z.int().min(0),
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().min(0).optional(),
+  /** Set while the file system of a share has little space or few inodes left, as last reported. */
+  isNearlyFull: z.literal(true).optional(),
   /** Set while its host finds no image of it in a pool that works. */
   missing: z.literal(true).optional(),
   /** See {@link lineOf}. Absent when that is its uid. */
@@ -110,6 +121,27 @@ export const vmVolumeSchema = z.strictObject({
 });
 /** A volume of a VM. */
 export type VmVolume = z.infer<typeof vmVolumeSchema>;
+
+/** What is needed to create a declared volume, for a backup or a clone. */
+export const declaredVolumeSchema = vmVolumeSchema
+  .pick({ name: true, sizeMib: true, fsType: true, pool: true })
+  .extend({ declared: declarationSchema });
+/** What is needed to create a declared volume. */
+export type DeclaredVolume = z.infer<typeof declaredVolumeSchema>;
+
+/** Data on its way between a VM's directory and its volumes. The guest is stopped meanwhile. */
+export const volumeTransferSchema = z.strictObject({
+  /** `adopt`: into the volumes. `release`: back into the directory. */
+  type: z.enum(['adopt', 'release']),
+  /** Raft index of the request. */
+  index: z.int().min(1),
+  volumes: z.array(volumeUidSchema),
+});
+/** Data on its way between a VM's directory and its volumes. */
+export type VolumeTransfer = z.infer<typeof volumeTransferSchema>;
+
+/** The reason in the status of a VM whose guest is stopped for a transfer. */
+export const TRANSFERRING = 'TransferringData';
 
 /**
  * A move of a volume without a VM. The new host copies it. The volume counts as on its old host until the copy is
@@ -169,6 +201,7 @@ export interface HostVolume {
   readonly pool: string;
   readonly sizeMib: number;
   readonly fsType: FileSystem;
+  readonly declared?: Declaration | undefined;
 }
 
 /** A volume that a VM should start with. */
@@ -184,7 +217,7 @@ export interface AttachedVolume extends HostVolume {
 /**
  * Longest label by file system: mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8). None for vfat, whose labels are upper case only.
  */
-const LABEL_CHARACTERS = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255, vfat: 0, none: 0 } as const;
+const LABEL_CHARACTERS = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255, vfat: 0, none: 0, share: 0 } as const;
 
 /** The file system label of a volume; undefined when its name is too long for one. */
 export function fileSystemLabel(name: string, fsType: FileSystem): string | undefined {

@@ -42,6 +42,8 @@ export const WARNING_CODES = {
   VmLost: 'error',
   VmEmulated: 'warning',
   ForeignRunner: 'warning',
+  ShareFull: 'warning',
+  DataUnprotected: 'warning',
   KeysPending: 'warning',
   ClockNotSet: 'warning',
   UnitsFailed: 'warning',

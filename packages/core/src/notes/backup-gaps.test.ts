@@ -36,7 +36,7 @@ t.test('a backup names each kind of data that it lacks, and nothing else', async
     'shared folder photos (/photos), and any data on the device hba',
   );
   t.match(lacks({ boot: { cdroms: ['tools'] } }), 'the CD-ROM image tools');
-  t.match(lacks({ volumes: [] }), 'only its settings');
+  t.match(told(savedGapNotes(lab.state, { ...lab.db, volumes: [] }, 'backup')), 'only its settings');
   const uid = lab.uid(1);
   lab.stop();
   lab.run({ type: 'volumeDetach', uid });
@@ -47,11 +47,16 @@ t.test('the disks of a module are named at the backup, and again at its restore'
   const modules = [{ kind: 'text' as const, name: 'disk.nix', text: '{}' }];
   const lab = new DataCluster({ source: { kind: 'inline', modules, volumes: [{ name: 'data', sizeMib: 100 }] } });
   const { name, uid, assignment, spec } = lab.db;
-  const evaluated = { vcpu: spec.vcpu, memoryMib: spec.memoryMib, disks: 2 };
+  const evaluated = {
+    vcpu: spec.vcpu,
+    memoryMib: spec.memoryMib,
+    disks: 2,
+    places: [{ type: 'image' as const, path: '/srv/db.img' }],
+  };
   const status = { ...lab.db.status, phase: 'running', evaluated } as const;
   lab.run({ type: 'vmReport', hostId: 1, reports: [{ name, uid, epoch: assignment?.epoch ?? 0, status }] });
   const expected = 'the backup of db lacks a disk or share that its modules declare';
-  t.match(told(notesOn(lab.state, undefined, schedule(lab))), expected);
+  t.match(told(notesOn(lab.state, undefined, schedule(lab))), 'the backup of db lacks the image /srv/db.img');
   lab.run({ type: 'backupNow', name, target: 'vault' });
   const rest = { format: 1, cluster: 'c', atMs: 0, consistency: 'running', volumes: [] };
   const manifest = manifestSchema.parse({ ...activeJobs(lab.state)[0]?.saved, ...rest });

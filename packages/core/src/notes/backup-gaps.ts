@@ -1,13 +1,15 @@
 /** The data of a VM that its backups and exports do not hold. */
+
 import { firstFew } from '../base/first-few.ts';
-import { hasForeignData, hasLabels, otherDisks } from '../machine/backup/due.ts';
+import { hasLabels, hasOnlyUnsavedData } from '../machine/backup/due.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Manifest } from '../model/backup-job.ts';
 import type { BackupSchedule } from '../model/backup-schedule.ts';
+import { dataPlacesText, unsavedText } from '../model/data-place-text.ts';
 import { claimedDevices, sharesOf } from '../model/device-uses.ts';
 import type { Note } from '../model/note.ts';
 import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
+import { unsavedPlaces } from '../model/vm-data.ts';
 import { projectOf } from '../model/vm-name.ts';
 import type { VmSet } from '../model/vm-set.ts';
 import { specOf } from './vm-change.ts';
@@ -30,6 +32,12 @@ function outsideVolumes(spec: VmSpec, disks = 0): string[] {
   ];
 }
 
+/** The same for an existing VM, whose places have names. */
+function unsavedData(vm: Vm): string[] {
+  const places = unsavedPlaces(vm);
+  return [...outsideVolumes(vm.spec), ...(places.length === 0 ? [] : [dataPlacesText(places)])];
+}
+
 function detachedVolumes(state: ClusterState, { name }: Vm): string[] {
   const detached = [...state.table('volume').all()].filter(
     (one) => one.formerVm === name && (one.standalone ?? one.replaced ?? one.deleting ?? one.origin) === undefined,
@@ -40,10 +48,9 @@ function detachedVolumes(state: ClusterState, { name }: Vm): string[] {
   );
 }
 
-function gapNotes(copy: string, name: string, spec: VmSpec, gaps: readonly string[]): Note[] {
+function gapNotes(copy: string, name: string, volumes: readonly unknown[], gaps: readonly string[]): Note[] {
   const messages = [
-    volumeSpecs(spec).length === 0 &&
-      `${name} has no volumes, so its ${copy} has only its settings, and none of its files`,
+    volumes.length === 0 && `${name} has no volumes, so its ${copy} has only its settings, and none of its files`,
     gaps.length > 0 && `the ${copy} of ${name} lacks ${gaps.join(', and ')}: n3x saves only attached volumes`,
   ];
   return messages.flatMap((message) => (message ? { code: 'BackupLacks' as const, message } : []));
@@ -53,17 +60,26 @@ function gapNotes(copy: string, name: string, spec: VmSpec, gaps: readonly strin
 export function savedGapNotes(state: ClusterState, vm: Vm, copy: 'backup' | 'export'): Note[] {
   const { name, spec } = vm;
   const cdroms = bootOf(spec.source)?.cdroms.flatMap((ref) => ref ?? []) ?? [];
-  return gapNotes(copy, name, spec, [
-    ...outsideVolumes(spec, otherDisks(vm)),
+  return gapNotes(copy, name, vmVolumes(vm), [
+    ...unsavedData(vm),
     ...detachedVolumes(state, vm),
     ...listed('the CD-ROM image', cdroms),
     ...(copy === 'export' && spec.secrets !== undefined ? ['the values of its secrets'] : []),
   ]);
 }
 
+/** For a new snapshot of a whole VM, and for the return to one. */
+export function snapshotGapNotes(vm: Vm): Note[] {
+  if (unsavedPlaces(vm).length === 0) return [];
+  return [{ code: 'BackupLacks', message: `a snapshot has only volumes, and ${vm.name} ${unsavedText(vm)}` }];
+}
+
 /** For a restore, a test or an import. */
-export function restoredGapNotes({ name, spec, otherDisks: disks }: Manifest, copy: 'backup' | 'export'): Note[] {
-  return gapNotes(copy, name, spec, outsideVolumes(spec, disks));
+export function restoredGapNotes(
+  { name, spec, volumes, otherDisks: disks }: Manifest,
+  copy: 'backup' | 'export',
+): Note[] {
+  return gapNotes(copy, name, volumes, outsideVolumes(spec, disks));
 }
 
 /** Whether a schedule is meant for a VM, even if it cannot back that VM up yet, or ever. */
@@ -77,14 +93,14 @@ function skipsWithoutVolumes({ settings }: BackupSchedule): boolean {
 
 /** What a schedule does not save of a VM. */
 export function scheduleGapNotes(state: ClusterState, schedule: BackupSchedule, vm: Vm): Note[] {
-  const { name, spec } = vm;
+  const { name } = vm;
   if (vm.deleting || !isMeant(schedule, vm)) return [];
-  if (hasForeignData(vm)) {
-    const message = `it makes no backups of ${name}, because n3x does not manage the disks of its flake: back them up from inside the guest`;
+  if (hasOnlyUnsavedData(vm)) {
+    const message = `it makes no backups of ${name}, which ${unsavedText(vm)}`;
     return [{ code: 'BackupLacks', message }];
   }
   if (vmVolumes(vm).length > 0 || !skipsWithoutVolumes(schedule)) return savedGapNotes(state, vm, 'backup');
-  const gaps = outsideVolumes(spec, otherDisks(vm));
+  const gaps = unsavedData(vm);
   const message = `it skips ${name}, which has no volumes, so no backup has ${gaps.join(', or ')}`;
   return gaps.length === 0 ? [] : [{ code: 'BackupLacks', message }];
 }
@@ -93,8 +109,7 @@ function scheduledGaps(state: ClusterState, guest: Vm | VmSet): string[] {
   const spec = specOf(guest);
   const schedules = [...state.table('backupschedule').all()];
   if (!schedules.some((one) => isMeant(one, { name: guest.name, spec }))) return [];
-  if (spec.source.kind === 'flake') return spec.disposable === true ? [] : ['any disk that its flake declares'];
-  return outsideVolumes(spec, guest.kind === 'vm' ? otherDisks(guest) : 0);
+  return guest.kind === 'vm' ? unsavedData(guest) : outsideVolumes(spec);
 }
 
 /** For a new or changed VM or set that comes under a schedule with such data, or gets such data under a schedule. */

@@ -1,4 +1,5 @@
 /** Notes about choices that are made when a VM or a set is created. */
+
 import { specObstacle } from '../machine/move/obstacles.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -9,7 +10,7 @@ import { imageNameFor } from '../model/image.ts';
 import { isCatalogueRef } from '../model/image-names.ts';
 import type { Note } from '../model/note.ts';
 import { smallDiskNotes } from '../model/root-disk.ts';
-import { type InlineSource, isDisposable, type VmSpec, type Volume } from '../model/vm.ts';
+import { type InlineSource, isDisposableSpec, type VmSpec, type Volume } from '../model/vm.ts';
 import { otherMachineNotes } from './image.ts';
 import { specNotes } from './spec.ts';
 import { startOrderNotes } from './start-order.ts';
@@ -104,7 +105,7 @@ export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Not
 export function newMemberNotes(state: ClusterState, set: Parameters<typeof emptyMemberNotes>[1]): Note[] {
   const { name, template: spec, replicas } = set;
   const empty = emptyMemberNotes(state, set);
-  if (replicas < 2 || spec.source.kind !== 'inline' || isDisposable({ spec }) || spec.maxLossSeconds !== undefined)
+  if (replicas < 2 || spec.source.kind !== 'inline' || isDisposableSpec(spec) || spec.maxLossSeconds !== undefined)
     return empty;
   const message = `${name} is ${replicas} separate VMs, and none has a copy of another's disks: for replicas of the data, use --max-loss`;
   return [...empty, { code: 'SeparateData', message }];

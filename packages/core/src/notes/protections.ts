@@ -1,6 +1,8 @@
 /** The protections that a change of a VM or a set ends. No request may end one in silence. */
+
 import { firstFew } from '../base/first-few.ts';
 import { hasLabels, selects } from '../machine/backup/due.ts';
+import { givesUpData } from '../machine/deletion/risks.ts';
 import { replicaPlan } from '../machine/snapshot/replicas.ts';
 import { keptSnapshots } from '../machine/snapshot/standing.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
@@ -10,7 +12,8 @@ import { poolEngine } from '../model/mirror.ts';
 import { fits, type GuestSelector, selectorWords } from '../model/network-rule.ts';
 import type { Note } from '../model/note.ts';
 import { hasPair, labelPairs } from '../model/placement.ts';
-import { isDisposable, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { isDisposable, isHostBound } from '../model/vm-data.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { lineOf, type VmVolume } from '../model/volume.ts';
 
@@ -97,13 +100,13 @@ function* endedForVolumes(state: ClusterState, name: string, before: Vm, after: 
 function needsNoReplica(state: ClusterState, vm: Vm): boolean {
   const isMirrored = ({ mirror, created, pool }: VmVolume) =>
     mirror !== undefined || (!created && [...state.hosts()].some((host) => poolEngine(host, pool) !== undefined));
-  return isDisposable(vm) || vmVolumes(vm).every(isMirrored);
+  return isDisposable(vm) || (!isHostBound(vm) && vmVolumes(vm).every(isMirrored));
 }
 
 function* endedFailover(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
   if (replicaPlan(state, before) !== undefined && replicaPlan(state, after) === undefined)
     yield { code: 'ReplicasEnd', message: `${name} gets no more replicas` };
-  if (isDisposable(after) && !isDisposable(before) && (vmVolumes(after).length > 0 || after.home !== undefined))
+  if (isDisposable(after) && !isDisposable(before) && (vmVolumes(after).length > 0 || givesUpData(before, after.spec)))
     yield { code: 'DataDisposable', message: `${name} loses its data whenever it gets another host` };
   const failsOver = (vm: Vm) =>
     isFenced(vm.spec) && (vm.spec.maxLossSeconds !== undefined || needsNoReplica(state, vm));

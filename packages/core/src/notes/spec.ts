@@ -81,11 +81,9 @@ function unconnected(state: ClusterState, { interfaces }: InlineSource): Note[] 
 
 /** `stay` is also the word for the default of many VMs, but only the explicit one holds a VM in a drain. */
 function* boundByStay(state: ClusterState, spec: VmSpec, before?: VmSpec): Generator<Note> {
-  const { failover, placement, source } = spec;
+  const { failover, placement } = spec;
   if (failover !== 'stay' || before?.failover === 'stay' || state.hostCount < 2) return;
-  const isBoundAnyway =
-    placement.host !== undefined || placement.strategy === 'manual' || (source.kind === 'flake' && !spec.disposable);
-  if (isBoundAnyway) return;
+  if (placement.host !== undefined || placement.strategy === 'manual') return;
   const wayOut = inForce(state, 7) ? ': --failover off lets them move it, and still waits for a lost host' : '';
   yield {
     code: 'DrainsSkip',

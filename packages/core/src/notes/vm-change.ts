@@ -1,4 +1,5 @@
 /** What a change of a VM or a set does to its guests. */
+
 import { assert } from '../base/assert.ts';
 import { firstFew } from '../base/first-few.ts';
 import { inForce } from '../machine/in-force.ts';
@@ -10,8 +11,9 @@ import { usedDevices } from '../model/device-uses.ts';
 import { haveSameKeys, keysOf, keysWithout, setsKeysAtBoot } from '../model/guest-keys.ts';
 import type { Note } from '../model/note.ts';
 import { keysText } from '../model/ssh-key.ts';
-import { bootOf, type Vm, type VmSpec, type Volume, vmFailover, vmVolumes } from '../model/vm.ts';
+import { bootOf, type Vm, type VmSpec, vmFailover, vmVolumes } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/vm-set.ts';
+import type { VmVolume } from '../model/volume.ts';
 import { endedProtections } from './protections.ts';
 import { replacedVmLists } from './replaced-lists.ts';
 import { startOrderNotes } from './start-order.ts';
@@ -163,7 +165,12 @@ export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = fal
 }
 
 /** How a guest comes to use a larger volume. */
-export function growthNote(fsType: Volume['fsType']): Note {
+export function growthNote(fsType: VmVolume['fsType'], isDeclared = false): Note {
+  if (isDeclared)
+    return {
+      code: 'GuestMustGrow',
+      message: 'grow the file system in the guest, or set its autoResize and restart the VM',
+    };
   const message =
     fsType === 'none'
       ? 'cloud-init grows a root file system at the next boot; grow other partitions in the guest'
@@ -177,7 +184,7 @@ export function grownVolumeNotes(before: Vm | VmSet, after: Vm | VmSet): Note[] 
   const grown = vmVolumes(after).filter(({ uid, sizeMib }) =>
     vmVolumes(before).some((old) => old.uid === uid && old.sizeMib < sizeMib),
   );
-  return [...new Set(grown.map(({ fsType }) => fsType))].map(growthNote);
+  return [...new Set(grown.map(({ fsType }) => fsType))].map((fsType) => growthNote(fsType));
 }
 
 /** A note if an earlier spec, from a rollback or a backup, has keys that were removed since. */

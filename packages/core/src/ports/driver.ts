@@ -7,6 +7,7 @@
 import type { BootIdentity } from '../model/boot.ts';
 import type { Built, Pin } from '../model/built.ts';
 import type { UnitsReport } from '../model/console-signs.ts';
+import type { Declaration } from '../model/data-place.ts';
 import type { NamedMapping } from '../model/device.ts';
 import type { Keyed, WantedKeys } from '../model/guest-keys.ts';
 import type { Killed } from '../model/killed.ts';
@@ -69,6 +70,8 @@ export interface DriverVm {
   readonly stateVersion?: string;
   /** The uids of its volumes that a snapshot or a replica has put in the place of others. Absent when there are none. */
   readonly restoredVolumes?: readonly string[];
+  /** Names of the declared volumes that a new build must still use; see `droppedVolumeProblem`. */
+  readonly neededVolumes?: readonly string[];
   /** The hardware revision that it was created with; see `hardwareOf`. */
   readonly hardware?: number;
   /** For the runner and the seed that n3x writes. */
@@ -266,6 +269,8 @@ export interface ShutdownOrder {
 
 /** A volume that a guest was given. */
 export interface UsedVolume {
+  /** The image or share of the guest's configuration that it serves. */
+  readonly declared?: Declaration;
   readonly uid: string;
   readonly name: string;
   /** Set if the kernel shows that its process has the image open. May be some minutes old. */

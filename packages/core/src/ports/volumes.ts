@@ -22,6 +22,16 @@ export type VolumeAction =
    * may be smaller than `volume.sizeMib`.
    */
   | { readonly type: 'restore'; readonly volume: HostVolume; readonly from: PartRef }
+  /**
+   * Create a declared volume with the data at its place in the directory of the stopped VM `vm`. The original stays valid. The
+   * next start of the VM with this volume takes it out of the way.
+   */
+  | { readonly type: 'adopt'; readonly volume: HostVolume; readonly vm: string }
+  /**
+   * The reverse: put its data at its place, and then stamp it as released for the transfer that began at Raft index
+   * `transfer`. The volume stays valid.
+   */
+  | { readonly type: 'release'; readonly volume: HostVolume; readonly vm: string; readonly transfer: number }
   /** Enlarge the image to `volume.sizeMib`, and tell a running guest if its hypervisor can. Never shrinks it. */
   | { readonly type: 'grow'; readonly volume: HostVolume; readonly vm?: string }
   /** Delete the image, its stamp and any partial copy. Its snapshots stay. */
@@ -59,6 +69,10 @@ export interface ObservedVolume {
   readonly sizeMib?: number;
   /** As stamped next to the image. Absent when unknown. */
   readonly fsType?: HostVolume['fsType'];
+  /** Set for a mounted share with little space or few inodes left. */
+  readonly isNearlyFull?: true | undefined;
+  /** The last transfer for which it was released. */
+  readonly released?: number;
   /** Who created it. Several clusters or hosts may have left volumes with the same uid. Absent when unknown. */
   readonly mark?: Mark;
 }

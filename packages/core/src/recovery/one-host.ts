@@ -5,7 +5,7 @@ import { type Misfit, misfits } from '../machine/placement/fit.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import type { Transaction } from '../machine/state/transaction.ts';
 import { freeMib } from '../machine/volume/room.ts';
-import { volumeSpecs, withVolumes } from '../machine/volume/volumes.ts';
+import { withVolumes } from '../machine/volume/volumes.ts';
 import type { Host } from '../model/host.ts';
 import { copyOn, imageNameFor } from '../model/image.ts';
 import { specImages } from '../model/image-uses.ts';
@@ -37,7 +37,8 @@ function missingDrops(state: ClusterState, vm: Vm, host: Host): Drop[] {
 function without(vm: Vm, drops: readonly Drop[]): Vm {
   const spec = dropped(vm.spec, drops);
   if (!drops.some(({ rule }) => rule === 'pool')) return { ...vm, spec };
-  const volumes = vmVolumes(vm).map((one, at) => ({ ...one, pool: volumeSpecs(spec)[at]?.pool ?? one.pool }));
+  const newPool = (name: string) => drops.find(({ moves }) => moves?.volume === name)?.moves?.pool;
+  const volumes = vmVolumes(vm).map((one) => ({ ...one, pool: newPool(one.name) ?? one.pool }));
   return withVolumes({ ...vm, spec }, volumes);
 }
 

@@ -2,6 +2,7 @@
  * Takes the hosts out of a state that has outlived them all. Each VM keeps its power, and its volumes wait for a backup. So
  * no VM starts empty, no set replaces a member, and the state itself says what a repeated restore has left to do.
  */
+
 import { assert } from '../base/assert.ts';
 import { firstFew } from '../base/first-few.ts';
 import { endJob } from '../machine/backup/progress.ts';
@@ -18,8 +19,9 @@ import type { Host } from '../model/host.ts';
 import { canTakeOver } from '../model/mirror.ts';
 import { withoutMove } from '../model/move.ts';
 import type { Stored } from '../model/stored-backup.ts';
-import { hasOwnDisks, type Vm, vmVolumes } from '../model/vm.ts';
+import { type Vm, vmVolumes } from '../model/vm.ts';
 import { TARGETS_MAX } from '../model/vm-backups.ts';
+import { leavesDataBehind } from '../model/vm-data.ts';
 import type { VmVolume } from '../model/volume.ts';
 
 /** Most objects that a note names. */
@@ -51,8 +53,8 @@ function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
   );
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   // No backup has such disks, and a start would make empty ones.
-  const power = hasOwnDisks(vm) ? 'stopped' : vm.power;
-  const phase = hasOwnDisks(vm) ? 'lost' : power === 'running' ? 'pending' : 'stopped';
+  const power = leavesDataBehind(vm) ? 'stopped' : vm.power;
+  const phase = leavesDataBehind(vm) ? 'lost' : power === 'running' ? 'pending' : 'stopped';
   tx.putVmStatus(
     { ...unsettleVolumes(withVolumes(kept, volumes)), power, assignment: null, generation: vm.generation + 1 },
     { ...status, phase, reason: 'HostRemoved', message: 'its host was lost with the cluster' },
@@ -133,7 +135,7 @@ export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
     ...noteOn(loseSnapshots(tx, spare), (list) => `no backup has the snapshots of ${list}`),
     ...noteOn(names(images), (list) => `no backup has the images ${list}: add them again before you create VMs`),
     ...noteOn(
-      names(vms.filter(hasOwnDisks)),
+      names(vms.filter(leavesDataBehind)),
       (list) => `no backup has the disks that the Nix code of ${list} declares`,
     ),
     ...noteOn(names(disposable), (list) => `the disposable VMs ${list} get empty volumes, as after a failover`),

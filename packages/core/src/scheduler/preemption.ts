@@ -9,7 +9,8 @@ import { guaranteeAgainst } from '../machine/project/quota.ts';
 import { type Loads, withoutVms } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone } from '../model/host.ts';
-import { isDisposable, type Vm, vmPriority } from '../model/vm.ts';
+import { type Vm, vmPriority } from '../model/vm.ts';
+import { isDisposable } from '../model/vm-data.ts';
 
 /** VMs on one host to preempt. */
 export interface Preemption {

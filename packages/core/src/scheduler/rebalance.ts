@@ -14,7 +14,7 @@ import { strategyOf } from '../model/cluster.ts';
 import { type Host, hostCapacity, hostZone } from '../model/host.ts';
 import type { LabelPair } from '../model/placement.ts';
 import type { Vm } from '../model/vm.ts';
-import { isDisposable } from '../model/vm.ts';
+import { isDisposable } from '../model/vm-data.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { PassLoads } from './loads.ts';
 import { hostPoints, shownPoints, zonePoints } from './score.ts';

@@ -2,6 +2,7 @@
  * Chooses the standby hosts of a VM. A choice is kept while one of its hosts would take the VM, because each new host
  * costs a copy. Nothing here depends on time, so an idle cluster changes no choice.
  */
+
 import { rotated } from '../base/in-turn.ts';
 import { loadsWithout } from '../machine/move/moving.ts';
 import { type Misfit, misfitsOf, type Needs, needsOf } from '../machine/placement/fit.ts';
@@ -13,6 +14,7 @@ import { type Host, hostZone } from '../model/host.ts';
 import { hasPair } from '../model/placement.ts';
 import { holdsRunner, problemWith, STANDBY_MAX, STANDBY_SINCE, STANDBY_WANTED } from '../model/standby.ts';
 import { type Vm, vmVolumes } from '../model/vm.ts';
+import { isHostBound } from '../model/vm-data.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { wantedBuild } from '../model/wanted-build.ts';
 import { hostPoints, zonePoints } from './score.ts';
@@ -89,7 +91,7 @@ class StandbyJudge {
   #getsData({ id }: Host): boolean {
     const { vm } = this.#needs;
     if (vm.replication?.hostIds.includes(id) === true) return true;
-    return vm.home === undefined && vmVolumes(vm).every(({ mirror }) => mirror?.peer?.hostId === id);
+    return !isHostBound(vm) && vmVolumes(vm).every(({ mirror }) => mirror?.peer?.hostId === id);
   }
 
   /**

@@ -1,13 +1,15 @@
 /**
  * Whether a pending VM could have a host. This checks VM by VM and rule by rule, without the scheduler's own numbers.
  */
+
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { claimedDevices, mappingOn, usedDevices } from '@n3x/core/model/device-uses';
 import { offersSystem } from '@n3x/core/model/emulation';
 import { type Host, hostCapacity, hostLabels, hostZone } from '@n3x/core/model/host';
 import { hasPair } from '@n3x/core/model/placement';
-import { isDisposable, type Vm, vmPriority, vmResources, vmVolumes } from '@n3x/core/model/vm';
+import { type Vm, vmPriority, vmResources, vmVolumes } from '@n3x/core/model/vm';
+import { isDisposable } from '@n3x/core/model/vm-data';
 import { projectOf } from '@n3x/core/model/vm-name';
 
 /** Whether a guarantee may protect `other` from being preempted by `vm`. This is not checked in more detail. */

@@ -364,6 +364,9 @@ export class SimulatedVolumes {
       case 'create':
       case 'restore':
         return this.#make(action);
+      case 'adopt':
+      case 'release':
+        return refusal('NotAdoptable', `${action.vm} has no files on this host`);
       case 'grow': {
         const image = images.get(uid);
         if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);

@@ -18,6 +18,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Permit } from '@n3x/core/model/actor';
+import type { DataPlace } from '@n3x/core/model/data-place';
 import type { HostRole } from '@n3x/core/model/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
@@ -97,6 +98,8 @@ export interface HostAdoption {
   clean(interfaces: ReadonlySet<string>, all: boolean): Promise<Cleaned>;
   /** Starts to manage it as `vm` without touching its process, unless that is done. Examines it if the caller has not. */
   adopt(vm: DriverVm, examined?: Adoptable): Promise<void>;
+  /** Checks that these places of a VM can become volumes. `mib` is the size of an image, or the content of a share. */
+  measure(name: string, places: readonly DataPlace[]): Promise<{ path: string; mib: number }[]>;
   /** Stops managing a VM, whose process keeps running. */
   release(name: string, uid: string): Promise<void>;
 }

@@ -19,7 +19,8 @@ import type { Call } from '../calls/call.ts';
 import { condition } from '../calls/change.ts';
 import { readInput } from '../calls/problems.ts';
 import { knownVm } from '../calls/unknown-object.ts';
-import { elsewhere, pass } from './on-host.ts';
+import { adoptVolumes, giveVolumesBack } from './declared-volumes.ts';
+import { elsewhere, isOfAgent, pass } from './on-host.ts';
 
 type HostCall = Call<'listFound'> | Call<'adoptVm'> | Call<'listOrphans'> | Call<'cleanOrphans'>;
 
@@ -79,11 +80,6 @@ const foundSchema = z.object({
   vcpu: z.int(),
   memoryMib: z.int(),
 });
-
-/** Whether a host has refused to propose a command because it is a confined agent. */
-function isOfAgent(error: unknown): error is N3xError {
-  return error instanceof N3xError && error.code === 'N3X_FORBIDDEN' && error.details?.['agent'] !== undefined;
-}
 
 /** Whether a server has passed the request to this host, and must also propose its command. */
 function serverProposes(call: Call<'adoptVm'> | Call<'releaseVm'>): boolean {
@@ -197,6 +193,7 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   const deadline = performance.now() + call.timeoutMs - ANSWER_MS;
   const before = await call.stateFor('linearizable');
   const vm = knownVm(before, name);
+  await giveVolumesBack(call, vm);
   const host = vm.assignment === null ? undefined : before.host(vm.assignment.hostId);
   const notes = host === undefined ? [] : releaseNotes(vm, host.name);
   if (host !== undefined && host.id !== call.backend.local().hostId) {
@@ -216,4 +213,4 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
 }
 
 /** Handlers for hosts and VMs that n3x does not manage, by operation id. */
-export const ADOPTION_HANDLERS = { listFound, listOrphans, cleanOrphans, adoptVm, releaseVm };
+export const ADOPTION_HANDLERS = { listFound, listOrphans, cleanOrphans, adoptVm, adoptVolumes, releaseVm };

@@ -82,7 +82,7 @@ async function ofSnapshot(call: FileCall, ref: string): Promise<Found> {
     holder,
     key: snapshot.id,
     what,
-    disks: () => snapshotDisks(backend.files.images, snapshot, spec),
+    disks: () => snapshotDisks(backend.files.images, snapshot, spec, spec && state.vm(snapshot.vm)?.volumes),
   };
 }
 

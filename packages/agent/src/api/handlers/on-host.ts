@@ -56,3 +56,8 @@ export function mayPass({ request }: Pick<AnyCall, 'request'>, name: string): vo
   if (request.raw.headers[FORWARDED_HEADER] === undefined) return;
   throw new N3xError('N3X_CONFLICT', `host ${name} must answer this request now: try again`);
 }
+
+/** Whether a host has refused to propose a command because it is a confined agent. */
+export function isOfAgent(error: unknown): error is N3xError {
+  return error instanceof N3xError && error.code === 'N3X_FORBIDDEN' && error.details?.['agent'] !== undefined;
+}

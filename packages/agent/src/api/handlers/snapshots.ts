@@ -12,6 +12,7 @@ import { noteFields } from '@n3x/core/model/note';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { snapshotGapNotes } from '@n3x/core/notes/backup-gaps';
 import { endedSince } from '@n3x/core/notes/protections';
 import { rollbackNotes } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
@@ -115,8 +116,10 @@ async function snapshotVolume(call: Call<'snapshotVolume'>): Promise<RouteResult
 }
 
 /** `POST /v1/vms/:name/snapshots` */
-function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapshotVm'>> {
-  return take(call, { type: 'vmSnapshot', name: call.params.name, ...asked(call) });
+async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapshotVm'>> {
+  const { name } = call.params;
+  const answer = await take(call, { type: 'vmSnapshot', name, ...asked(call) });
+  return { ...answer, ...noteFields(snapshotGapNotes(knownVm(call.stateNow(), name))) };
 }
 
 /** `POST /v1/volumes/:ref/restore` */
@@ -169,7 +172,7 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const snapshot = ref === undefined ? newestOfAll(own, vm) : pick(own, ref, { vm: name });
   const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
   const { answer } = await replaceVolumes(call, vm, snapshot, command);
-  return { ...answer, ...noteFields(rollbackNotes(call.stateNow(), vm)) };
+  return { ...answer, ...noteFields([...rollbackNotes(call.stateNow(), vm), ...snapshotGapNotes(vm)]) };
 }
 
 function noReplica({ name, volumes, replication }: Vm): N3xError {

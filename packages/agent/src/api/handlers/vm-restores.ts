@@ -1,4 +1,5 @@
 /** Requests that create a VM from a backup or a file, and the export that makes such a file. */
+
 import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -24,6 +25,7 @@ import { restoreCommand } from '@n3x/core/machine/backup/restore-command';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
 import { formatRetention } from '@n3x/core/model/retention';
+import { PRIVILEGED } from '@n3x/core/model/role';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
@@ -109,7 +111,12 @@ async function create(
   }
   // A backup is of a VM that n3x has accepted before. A file may come from anywhere.
   checkSpec(wanted, of && wanted);
-  const plan = await planFor(call, wanted, choices, of?.vm === name);
+  const { declared } = manifest;
+  if (of === undefined && declared?.some(({ fsType }) => fsType === 'share')) {
+    const because = 'The host would mount a file system from this file';
+    call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
+  }
+  const plan = await planFor(call, wanted, { ...choices, declared }, of?.vm === name);
   const { spec, host, leftOut } = plan;
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);

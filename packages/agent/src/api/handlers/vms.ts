@@ -8,6 +8,7 @@ import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm';
+import { leftDataNotes } from '@n3x/core/notes/data-places';
 import { newVmNotes, whyNeverLive } from '@n3x/core/notes/new-vm';
 import { specNotes } from '@n3x/core/notes/spec';
 import { deletionNotes } from '@n3x/core/notes/successors';
@@ -60,7 +61,7 @@ async function deleteVm(call: Call<'deleteVm'>): Promise<RouteResult<'deleteVm'>
   const keepVolumes = call.query.keepVolumes === 'true' ? { keepVolumes: true } : {};
   const name = call.params.name;
   const state = call.stateNow();
-  const notes = noteFields(deletionNotes(state, state.vm(name)));
+  const notes = noteFields([...deletionNotes(state, state.vm(name)), ...leftDataNotes(state, state.vm(name))]);
   return { ...(await call.change({ type: 'vmDelete', name, ...keepVolumes, ...condition(call) })), ...notes };
 }
 

@@ -113,7 +113,11 @@ async function attachVolume(call: Call<'attachVolume'>): Promise<RouteResult<'at
   const state = await call.stateAt(result.index);
   const answer = changedVolume(state, uid, result);
   const entry = volumeSpecs(knownVm(state, vm).spec).find((one) => one.name === answer.volume?.name);
-  return { ...answer, mountPoint: entry?.mountPoint, ...noteFields([...notes, ...endedSince(state, before)]) };
+  return {
+    ...answer,
+    mountPoint: (entry ?? answer.volume?.declared)?.mountPoint,
+    ...noteFields([...notes, ...endedSince(state, before)]),
+  };
 }
 
 /** `POST /v1/volumes/:ref/detach` */
@@ -152,7 +156,9 @@ async function growVolume(call: Call<'growVolume'>): Promise<RouteResult<'growVo
   const result = await call.command({ type: 'volumeGrow', uid, sizeMib: call.body.sizeMib });
   const answer = changedVolume(await call.stateAt(result.index), uid, result);
   const { volume, changed } = answer;
-  return { ...answer, ...noteFields(changed && volume?.vm ? [growthNote(volume.fsType)] : []) };
+  // The host grows the file system of a share.
+  if (!changed || !volume?.vm || volume.fsType === 'share') return { ...answer, ...noteFields([]) };
+  return { ...answer, ...noteFields([growthNote(volume.fsType, volume.declared !== undefined)]) };
 }
 
 /** `POST /v1/volumes/:ref/settings` */

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { usbDevice } from '@n3x/core/runner/device-config';
 import { readlink } from '../../base/disk.ts';
-import { toolEnvironment } from '../../base/exec.ts';
+import { IN_UNIT, toolEnvironment } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, namesIn, unlessGone } from '../../base/files.ts';
 import { withDeadline } from '../../base/waiting.ts';
@@ -13,7 +13,6 @@ import { controlSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { CommandRefused } from '../qmp/request.ts';
 import type { DeviceHost } from './host-needs.ts';
-import { IN_UNIT } from './shares.ts';
 
 /** The driver that hands a PCI function to a process. */
 export const VFIO = 'vfio-pci';

@@ -1,7 +1,8 @@
 /** The virtiofsd of each shared folder of a VM. It runs as root, confines itself to the folder, and ends with QEMU. */
+
 import { createHash } from 'node:crypto';
 import { open } from '../../base/disk.ts';
-import { childEnvironment, type Exec, execDetached } from '../../base/exec.ts';
+import { childEnvironment, type Exec, execDetached, IN_UNIT } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { discard } from '../../base/guarded-files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE, readProcess } from '../../base/process-identity.ts';
@@ -21,9 +22,6 @@ export interface ShareHost {
   /** Whether VMs have units. Then the sandbox of n3xd allows neither namespaces nor modules. */
   readonly hasUnits: boolean;
 }
-
-/** Runs a program outside the sandbox of n3xd. */
-export const IN_UNIT = ['systemd-run', '--quiet', '--collect', '--no-ask-password'] as const;
 
 /** The program. Rejects with a `DriverFailure` if the host lacks it. */
 export async function findVirtiofsd(host: string): Promise<string> {

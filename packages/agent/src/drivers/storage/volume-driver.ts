@@ -1,6 +1,7 @@
 /** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
 
 import { join } from 'node:path';
+import { assert } from '@n3x/core/base/assert';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { volumeProblem } from '@n3x/core/host/volumes/start-hold';
 import type { PoolFacts } from '@n3x/core/model/pool';
@@ -23,6 +24,7 @@ import { announceSize } from '../guests/guest-disks.ts';
 import type { Guests } from '../guests/running-guests.ts';
 import type { VolumeSource } from './copy/copy-link.ts';
 import { logReceived } from './copy/range-receiver.ts';
+import { adoptPlace, releasePlace } from './declared/transfer.ts';
 import { ImageStore } from './images/image-store.ts';
 import type { RawImage } from './mirrors/held-device.ts';
 import type { MirrorDriver } from './mirrors/mirror-driver.ts';
@@ -35,6 +37,7 @@ import { SnapshotStore } from './snapshots/snapshot-store.ts';
 import { FullPools } from './volumes/full-pools.ts';
 import { createIncomingCopy, type IncomingCopy } from './volumes/incoming-copy.ts';
 import { measurePools } from './volumes/pool-sizes.ts';
+import { mountPointOf, runShare, type VmHost } from './volumes/share-mounts.ts';
 import { copyVolume } from './volumes/volume-copy.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
 
@@ -63,6 +66,8 @@ export interface VolumeDriverOptions {
   readonly source: (hostId: NodeId) => VolumeSource;
   /** The guests that are told when a volume has grown. */
   readonly guests?: () => Guests;
+  /** Has the directories in which volumes are adopted and released. */
+  readonly vmHost?: () => VmHost;
   /** Has the devices of mirrored volumes. */
   readonly mirrors?: Pick<MirrorDriver, 'device'>;
   readonly exec?: Exec;
@@ -138,7 +143,7 @@ export class VolumeDriver implements VolumePort {
   perform(token: number, action: VolumeAction): void {
     const work = this.#perform(token, action);
     // These may copy or wait for minutes, which must not delay the end of n3xd. The next daemon repeats them.
-    if (action.type === 'restore' || action.type === 'grow' || 'image' in action) return;
+    if (['restore', 'grow', 'adopt', 'release'].includes(action.type) || 'image' in action) return;
     this.#working.add(work);
     void work.finally(() => this.#working.delete(work));
   }
@@ -153,7 +158,8 @@ export class VolumeDriver implements VolumePort {
       const found = await this.store.find(volume);
       const problem = volumeProblem(vm.name, volume, found, this.#options.hostName);
       if (problem !== undefined) throw new DriverFailure(problem.reason, problem.message, true);
-      if (found === undefined) continue;
+      // `attachDeclared` has put a declared volume in its place.
+      if (found === undefined || volume.declared !== undefined) continue;
       await this.store.openForRunner(found);
       await this.store.link(linkOf(`${volume.name}.img`), found.image);
     }
@@ -307,6 +313,10 @@ export class VolumeDriver implements VolumePort {
         return await this.store.create(action.volume);
       case 'restore':
         return await this.#restore(action);
+      case 'adopt':
+        return await adoptPlace(this.#vmHost(), this.store, action);
+      case 'release':
+        return await releasePlace(this.#vmHost(), this.store, action);
       case 'grow':
         return await this.#grow(action);
       case 'remove':
@@ -334,7 +344,19 @@ export class VolumeDriver implements VolumePort {
 
   async #grow({ volume, vm }: Extract<VolumeAction, { type: 'grow' }>): Promise<void> {
     const { image, bytes } = await this.store.grow(volume);
-    if (vm !== undefined) await this.announce(vm, image, bytes);
+    if (volume.fsType === 'share') await this.#growShare(image);
+    else if (vm !== undefined) await this.announce(vm, image, bytes);
+  }
+
+  /** If it is not mounted, or this fails, its file system grows at the next start. */
+  async #growShare(image: string): Promise<void> {
+    const point = await mountPointOf(image);
+    if (point !== undefined) await runShare(this.#vmHost(), 'grow', [image, point]);
+  }
+
+  #vmHost(): VmHost {
+    assert(this.#options.vmHost !== undefined, 'a host with declared volumes has VMs');
+    return this.#options.vmHost();
   }
 
   /** Shows a running guest the new size of an image. It never rejects. */

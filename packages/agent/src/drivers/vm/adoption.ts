@@ -20,6 +20,8 @@ import { handOverText } from '../microvm/host-units.ts';
 import { closeVmFiles, type Layout, type Left } from '../microvm/layout.ts';
 import { LIVE_FILE } from '../microvm/live-file.ts';
 import { MARKER_FILE, type Marker, type Run, writeMarker } from '../microvm/marker.ts';
+import { PLACES_FILE } from '../microvm/places-file.ts';
+import { adoptPlaces } from './data-places.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 import { withoutTaps } from './vm-actions.ts';
 
@@ -147,6 +149,7 @@ export class Adoption {
         if (target !== undefined) await layout.setLink(name, link, target);
       }
       if (examined !== undefined) await this.#recordBuild(vm, examined);
+      await adoptPlaces(layout, vm, examined?.resources.places);
       // Write the new uid before this host's name. The other way round, a crash would leave an unwanted VM of this host.
       await writeMarker(directory, {
         format: 1,
@@ -199,7 +202,7 @@ export class Adoption {
     const inspected = await layout.claimByFiles(name);
     await supervisor.letGo(name, inspected.kind === 'managed' ? inspected.marker.run : null);
     await layout.handBack(name);
-    for (const file of [START_ARGUMENTS, LIVE_FILE, GUEST_FILE, MARKER_FILE, HOST_MARK_FILE])
+    for (const file of [START_ARGUMENTS, LIVE_FILE, GUEST_FILE, PLACES_FILE, MARKER_FILE, HOST_MARK_FILE])
       await discard(join(layout.directory(name), file));
   }
 }

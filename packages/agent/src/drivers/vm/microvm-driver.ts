@@ -36,6 +36,7 @@ import { readGuest } from '../microvm/guest-file.ts';
 import { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
+import type { VmHost } from '../storage/volumes/share-mounts.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
 import { type Adoptable, Adoption, type AdoptionSource, type FoundVm } from './adoption.ts';
 import { StandbyBuilds } from './build/standby-builds.ts';
@@ -96,6 +97,7 @@ export class MicrovmDriver implements DriverPort {
   #watched: readonly DriverVm[] = [];
   #shutdownOrder: ShutdownOrder = { held: [], staysUp: false };
   readonly choice: SupervisorChoice;
+  readonly vmHost: VmHost;
   readonly guests: RunningGuests;
   readonly agents: GuestAgents;
   readonly transfers: Transfers;
@@ -123,6 +125,7 @@ export class MicrovmDriver implements DriverPort {
     });
     this.kept = new KeptData({ layout, stateDir, store: options.volumes.store, journal });
     this.choice = choice;
+    this.vmHost = { layout, hasUnits: choice.kind === 'systemd' };
     this.#holds = choice.kind === 'systemd' ? new UnitHolds(exec, journal) : undefined;
     const lending = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
     const onChange = () => this.observeAgain();
@@ -218,6 +221,7 @@ export class MicrovmDriver implements DriverPort {
         return options.fence;
       },
       layout,
+      hasUnits: this.vmHost.hasUnits,
       volumes: this.#options.volumes,
       secrets: options.secrets,
       devices: this.#devices,

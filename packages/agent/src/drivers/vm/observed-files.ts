@@ -6,6 +6,7 @@ import { readCdroms } from '../microvm/cdroms-file.ts';
 import { readGuest } from '../microvm/guest-file.ts';
 import type { Layout, Left } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
+import { readPlacesRecord } from '../microvm/places-file.ts';
 import { readTaps } from '../microvm/taps-file.ts';
 import { readKilled } from './supervise/killed-file.ts';
 import { hasLostLease } from './supervise/run-end.ts';
@@ -40,10 +41,19 @@ export async function readBuild(
 ): Promise<Pick<ObservedVm, 'evaluated' | 'built' | 'cdroms'>> {
   const built = isLinked ? (await readBuilt(layout, name))?.built : undefined;
   const guest = await readGuest(layout, name);
+  // Only a guest with Nix code of its user's has a count of disks.
+  const record = evaluated?.disks === undefined ? undefined : await readPlacesRecord(layout, name);
+  const places = record?.runner === (links.currentRunner ?? record?.runner) ? record?.places : undefined;
   return {
     ...(evaluated === undefined
       ? {}
-      : { evaluated: { ...evaluatedOf(evaluated, await readTaps(layout, name)), ...(guest && { guest }) } }),
+      : {
+          evaluated: {
+            ...evaluatedOf(evaluated, await readTaps(layout, name)),
+            ...(guest && { guest }),
+            ...(places && { places }),
+          },
+        }),
     ...(built === undefined || built.runner !== links.currentRunner ? {} : { built }),
     ...(built?.machineType === undefined ? {} : { cdroms: await readCdroms(layout, name) }),
   };

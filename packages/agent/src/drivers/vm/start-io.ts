@@ -24,7 +24,7 @@ export async function volumeSupport(
   vm: string,
   volumes: readonly AttachedVolume[],
 ): Promise<VolumeSupport[]> {
-  const disks = volumes.filter((one) => !isMachineVolume(one));
+  const disks = volumes.filter((one) => !isMachineVolume(one) && one.declared === undefined);
   const whyNotOnHost = disks.length === 0 ? undefined : await whyNoIoUring(probes.qemu?.qemu);
   const found: VolumeSupport[] = [];
   for (const { name, pool, mirror } of disks) {

@@ -6,7 +6,11 @@ import { UsedVolumes, unlinkOthers } from './used-volumes.ts';
 
 t.test('the kernel tells which images are open, and the links tell the rest', async (t) => {
   const root = await scratch(t);
-  const layout = { directory: () => join(root, 'db'), path: (_: string, file: string) => join(root, 'db', file) };
+  const layout = {
+    directory: () => join(root, 'db'),
+    path: (_: string, file: string) => join(root, 'db', file),
+    readFile: async () => undefined,
+  };
   const image = (directory: string) => join(root, directory, 'volume.img');
   await mkdir(layout.directory(), { mode: 0o755 });
   for (const [name, directory] of Object.entries({ data: 'v5-0', log: 'v5-1@0123abcd', mine: 'other' })) {

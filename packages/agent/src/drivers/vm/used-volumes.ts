@@ -1,4 +1,5 @@
 /** Finds the volumes that a VM uses: the images that its process has open, and the links from which it was started. */
+
 import { basename, dirname } from 'node:path';
 import { nameSchema } from '@n3x/core/model/names';
 import type { UsedVolume } from '@n3x/core/ports/driver';
@@ -6,6 +7,7 @@ import { readlink, realpath } from '../../base/disk.ts';
 import { namesIn, unlessGone, unlessMissing } from '../../base/files.ts';
 import { discard, trustedEntry } from '../../base/guarded-files.ts';
 import type { Layout } from '../microvm/layout.ts';
+import { readPlacesRecord } from '../microvm/places-file.ts';
 import { IMAGE_FILE } from '../storage/pools/pool-driver.ts';
 import { PoolReads } from '../storage/pools/pool-reads.ts';
 import { placeOf } from '../storage/volumes/volume-places.ts';
@@ -19,7 +21,7 @@ const POOL_ANSWER_MS = 1000;
 /** The devices of block pools. */
 const BLOCK_DEVICE = /^\/dev\/(?:dm-|zd|loop|mapper\/)/;
 
-type Directories = Pick<Layout, 'directory' | 'path'>;
+type Directories = Pick<Layout, 'directory' | 'path' | 'readFile'>;
 
 interface Link {
   readonly uid: string;
@@ -105,6 +107,8 @@ export class UsedVolumes {
       const isOpen = open.has(uid) || (devices.length > 0 && devices.includes(await this.#deviceOf(image)));
       volumes.set(uid, { uid, name, ...(isOpen && { isOpen }) });
     }
+    for (const { uid, name, declared } of (await readPlacesRecord(this.#layout, vm)).attached)
+      volumes.set(uid, { uid, name, declared, ...(pid !== undefined && { isOpen: true }) });
     return [...volumes.values()];
   }
 

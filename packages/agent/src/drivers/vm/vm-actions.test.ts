@@ -44,6 +44,7 @@ t.test(
     const actions = new VmActions({
       nix: { add: () => Promise.reject(new Error('nothing is built')) },
       probes: { kvm: false, qemu: undefined },
+      hasUnits: false,
       allQemus: () => [],
       layout,
       fence,

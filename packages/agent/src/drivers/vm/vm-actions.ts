@@ -23,9 +23,11 @@ import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/run
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
 import { writeTaps } from '../microvm/taps-file.ts';
 import { reserveVirtiofsFiles } from '../microvm/virtiofs.ts';
+import { attachDeclared, detachDeclared, unmountShares } from '../storage/declared/attach.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { MachineHost } from './boot/machines.ts';
 import { asBuilt, type MadeRunner, type VmBuilder } from './build/vm-builder.ts';
+import { installPlaces, preparePlaces } from './data-places.ts';
 import type { FrozenVms } from './frozen-vms.ts';
 import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
@@ -38,7 +40,9 @@ export const ADDRESSES = 'addresses.json';
 
 /** Everything that actions need. */
 export interface ActionContext extends MachineHost {
-  readonly volumes: Pick<VolumeDriver, 'attach' | 'attachCopies' | 'imagePath'>;
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'attachCopies' | 'imagePath' | 'store'>;
+  /** Whether VMs have units. */
+  readonly hasUnits: boolean;
   readonly transfers: Transfers;
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
@@ -113,6 +117,7 @@ export class VmActions {
     if (await this.#bringBack(vm, inputHash)) return;
     await this.#context.buildersGone;
     const { built, resources } = await this.make(vm, signal);
+    await installPlaces(layout, vm, built.runner, resources?.places);
     await writeBuilt(layout, vm.name, built, vm.rebuilds);
     await writeTaps(layout, vm, resources?.taps);
     await writeGuest(layout, vm.name, resources?.guest);
@@ -157,6 +162,7 @@ export class VmActions {
     if (restore === undefined || !(await exists(`${restore.runner}/bin/microvm-run`))) return false;
     if (spec.source.kind === 'flake') await layout.writeFile(vm.name, 'flake', `${spec.source.ref}\n`);
     if (vm.made?.runner === restore.runner) await writeBuilt(layout, vm.name, asBuilt(vm.made), vm.rebuilds);
+    await installPlaces(layout, vm, restore.runner, restore.evaluated?.places);
     await writeTaps(layout, vm, restore.evaluated?.taps);
     await writeGuest(layout, vm.name, restore.evaluated?.guest);
     await layout.install(vm.name, restore.runner);
@@ -243,14 +249,21 @@ export class VmActions {
       throw new DriverFailure('NotBuilt', `${vm.name} has no runner yet: it must be built first`, true);
     }
     await refuseWithoutKvm(vm.name, runner);
-    await this.#refuseLostVolumes(vm.name, marker);
     await refusePortsInUse(vm, await readForwards(runner));
     await transfers.prepareStart(action, runner, marker);
     if (vm.spec.source.kind === 'inline') await unlinkOthers(layout, vm.name, vm.volumes ?? []);
     const linkOf = (image: string): string => layout.path(vm.name, image);
     if (incoming === undefined) {
-      await volumes.attach(vm, linkOf);
-      return await this.#equip(action, runner, firings);
+      try {
+        await attachDeclared(this.#context, volumes.store, vm);
+        await preparePlaces(layout, vm, marker);
+        await volumes.attach(vm, linkOf);
+        return await this.#equip(action, runner, firings);
+      } catch (error) {
+        // No stop follows a start that has left no process.
+        if ((await layout.managed(vm.name, vm.uid)).run === null) await unmountShares(this.#context, vm.name);
+        throw error;
+      }
     }
     await transfers.receive(vm, incoming, async () => {
       const copies = await volumes.attachCopies(vm, incoming, linkOf);
@@ -308,15 +321,6 @@ export class VmActions {
     }
   }
 
-  /** A runner creates a new, empty image for a missing one. Refuse that if the old one held data. */
-  async #refuseLostVolumes(name: string, marker: Marker): Promise<void> {
-    for (const image of marker.volumes) {
-      if (await exists(this.#context.layout.path(name, image))) continue;
-      const message = `the volume image ${image} of ${name} is missing on this host, and a start would create an empty one`;
-      throw new DriverFailure('VolumeMissing', message, false);
-    }
-  }
-
   async #stop({
     name,
     uid,
@@ -356,6 +360,7 @@ export class VmActions {
     );
     await detachSecrets(this.#context, name);
     await this.#context.devices?.stopped(name);
+    await unmountShares(this.#context, name);
   }
 
   async #remove({ name, uid, discard }: Extract<DriverAction, { type: 'remove' }>): Promise<void> {
@@ -371,11 +376,17 @@ export class VmActions {
       }
     }
     await this.#context.supervisor.forget(name);
+    await detachDeclared(this.#context, name);
     await layout.remove(name, discard);
   }
 }
 
 /** The resources as markers have them. */
-export function withoutTaps({ taps: _, guest: _guest, ...resources }: Evaluated): Omit<Evaluated, 'taps' | 'guest'> {
+export function withoutTaps({
+  taps: _,
+  guest: _guest,
+  places: _places,
+  ...resources
+}: Evaluated): Omit<Evaluated, 'taps' | 'guest' | 'places'> {
   return resources;
 }

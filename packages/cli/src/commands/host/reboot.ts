@@ -1,9 +1,10 @@
 /** Reboots a host, and says what becomes of its VMs. */
+
 import type { HostPowerView } from '@n3x/core/api/power-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { isDisposable } from '@n3x/core/model/vm';
+import { isDisposable, isHostBound } from '@n3x/core/model/vm-data';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure, Interrupted, reportOf } from '../../output/error-report.ts';
 import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
@@ -89,7 +90,10 @@ async function powerOf(context: Context, name: string): Promise<HostPowerView> {
 function isBound(vm: VmView): boolean {
   const { host, strategy } = vm.spec.placement;
   if (host === vm.hostName || (host === undefined && strategy === 'manual')) return true;
-  return vm.spec.failover === 'stay' || (vm.spec.source.kind === 'flake' && !isDisposable(vm));
+  return (
+    vm.spec.failover === 'stay' ||
+    (vm.dataPlaces === undefined ? vm.spec.source.kind === 'flake' && !isDisposable(vm) : isHostBound(vm))
+  );
 }
 
 /** Moves all VMs away that can move. Returns whether the host took VMs before, and so should take them again. */

@@ -9,6 +9,8 @@ import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseFlake } from '../../sdk/requests/flake-reference.ts';
+import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
+import { bootedIf } from '../../wait/vm-wait.ts';
 
 /** Flags of `vm adopt`. */
 export interface AdoptOptions {
@@ -125,7 +127,12 @@ export async function adopt(context: Context, [name]: readonly string[], options
 /** `vm release NAME`. */
 export async function release(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const answer = await context.call('releaseVm', { params: { name } });
+  const ask = () => context.call('releaseVm', { params: { name } });
+  const answer = await ask().catch(async (error: unknown) => {
+    if (!(error instanceof N3xError) || error.details?.['isTransferring'] !== true) throw error;
+    await bootedIf(context, true, await waitForTransfer(context, name, context.deadline(TRANSFER_TIMEOUT_MS)));
+    return await ask();
+  });
   context.showNotes(answer);
   await context.show(
     { name, ...answer },

@@ -19,26 +19,30 @@ export interface DeleteOptions {
 
 type Found = { readonly vm: VmView } | { readonly set: SetView };
 
-/** The disks that are deleted with it, in words. Undefined when it has none. */
-export function disksOf(found: Found): string | undefined {
+/** The volumes that are deleted with it, in words. Undefined when it has none. n3x deletes no other data. */
+export function deletedVolumesText(found: Found): string | undefined {
   const { source } = 'vm' in found ? found.vm.spec : found.set.template;
-  if (source.kind === 'flake') {
-    const disks = 'vm' in found ? found.vm.status.evaluated?.disks : undefined;
-    return disks === undefined || disks === 0 ? undefined : 'the disks of its flake';
-  }
+  if ('set' in found && (source.kind === 'flake' || source.modules.length > 0)) return 'any volumes of each VM';
   // The cluster knows better than the spec which volumes are kept: attached ones always are.
-  const volumes = ('vm' in found ? found.vm.volumes : undefined) ?? source.volumes;
+  const volumes = ('vm' in found ? found.vm.volumes : undefined) ?? (source.kind === 'inline' ? source.volumes : []);
   const lost = volumes.filter(({ keep }) => keep !== true);
   if (lost.length === 0) return undefined;
   const names = lost.map(({ name, sizeMib }) => `${name} (${formatMemory(sizeMib)})`).join(', ');
   return `${lost.length === 1 ? 'volume' : 'volumes'} ${names}${'set' in found ? ' of each VM' : ''}`;
 }
 
+/** Whether a VM may keep data on its host outside of volumes. A cluster before command format 8 lists no places. */
+function mayHaveOtherData({ home, data }: VmView): boolean {
+  return home !== undefined && (data?.some(({ keeping }) => keeping === 'host') ?? true);
+}
+
 /** Asks before data is lost, once for all VMs. */
 async function confirm(context: Context, found: ReadonlyMap<string, Found>): Promise<void> {
   const losses = [...found].flatMap(([name, one]) => {
-    const disks = disksOf(one);
-    return disks === undefined ? [] : [`${'set' in one ? 'set' : 'vm'} ${name}: ${disks}`];
+    const unsaved =
+      'vm' in one && mayHaveOtherData(one.vm) && 'it has data outside of volumes, which is set aside on its host';
+    const disks = [deletedVolumesText(one), unsaved].filter(Boolean).join('; ');
+    return disks === '' ? [] : [`${'set' in one ? 'set' : 'vm'} ${name}: ${disks}`];
   });
   if (losses.length === 0) return;
   const [only] = found.keys();
@@ -76,7 +80,7 @@ export async function remove(context: Context, args: readonly string[], options:
       if (waits && 'vm' in one)
         await waitForVm(context, { goal: 'gone', vm: { ...one.vm, modifiedIndex: index }, deadline: deadlines.whole });
       if (waits && 'set' in one) await waitForSetGone(context, one.set, index, deadlines.whole);
-      const disks = disksOf(one);
+      const disks = deletedVolumesText(one);
       const fate = disks === undefined ? '' : keeps ? `; kept: ${disks}` : `, with ${disks}`;
       const done = waits ? 'deleted' : changed ? 'delete requested' : 'unchanged';
       const text = `${'set' in one ? 'set' : 'vm'} ${name}: ${done}${changed || waits ? fate : ''}\n`;

@@ -8,7 +8,7 @@ import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { showList } from '../../verbs/listing.ts';
 import { showSet } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { disksOf } from './delete.ts';
+import { deletedVolumesText } from './delete.ts';
 
 /** Most VMs of one set. */
 const REPLICAS_MAX = 256;
@@ -27,7 +27,7 @@ export async function sets(context: Context): Promise<void> {
 /** The VMs that go when a set has this many, with their disks, in words. Undefined when no data goes. */
 function lossOf(set: SetView, replicas: number): string | undefined {
   const names = set.members.filter(({ ordinal, deleting }) => ordinal >= replicas && !deleting).map(({ name }) => name);
-  const disks = set.template.source.kind === 'flake' ? 'any disks of their flake' : disksOf({ set });
+  const disks = deletedVolumesText({ set });
   return names.length === 0 || disks === undefined ? undefined : `${firstFew(names, 8)}, with ${disks}`;
 }
 

@@ -448,6 +448,8 @@ For a guest of microvm.vms, first add its name to services.n3x.adoptedVms of its
     description: 'stop managing a VM; its process keeps running',
     destructive: true,
     examples: ['n3xctl vm release web'],
+    notes:
+      'Volumes for its own images and shares go back into its directory. That restarts the guest, and deletes their snapshots.',
     load: async () => (await import('./adopt.ts')).release,
   }).argument(...VM);
 }

@@ -13,6 +13,7 @@ import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { needsRestart, withRestart } from './with-restart.ts';
 
 /** Flags of `vm update`. */
 export interface VmUpdateOptions extends VmFlags, SetFlags {
@@ -81,7 +82,11 @@ async function change(context: Context, asked: Change, attempts: number): Promis
   const until = asked.waits ? deadlines.whole : undefined;
   for (let attempt = 1; ; attempt++) {
     try {
-      const answer = await send(context, asked, deadlines.request);
+      const answer = await send(context, asked, deadlines.request).catch((error: unknown) => {
+        // A change with one attempt cannot be made again after the stop.
+        if (!needsRestart(error) || asked.flags.dryRun || attempts === 1) throw error;
+        return withRestart(context, asked.name, () => send(context, asked, context.requestDeadline()));
+      });
       if (asked.flags.dryRun) return await showDryRun(context, asked.name, answer);
       context.warn(answer.notes ?? []);
       return await ('vm' in answer

@@ -36,6 +36,7 @@ async function take(context: Context, name: string | undefined, flags: CreateFla
   const body = { ...(name === undefined ? {} : { name }), quiesce: flags.quiesce === true };
   const answer = await ask({ deadline: deadlines.request, body });
   const snapshot = waits ? await waitForSnapshot(context, answer.snapshot, deadlines.whole) : answer.snapshot;
+  context.showNotes(answer);
   if (snapshot.note !== null) context.warn([printable(snapshot.note)]);
   const text = () => (answer.changed ? snapshotLine(snapshot) : `${snapshotTitle(snapshot)}: unchanged\n`);
   await context.show({ ...answer, snapshot }, { names: [snapshot.id], text });

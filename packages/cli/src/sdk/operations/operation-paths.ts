@@ -122,6 +122,7 @@ export const OPERATIONS = {
   listOrphans: { method: 'GET', path: '/v1/hosts/:name/orphans' },
   cleanOrphans: { method: 'POST', path: '/v1/hosts/:name/orphans/clean' },
   adoptVm: { method: 'POST', path: '/v1/hosts/:name/adopt' },
+  adoptVolumes: { method: 'POST', path: '/v1/vms/:name/adopt-volumes' },
   releaseVm: { method: 'POST', path: '/v1/vms/:name/release' },
   updateVm: { method: 'POST', path: '/v1/vms/:name/spec' },
   rollbackVm: { method: 'POST', path: '/v1/vms/:name/rollback' },

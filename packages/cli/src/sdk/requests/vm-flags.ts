@@ -250,6 +250,16 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       )
       .removedBy('false'),
     flag(
+      '--shared-storage <path>',
+      'all hosts have the same data in this path, so its images and shares there let it move',
+    )
+      .sets(
+        'spec',
+        'sharedStorage',
+        all((_, paths) => [...new Set(paths)].sort()),
+      )
+      .removedBy('none'),
+    flag(
       '--failover <mode>',
       'high availability: after its host fails, restart elsewhere, or wait for it with off. stay is off, and drains skip the VM too (default: restart; off for VMs with volumes, their own flake or --host)',
     )

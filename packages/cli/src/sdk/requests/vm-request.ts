@@ -1,6 +1,8 @@
 /** The flags of `vm create` put together into the request they mean. */
+
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import type { VmVolume } from '@n3x/core/model/volume';
 import { ConnectionError } from '../errors/connection-error.ts';
 import { UsageError } from '../errors/usage-error.ts';
 import { withBoot } from './boot.ts';
@@ -47,7 +49,7 @@ export function guestFlags(flags: VmFlags): string[] {
 }
 
 /** What is known of a volume that a new one is made from. */
-export type KnownVolume = Required<Pick<VolumeInput, 'sizeMib' | 'fsType'>> & { readonly uid: string };
+export type KnownVolume = Pick<VmVolume, 'uid' | 'sizeMib' | 'fsType'>;
 /** Finds a volume by what a user calls it. */
 export type FindVolume = (ref: string) => Promise<KnownVolume>;
 type KnownVolumes = ReadonlyMap<string, KnownVolume>;
@@ -62,6 +64,10 @@ function volumeInput(asked: AskedVolume, found: KnownVolumes): VolumeInput {
   const size = sizeMib ?? known?.sizeMib;
   if (size === undefined) throw new UsageError(`--volume: ${asked.name} needs a size`);
   if (known === undefined) return { ...asked, sizeMib: size };
+  if (known.fsType === 'share')
+    throw new UsageError(
+      `--volume: ${known.uid} holds a share, and is no disk: give it to a VM with \`n3xctl volume attach\``,
+    );
   return { ...asked, sizeMib: size, fsType: asked.fsType ?? known.fsType, from: known.uid };
 }
 

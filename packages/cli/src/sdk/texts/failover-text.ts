@@ -6,15 +6,20 @@ export interface DataPlaces {
   readonly spec: Pick<VmView['spec'], 'maxLossSeconds' | 'disposable'>;
   readonly volumes?: readonly { readonly created: boolean; readonly mirror?: object | undefined }[] | undefined;
   readonly replicas?: object | undefined;
+  readonly data?: VmView['data'];
   readonly home?: object | undefined;
   readonly status?: { readonly evaluated?: { readonly disks?: number | undefined } | undefined };
 }
 
 /** Why a VM waits for its lost host even with `--failover restart`, and the way out. Undefined if no disk keeps it there. */
-export function volumesWaitText({ spec, volumes = [], replicas, home, status }: DataPlaces): string | undefined {
-  if (spec.maxLossSeconds !== undefined || spec.disposable === true) return undefined;
+export function volumesWaitText({ spec, volumes = [], replicas, data, home, status }: DataPlaces): string | undefined {
+  if (spec.disposable === true) return undefined;
+  if (data?.some(({ keeping }) => keeping === 'host'))
+    return 'it waits for its host, which has data outside of volumes';
+  if (spec.maxLossSeconds !== undefined) return undefined;
   if (replicas !== undefined) return 'it waits for its host, or for your failover to its replica';
-  const isDiskless = spec.disposable === undefined && status?.evaluated?.disks === 0;
+  // A cluster before command format 8 lists no places.
+  const isDiskless = data !== undefined || (spec.disposable === undefined && status?.evaluated?.disks === 0);
   if (home !== undefined && !isDiskless) return 'it waits for its host, where its own flake may keep data';
   if (!volumes.some(({ created, mirror }) => created && mirror === undefined)) return undefined;
   return 'it waits for its host, which has its volumes. On a pool with snapshots, --max-loss replicates them for a failover';

@@ -1,7 +1,9 @@
 /** What VMs and sets share: their waits, and the care for their data. */
+
 import type { PlanView } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { hasOwnDisks, type Power, vmVolumes } from '@n3x/core/model/vm';
+import { type Power, vmVolumes } from '@n3x/core/model/vm';
+import { leavesDataBehind } from '@n3x/core/model/vm-data';
 import { z } from 'zod';
 import { waitForCollection } from '../../wait/collection-wait.ts';
 import { IN_PROJECT, type Resource, type Task, type Written } from './resource.ts';
@@ -47,9 +49,9 @@ export async function checkDelete({ cluster, id, state, warn }: Task): Promise<v
   for (const vm of items.filter(({ name, memberOf }) => (memberOf?.set ?? name) === id)) {
     const refusal = (why: string) => new N3xError(ERROR_CODES.refused, `vm ${vm.name} ${why}`);
     if (vm.protected) throw refusal(`is protected: to delete or replace it, run \`n3xctl vm unprotect ${vm.name}\``);
-    if (!deletes && hasOwnDisks(vm)) {
+    if (!deletes && leavesDataBehind(vm)) {
       const wayOut = `apply delete_data = true first, or run \`n3xctl vm delete ${id} --keep-volumes\``;
-      throw refusal(`may have disks of its flake or modules, which n3x cannot keep: ${wayOut}`);
+      throw refusal(`has a flake or modules that keep data outside of volumes: ${wayOut}`);
     }
     for (const { name, uid, keep } of vmVolumes(vm).filter(({ created }) => created)) {
       const fate = deletes && !keep ? 'is deleted with its data' : `is kept: a new VM gets it with from = "${uid}"`;

@@ -28,6 +28,8 @@ async function find(task: Task): Promise<Settings | undefined> {
   const volume = await viewOf(task);
   if (volume === undefined) return undefined;
   const { name, sizeMib, fsType, pool, vm, formerVm } = volume;
+  if (fsType === 'share')
+    throw new N3xError(ERROR_CODES.refused, `volume ${name} holds a share, which its guest's configuration declares`);
   return { name, project: projectOf(vm ?? formerVm ?? ''), sizeMib, fsType, pool };
 }
 

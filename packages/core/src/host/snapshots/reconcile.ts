@@ -14,6 +14,7 @@ import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { lateVolumes } from '../../model/hot-plug.ts';
 import { holds, isPending, type Snapshot, type SnapshotTarget, snapshotIndex } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { unusedVolumes } from '../../model/vm-data.ts';
 import { lineOf, type VmVolume } from '../../model/volume.ts';
 import { DISK_FULL, type ObservedSnapshot, type SnapshotAction } from '../../ports/snapshots.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
@@ -119,7 +120,10 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
     const isUp = owner?.power === 'running' && owner.assignment?.hostId === hostId && owner.status.phase !== 'failed';
     // The snapshot of a stopped VM comes before its next start.
     const shouldRun = isUp && snapshot.of?.stopped !== true;
-    const late = lateVolumes(owner ?? {}, owner?.status.bootedRunner);
+    const late = [
+      ...lateVolumes(owner ?? {}, owner?.status.bootedRunner),
+      ...unusedVolumes(owner ?? {}).map(({ uid }) => uid),
+    ];
     steps.actions.push({
       type: 'take',
       id,

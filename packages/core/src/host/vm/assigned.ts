@@ -139,7 +139,7 @@ function inOrder(pass: Pass, vm: Vm, found: ObservedVm | undefined, step: Step):
 function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
   const { input, result } = pass;
   const { state, hostId, backoff, nowMs } = input;
-  const due = stepToGone(found, stopSecondsOf(vm, found), backoff, nowMs);
+  const due = stepToGone(found, stopSecondsOf(vm, found), backoff, nowMs, vm);
   if (due === undefined) {
     const move = vm.deleting ? undefined : moveOf(vm);
     // The removal was reported before. Now the target copies the volumes.

@@ -56,7 +56,7 @@ export function clearOrphan(pass: Pass, found: ObservedVm): void {
     return;
   }
   const owner = ownerOf(state, found);
-  const action = stepToGone(found, orphanStopSeconds(owner, found, hostId), backoff, nowMs)?.action;
+  const action = stepToGone(found, orphanStopSeconds(owner, found, hostId), backoff, nowMs, owner)?.action;
   // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
   const keepsFiles = owner?.assignment === null;
   if (action === undefined || (keepsFiles && action.type === 'remove')) return;

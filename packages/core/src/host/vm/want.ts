@@ -8,6 +8,7 @@ import { awaitsImages } from '../../model/image-uses.ts';
 import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, POWERED_OFF, standstillOf } from '../../model/run-state.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
 import { awaitsLookup, ownPins } from '../../model/vm-pins.ts';
+import { TRANSFERRING } from '../../model/volume.ts';
 import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
 import { isUnderWay } from '../../ports/live.ts';
@@ -22,6 +23,7 @@ import {
   seenUpdating,
   type TrialResult,
 } from './build-trial.ts';
+import { discardedPaths, neededVolumes, placesAreKnown } from './data-places.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
 import { SEEN_FROZEN, unleased } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
@@ -79,6 +81,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     writer: volume.writer,
     ...(volume.madeAs === undefined ? {} : { madeAs: volume.madeAs }),
     ...(volume.mirror === undefined ? {} : { mirror: volume.mirror.name }),
+    ...(volume.declared === undefined ? {} : { declared: volume.declared }),
   }));
   return {
     name,
@@ -99,6 +102,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(restoredVolumes.length === 0 ? {} : { restoredVolumes }),
     ...(vm.hardware === undefined ? {} : { hardware: vm.hardware }),
     ...(vm.keyChange === undefined ? {} : { keyChange: vm.keyChange }),
+    ...neededVolumes(vm),
     ...known,
   };
 }
@@ -159,6 +163,7 @@ export function stepToGone(
   timeoutSeconds: number,
   backoff: BackoffView,
   nowMs: number,
+  owner?: Vm,
 ): Step | undefined {
   const uid = observed?.managed?.uid;
   if (observed === undefined || uid === undefined) return undefined;
@@ -168,7 +173,8 @@ export function stepToGone(
   const attempt = backoff.attempt(name, 'stop', uid);
   const stopped = observed.process === undefined && attempt !== undefined && attempt.failure === undefined;
   if (!stopped) return step(stop, name, backoff, nowMs);
-  return step({ type: 'remove', name, uid }, name, backoff, nowMs);
+  const discard = owner === undefined ? [] : discardedPaths(owner);
+  return step({ type: 'remove', name, uid, ...(discard.length > 0 && { discard }) }, name, backoff, nowMs);
 }
 
 /** The status of a VM whose stop waits, because a kill would lose the writes that QEMU holds. */
@@ -182,6 +188,14 @@ function stepToStopped(vm: Vm, observed: ObservedVm | undefined, backoff: Backof
   if (observed?.process === undefined && observed?.lastExit === undefined) return { seen: seen('stopped') };
   if (stopLimitOf(vm, observed) === 'held') return { seen: seenHeld(vm) };
   return step(stopOf(vm.name, vm.uid, stopSecondsOf(vm, observed), observed), vm.name, backoff, nowMs);
+}
+
+/** Stops the guest for a transfer of its data. The status then lets the reconciler of volumes begin. */
+function stepForTransfer(vm: Vm, observed: ObservedVm | undefined, backoff: BackoffView, nowMs: number): Step {
+  const next = stepToStopped(vm, observed, backoff, nowMs);
+  if (next.seen.phase !== 'stopped') return next;
+  const what = vm.volumeTransfer?.type === 'adopt' ? 'becomes volumes' : 'goes back to its directory';
+  return { seen: seen(vm.power === 'running' ? 'building' : 'stopped', TRANSFERRING, `its data ${what}`) };
 }
 
 /** The status of a VM that n3x has given up starting. */
@@ -327,6 +341,8 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     return { seen: seenRunning(vm, observed, from.bootMs) };
   }
   if (observed.process === undefined) {
+    if (!placesAreKnown(vm, observed))
+      return { seen: seen('starting', 'Built', 'waits until the cluster knows where it keeps data') };
     // Only a VM that is about to start is held back. A running one has its volumes.
     const held = from.hold(vm);
     if (held !== undefined) return { seen: seen(held.phase, held.reason, held.message) };
@@ -372,6 +388,7 @@ export function stepFor(
     const message = unmanagedText(vm.name, observed);
     return { seen: seen(vm.power === 'stopped' ? 'stopped' : 'failed', 'NotManaged', message) };
   }
+  if (vm.volumeTransfer !== undefined) return stepForTransfer(vm, observed, backoff, clocks.nowMs);
   // An import or a clone waits for the volumes of a VM that has never started, and must learn why they do not come.
   const isNew = vm.power === 'stopped' && observed === undefined;
   const held = isNew && (awaitsImages(vm) || vm.clonedFrom !== undefined) ? hold(vm) : undefined;

@@ -52,8 +52,8 @@ export interface CopySteps {
 export const COPY_ATTEMPTS = 8;
 
 /** Everything a host needs to create a volume or find it. */
-export function hostVolume({ uid, name, pool, sizeMib, fsType }: HostVolume): HostVolume {
-  return { uid, name, pool, sizeMib, fsType };
+export function hostVolume({ uid, name, pool, sizeMib, fsType, declared }: HostVolume): HostVolume {
+  return { uid, name, pool, sizeMib, fsType, ...(declared && { declared }) };
 }
 
 /** The copy to turn into the volume, if the log has confirmed it and it has not been done yet. */

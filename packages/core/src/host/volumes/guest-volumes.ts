@@ -54,7 +54,7 @@ function isUnrecorded(state: ClusterState, uid: string): boolean {
 /** The volumes of a guest that still exist. */
 function volumesOf({ state, volumes }: HostDisks, vm: Vm, guest: Guest): GuestVolume[] {
   const seesOpen = guest.volumes?.some(({ isOpen }) => isOpen) === true;
-  const all = (guest.volumes ?? []).flatMap(({ uid, name, isOpen }) => {
+  const all = (guest.volumes ?? []).flatMap(({ uid, name, isOpen, declared }) => {
     const recorded = volumeOf(state, uid);
     // Earlier builds left the links of detached volumes. Only the TPM is open in another process.
     const isOldLink = seesOpen && !isOpen && name !== TPM_VOLUME.name && recorded?.vm?.uid !== vm.uid;
@@ -63,7 +63,7 @@ function volumesOf({ state, volumes }: HostDisks, vm: Vm, guest: Guest): GuestVo
     if (known === undefined) return [];
     const namesake = vmVolumes(vm).find((one) => one.name === name);
     const { pool, sizeMib = 1, fsType = namesake?.fsType ?? 'none' } = known;
-    return { uid, name, pool, sizeMib: Math.max(1, sizeMib), fsType };
+    return { uid, name, pool, sizeMib: Math.max(1, sizeMib), fsType, ...(declared && { declared }) };
   });
   return all.sort((a, b) => madeAt(a.uid) - madeAt(b.uid)).slice(0, VOLUMES_MAX);
 }
@@ -153,7 +153,7 @@ export function inUseProblem(host: HostGuests, uid: string, vm: Vm | undefined):
     if (used === undefined || !isOwn(host, guest) || guest.managed.uid === vm?.uid) return false;
     const owner = ownerOf(state, guest);
     // An adopted microVM may have a volume of another cluster with this uid.
-    if (owner?.spec.source.kind === 'flake') return false;
+    if (owner?.spec.source.kind === 'flake' && used.declared === undefined) return false;
     return used.isOpen === true || (owner === undefined && guest.process !== undefined);
   });
   const open = user && `the microVM ${user.name} has volume ${uid} open: shut that guest down first`;

@@ -23,27 +23,20 @@ import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/vol
 import { volumeImageOn } from '../images/start-hold.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
-import {
-  type CopyCommand,
-  type CopyInput,
-  hasRunWithCopy,
-  hostVolume,
-  isWanted,
-  offer,
-  reconcileCopies,
-} from './copies.ts';
+import { type CopyCommand, hasRunWithCopy, hostVolume, isWanted, offer, reconcileCopies } from './copies.ts';
+import { type TransferInput, transferStep } from './transfer.ts';
 
 /** Commands from a reconciliation, each with a key that identifies the decision. */
 export interface VolumeProposal {
   readonly key: string;
   readonly command:
-    | Extract<Command, { type: 'volumesCreated' | 'volumeReport' | 'volumeRemoved' }>
+    | Extract<Command, { type: 'volumesCreated' | 'volumeReport' | 'volumeRemoved' | 'vmVolumesTransferred' }>
     | CopyCommand
     | ChangeCommand;
 }
 
 /** Input of a reconciliation. */
-export interface VolumeInput extends CopyInput, ChangeInput, Pick<FoundVolumes, 'failed' | 'unreadable'> {
+export interface VolumeInput extends TransferInput, ChangeInput, Pick<FoundVolumes, 'failed' | 'unreadable'> {
   /** Whether the disk usage of a volume may be reported again. */
   readonly mayReport: (uid: string, change: number, sizeMib: number) => boolean;
   /** Whether a disk has a volume with this uid, even with the mark of another cluster or host. */
@@ -96,7 +89,10 @@ function isReceived(state: ClusterState, hostId: number, uid: string): boolean {
 export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   const { state, hostId } = input;
   const steps: VolumeReconciliation = reconcileCopies(input);
-  for (const vm of state.vmsOnHost(hostId)) createVolumes(input, steps, vm);
+  for (const vm of state.vmsOnHost(hostId)) {
+    if (vm.volumeTransfer === undefined) createVolumes(input, steps, vm);
+    else transferVolumes(input, steps, vm);
+  }
   removeDeleted(input, steps);
   removeCopySources(input, steps);
   restoreAndGrow(input, steps);
@@ -130,6 +126,13 @@ function createVolumes(input: VolumeInput, steps: VolumeReconciliation, vm: Vm):
   const { name, uid } = vm;
   const command = { type: 'volumesCreated', hostId, name, uid, epoch, volumes: made } as const;
   steps.proposals.push({ key: `volumesCreated/${uid}`, command });
+}
+
+function transferVolumes(input: VolumeInput, steps: VolumeReconciliation, vm: Vm): void {
+  const step = transferStep(input, vm);
+  if (step === undefined) return;
+  if ('action' in step) offer(input, steps, step.action);
+  else steps.proposals.push({ key: `vmVolumesTransferred/${vm.uid}`, command: step.report });
 }
 
 function removeDeleted(input: VolumeInput, steps: VolumeReconciliation): void {
@@ -215,7 +218,7 @@ function* backUnreadable({ state, hostId, unreadable = [] }: VolumeInput): Gener
 function usage(input: VolumeInput): VolumeProposal[] {
   const { state, hostId, observed, mayReport } = input;
   const reports = [...newlyMissing(input), ...backUnreadable(input)];
-  for (const { uid, epoch, usedBytes } of observed.values()) {
+  for (const { uid, epoch, usedBytes, isNearlyFull } of observed.values()) {
     const { volume: known, vm } = volumeOf(state, uid) ?? {};
     if (known?.place === undefined || !known.created) continue;
     const isHere = known.place.hostId === hostId;
@@ -225,8 +228,13 @@ function usage(input: VolumeInput): VolumeProposal[] {
     const isNew = epoch > known.writer || known.usedBytes === undefined || known.missing || isBack;
     // A restore may follow a stop, and needs to know how much data it keeps.
     const isFinal = vm?.status.phase === 'stopped' && change >= MIB;
-    if (isNew || isFinal || (change > 0 && mayReport(uid, change, known.sizeMib)))
-      reports.push({ uid, epoch, usedBytes });
+    if (
+      isNew ||
+      isFinal ||
+      isNearlyFull !== known.isNearlyFull ||
+      (change > 0 && mayReport(uid, change, known.sizeMib))
+    )
+      reports.push({ uid, epoch, usedBytes, ...(isNearlyFull && { isNearlyFull }) });
   }
   const proposals: VolumeProposal[] = [];
   for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {

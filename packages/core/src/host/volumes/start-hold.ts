@@ -92,6 +92,9 @@ function holdOf(
     if (failure !== undefined) return { phase: 'failed', reason: failure.reason, message: failure.message };
     return { phase: 'building', reason: 'CreatingVolumes', message: `creates its volume ${volume.name}` };
   }
+  // A release that the log has given up may still be writing to the VM's directory.
+  if (volume.declared !== undefined && volume.origin === undefined && view.isBusy?.(volume.uid) === true)
+    return { phase: 'building', reason: 'CreatingVolumes', message: `waits for work on its volume ${volume.name}` };
   const { place } = volume;
   if (place?.hostId !== hostId) {
     const message = `volume ${volume.name} (${volume.uid}) is on ${place?.host ?? 'no host'}, not here`;

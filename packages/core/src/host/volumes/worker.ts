@@ -36,6 +36,7 @@ const PROGRESS_REPORT_MS = 5_000;
 /** A failure in one move says nothing about the next move, and one with a size nothing about another size. */
 function purposeOf(action: VolumeAction): string {
   if (action.type === 'create' || action.type === 'grow') return `${action.type}/${action.volume.sizeMib}`;
+  if (action.type === 'release') return `release/${action.transfer}`;
   return action.type === 'copy' || action.type === 'accept' ? `${action.type}/${action.move}` : action.type;
 }
 
@@ -155,6 +156,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
         (action.type === 'remove' && this.#isInUse(state, uid)) ||
         [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs)),
       failure: (uid) => this.failure(uid),
+      failureOf: (action) => this.#attempts.of(action.volume.uid, purposeOf(action))?.failure,
       trouble: (uid, move) => this.#attempts.of(uid, `copy/${move}`),
       mayReportProgress: (uid) =>
         nowMs - (this.#progressReportedMs.get(uid) ?? Number.NEGATIVE_INFINITY) >= PROGRESS_REPORT_MS,

@@ -1,4 +1,5 @@
 /** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
+
 import { z } from 'zod';
 import { leftOutSchema, savedVolumeFields } from '../../model/backup-job.ts';
 import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup-schedule.ts';
@@ -12,7 +13,7 @@ import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
 import { backupIdSchema } from '../../model/vm-backups.ts';
 import { hardwareRevisionSchema } from '../../model/vm-io.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
-import { volumeSizeSchema } from '../../model/volume.ts';
+import { declaredVolumeSchema, volumeSizeSchema } from '../../model/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 /** Most vanished backups that one prune reports. The next one reports more. */
@@ -38,6 +39,8 @@ const restore = z.strictObject({
   on: hostId,
   of: stored.optional(),
   labels: z.array(nameSchema).max(VOLUMES_MAX),
+  /** Its volumes after those of the spec. */
+  declared: since(8, 'refuse', z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional()),
   after: z.enum(['start', 'stay', 'test']),
   stateVersion: since(6, 'omit', stateVersionSchema.optional()),
   /** Default: the first revision. */

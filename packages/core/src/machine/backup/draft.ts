@@ -16,7 +16,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import type { VmSpec } from '../../model/vm.ts';
 import { VM_FIELDS } from '../../model/vm-fields/table.ts';
 import { projectOf, qualifiedName } from '../../model/vm-name.ts';
-import { DEFAULT_POOL } from '../../model/volume.ts';
+import { DEFAULT_POOL, type DeclaredVolume } from '../../model/volume.ts';
 import { whyUnusable } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
@@ -30,7 +30,7 @@ import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import { takenMacs } from '../vm/macs.ts';
 import { draftVm } from '../vm/vm.ts';
-import { freeMib } from '../volume/room.ts';
+import { freeMib, roomProblem } from '../volume/room.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import {
   type Drop,
@@ -59,6 +59,8 @@ export interface RestoreChoices {
   readonly strict?: boolean | undefined;
   /** Refuse instead of leaving the VM stopped. */
   readonly mustStart?: boolean;
+  /** The declared volumes of the backup. */
+  readonly declared?: readonly DeclaredVolume[] | undefined;
 }
 
 /** A restore that can be made. */
@@ -70,6 +72,8 @@ export interface RestorePlan {
   readonly dataOnly: boolean;
   readonly mayStart: boolean;
   readonly leftOut: LeftOut[];
+  /** With their pools on the host. */
+  readonly declared?: DeclaredVolume[];
 }
 
 /** Why a restore cannot be made. */
@@ -216,6 +220,15 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host): Drop[] {
   });
 }
 
+/** The declared volumes on a host: in their own pools if those have room, and else together in another one. */
+function declaredOn(state: ClusterState, host: Host, { declared = [], pool: asked }: RestoreChoices): DeclaredVolume[] {
+  const allIn = (pool: string) => declared.map((one) => ({ ...one, pool }));
+  if (asked !== undefined) return allIn(asked);
+  const fits = (volumes: readonly DeclaredVolume[]) =>
+    roomProblem(state, host, volumes) === undefined && volumes.every(({ pool }) => !poolEngine(host, pool));
+  return [[...declared], ...poolNames(host).map(allIn)].find(fits) ?? [...declared];
+}
+
 /** Why a host cannot give the volumes of a spec their mirrors. */
 function mirrorRefusal(state: ClusterState, spec: VmSpec, host: Host): string | undefined {
   const volumes = volumeSpecs(spec).map(({ pool = DEFAULT_POOL, sizeMib }) => ({ pool, sizeMib }));
@@ -285,7 +298,7 @@ function fewestDrops(
 function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoices, nowMs: number): Option {
   const { name } = choices;
   const all = (spec: VmSpec): readonly Misfit[] | undefined => {
-    const draft = draftOf(state, name, spec);
+    const draft = draftOf(state, name, spec, declaredOn(state, host, choices));
     return draft.type === 'refused' ? undefined : misfits(draft.vm, host, state.indexes);
   };
   const lasting = (spec: VmSpec) => all(spec)?.filter((one) => !isPassing(one, host, nowMs));
@@ -303,11 +316,16 @@ function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoice
   return { host, drops: [...forData, ...toRun], barred, passing };
 }
 
-function draftOf(state: State, name: string, spec: VmSpec): ReturnType<typeof draftVm> {
+function draftOf(
+  state: State,
+  name: string,
+  spec: VmSpec,
+  declared: RestoreChoices['declared'],
+): ReturnType<typeof draftVm> {
   return draftVm(
     state,
     state.cluster,
-    { name, uid: name, spec, power: 'stopped', isRestored: true },
+    { name, uid: name, spec, power: 'stopped', isRestored: true, declared },
     { index: state.index + 1, atMs: 0 },
   );
 }
@@ -344,13 +362,15 @@ export function planRestore(
     return refused(`host ${choices.host} does not exist: \`n3xctl host list\` shows the hosts for --to`);
   const everywhere = clusterDrops(state, name, wanted, nowMs);
   const base = dropped(wanted, everywhere);
-  const draft = draftOf(state, name, unpinned(base));
+  const draft = draftOf(state, name, unpinned(base), choices.declared);
   if (draft.type === 'refused' && !draft.verdict.ok) return refused(draft.verdict.error.message);
   const options = hosts.map((host) => optionOn(state, host, base, choices, nowMs));
   const best = bestOf(state, options);
   if (best === undefined) {
     const reasons = options.slice(0, HOSTS_SHOWN).map(({ host, barred }) => hostText(host, barred));
-    const size = formatSizeMib(volumeSpecs(wanted).reduce((sum, { sizeMib }) => sum + sizeMib, 0));
+    const size = formatSizeMib(
+      [...volumeSpecs(wanted), ...(choices.declared ?? [])].reduce((sum, { sizeMib }) => sum + sizeMib, 0),
+    );
     const lacksRoom = options.some(({ barred }) => barred.some(({ rule }) => rule === 'disk'));
     const wayOut = lacksRoom
       ? `. Its volumes count with ${size}: if their data is smaller, raise the pool's \`overcommit\``
@@ -369,6 +389,10 @@ export function planRestore(
   const drops = [...everywhere, ...best.drops];
   const unmirrored = mirrorRefusal(state, dropped(wanted, drops), host);
   if (unmirrored !== undefined) return refused(unmirrored);
+  const declared = declaredOn(state, host, choices);
+  const mirrored = declared.find(({ pool }) => poolEngine(host, pool) !== undefined);
+  if (mirrored !== undefined)
+    return refused(`${mirrored.declared.path} cannot be in the mirrored pool ${mirrored.pool}: choose another --pool`);
   if (choices.strict === true && drops.length > 0) {
     return refused(`nothing was copied, because VM ${name} would come back without ${dropsText(drops)}`);
   }
@@ -382,5 +406,6 @@ export function planRestore(
     leftOut: reportsOf(name, wanted, drops),
     dataOnly: drops.some(({ rule }) => rule === 'start'),
     mayStart: stopping.length === 0,
+    ...(declared.length > 0 && { declared }),
   };
 }

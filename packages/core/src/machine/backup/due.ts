@@ -1,9 +1,11 @@
 /** Finds the work that schedules and lost hosts leave. Hosts ask this before they propose, and `apply` asks again. */
+
 import type { BackupJob } from '../../model/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup-schedule.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, streamOf } from '../../model/move.ts';
-import { buildGeneration, isRenaming, mayLoseData, type Vm, vmVolumes } from '../../model/vm.ts';
+import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
+import { isHostBound } from '../../model/vm-data.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -25,19 +27,9 @@ export function dataHostId(vm: Vm): number | undefined {
   return vmVolumes(vm)[0]?.place?.hostId ?? vm.assignment?.hostId;
 }
 
-/** Whether the VM keeps data that a backup would not have. */
-export function hasForeignData(vm: Vm): boolean {
-  return vm.spec.source.kind === 'flake' && !mayLoseData(vm);
-}
-
-/** Number of the disks and shares that the flake or the modules of a VM declare, as far as its last build has shown. */
-export function otherDisks(vm: Vm): number {
-  const { spec, status, revision, revisions } = vm;
-  if (spec.source.kind === 'inline' && spec.source.modules.length === 0) return 0;
-  // Until a new build exists, the count includes the volumes of the build before.
-  const isOld = revision?.state === 'pending' && status.built?.generation !== buildGeneration(vm);
-  const { source } = (isOld && revisions?.findLast(({ outcome }) => outcome === 'ready')?.spec) || spec;
-  return Math.max(0, (status.evaluated?.disks ?? 0) - (source.kind === 'inline' ? source.volumes.length : 0));
+/** Whether a backup of a flake's VM would have none of its data. */
+export function hasOnlyUnsavedData(vm: Vm): boolean {
+  return vm.spec.source.kind === 'flake' && vmVolumes(vm).length === 0 && isHostBound(vm);
 }
 
 /** Whether a schedule wants backups of a VM. It takes none of VMs that never had a host, or that are being restored. */

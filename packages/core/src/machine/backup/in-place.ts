@@ -46,7 +46,7 @@ function volumesProblem(state: ClusterState, vm: Vm, saved: readonly Saved[]): s
     if (fsType !== one.fsType) return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
     if (mirror !== undefined && !inForce(state, 7)) return `its volume ${one.name} is mirrored, and ${OLD_HOSTS_TEXT}`;
     // The build of a guest has the labels that it mounts.
-    if (bootOf(vm.spec.source) === undefined && (madeAs ?? one.name) !== (one.madeAs ?? one.name))
+    if ((bootOf(vm.spec.source) ?? old.declared) === undefined && (madeAs ?? one.name) !== (one.madeAs ?? one.name))
       return `its volume ${one.name} has another file system label than in the backup`;
   }
   return undefined;
@@ -84,6 +84,7 @@ function mirrorProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], hos
 export function inPlaceProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], host: Host): string | undefined {
   if (vm.deleting) return 'it is being deleted: wait until it is gone, and leave out --in-place';
   if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
+  if (vm.volumeTransfer !== undefined) return 'its data is being transferred: wait for that';
   const other = activeJobs(state).find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
   if (other !== undefined) return `job ${other.name} is restoring it: wait for that, or cancel it`;
   const home = state.host(vm.assignment?.hostId ?? 0);
@@ -206,8 +207,13 @@ export function exchangeVolumes(
       continue;
     }
     tx.delete(stored);
-    const { name, keep = false, protection } = old;
-    const next = { ...ownVolume(stored, { name, keep }), line: lineOf(old), ...(protection && { protection }) };
+    const { name, keep = false, protection, declared } = old;
+    const next = {
+      ...ownVolume(stored, { name, keep }),
+      line: lineOf(old),
+      ...(protection && { protection }),
+      ...(declared && { declared }),
+    };
     replaced.push({ old, next, oldLine: oldLineAt(tx.index, position) });
   }
   leaveNewerRounds(tx, 0, replaced);

@@ -16,6 +16,8 @@ type Rule = LeftOut['rule'];
 
 /** One change of a spec. */
 export interface Drop {
+  /** The volume that gets another pool. */
+  readonly moves?: { readonly volume: string; readonly pool: string };
   readonly rule: Rule;
   /** The setting, as text after "without". */
   readonly what: string;
@@ -74,7 +76,14 @@ export function dropPool(volume: string, from: string, pool: string, why: string
     return { ...spec, source: { ...spec.source, volumes } };
   };
   const wayBack = 'For a copy in another pool, restore it again with --as and --pool';
-  return { rule: 'pool', what: `pool ${from} for ${volume} (now in ${pool})`, why, apply, wayBack };
+  return {
+    rule: 'pool',
+    what: `pool ${from} for ${volume} (now in ${pool})`,
+    why,
+    apply,
+    wayBack,
+    moves: { volume, pool },
+  };
 }
 
 /** Takes a secret from a VM. A guest that misses one might make itself new keys, so it does not start. */

@@ -38,7 +38,7 @@ export function applyBackupRestore(
   command: BackupCommand<'backupRestore'> & { readonly schedule?: string },
   entry: Entry,
 ): Verdict {
-  const { name, uid, spec, of, after, leftOut, schedule } = command;
+  const { name, uid, spec, of, after, leftOut, schedule, declared } = command;
   const { state } = tx;
   if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name, of?.vm === name), { name });
   if (of !== undefined && state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
@@ -49,7 +49,11 @@ export function applyBackupRestore(
   const refusal = queueRefusal(state, name, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
   return tx.allOrNothing(() => {
-    const created = applyVmCreate(tx, { type: 'vmCreate', name, uid, spec, power: 'stopped', isRestored: true }, entry);
+    const created = applyVmCreate(
+      tx,
+      { type: 'vmCreate', name, uid, spec, power: 'stopped', isRestored: true, declared },
+      entry,
+    );
     const vm = state.vm(name);
     if (!created.ok || vm === undefined) return created;
     const assigned = command.dataOnly

@@ -10,7 +10,7 @@ type Restore = BackupCommand<'backupRestore'>;
 /** The command that creates a VM by this plan. */
 export function restoreCommand(
   saved: SavedVm,
-  { spec, host, dataOnly, mayStart, leftOut }: RestorePlan,
+  { spec, host, dataOnly, mayStart, leftOut, declared }: RestorePlan,
   { name, uid, after, of }: Pick<Restore, 'name' | 'uid' | 'after' | 'of'>,
 ): Restore {
   const { volumes, stateVersion, hardware } = saved;
@@ -25,6 +25,7 @@ export function restoreCommand(
     labels: volumes.map(({ name: own, madeAs }) => madeAs ?? own),
     specSizes: volumeSpecs(saved.spec).map(({ sizeMib }) => sizeMib),
     ...(of && { of }),
+    ...(declared && { declared }),
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(machine && { identity: machine.identity }),
     ...(hardware && { hardware }),

@@ -1,16 +1,20 @@
 /** Requests that read a VM: backups and exports. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob } from '../../model/backup-job.ts';
+import { unsavedText } from '../../model/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import { snapshotId } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { declarationsOf, unsavedPlaces } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { disksBeyondVolumes } from '../vm/disk-count.ts';
 import { unknownVm } from '../vm/vm.ts';
 import type { BackupCommand } from './commands.ts';
-import { dataHostId, hasForeignData, isDue, isNewlyOverdue, OVERDUE_HOURS, otherDisks } from './due.ts';
+import { dataHostId, hasOnlyUnsavedData, isDue, isNewlyOverdue, OVERDUE_HOURS } from './due.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
 import { noteFailure, putScheduled, scheduledOf } from './record.ts';
 import { unknownTarget } from './unknown.ts';
@@ -19,9 +23,8 @@ import { unknownTarget } from './unknown.ts';
 function emptyReason(vm: Vm): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.foundVolumes !== undefined) return `cannot be saved, because ${volumesDifferProblem(vm)}`;
-  if (hasForeignData(vm)) {
-    return 'is made from a flake of yours, and n3x does not manage its disks: back them up from inside the guest';
-  }
+  if (hasOnlyUnsavedData(vm)) return unsavedText(vm);
+  if (vm.volumeTransfer !== undefined) return 'has data that is being transferred: wait for that';
   if (dataHostId(vm) === undefined || vmVolumes(vm).some(({ created }) => !created)) {
     return 'has no data yet: start it once';
   }
@@ -49,6 +52,8 @@ function save(
   // Earlier versions must be able to read the backup, and know no roles.
   const pins = (vm.status.built?.pins ?? []).map(({ role: _role, agentId: _agentId, ...pin }) => pin);
   const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
+  const otherDisks = vm.dataPlaces === undefined ? disksBeyondVolumes(vm) : unsavedPlaces(vm).length;
+  const declared = declarationsOf(vm);
   const saved = {
     name,
     uid,
@@ -57,7 +62,8 @@ function save(
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: vm.hardware }),
-    ...(otherDisks(vm) > 0 && inForce(tx.state, 7) && { otherDisks: otherDisks(vm) }),
+    ...(otherDisks > 0 && inForce(tx.state, 7) && { otherDisks }),
+    ...(declared.length > 0 && { declared }),
     ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
   };
   if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });

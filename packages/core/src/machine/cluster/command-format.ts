@@ -1,8 +1,10 @@
 /** Raises the command format in force. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { introducePlaces, PLACES_SINCE } from '../vm/data-places.ts';
 import type { ClusterCommand } from './commands.ts';
 import { hostsWithoutFormat } from './formats.ts';
 
@@ -25,6 +27,7 @@ export function applyCommandFormatRaise(
     );
   }
   tx.put({ ...cluster, commandFormat: format });
+  if (cluster.commandFormat < PLACES_SINCE && format >= PLACES_SINCE) introducePlaces(tx);
   tx.event(
     { kind: 'cluster', name: cluster.name },
     'CommandFormatRaised',

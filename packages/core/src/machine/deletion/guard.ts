@@ -2,11 +2,13 @@
  * Keeps protected VMs and their data. The guard knows no commands: it looks at the changes of an entry, and takes them all
  * back if one of them is a loss. So a new command is covered without any code of its own.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob } from '../../model/backup-job.ts';
 import type { ObjectChange } from '../../model/object.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
-import { mayLoseData, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { isHostBound } from '../../model/vm-data.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
 import { type OwnedVolume, volumesOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -60,7 +62,7 @@ function ofVm(state: ClusterState, before: Vm, proposer: Proposer): Verdict | un
   const vm = state.vm(name);
   if (vm?.uid !== before.uid || vm.deleting) return refusal(name, vm?.releasing === true ? 'release it' : 'delete it');
   if (vm.protected !== true) return refusal(name, 'lift its protection');
-  const leavesDisks = proposer === 'user' && before.home !== undefined && vm.home === undefined && !mayLoseData(before);
+  const leavesDisks = proposer === 'user' && before.home !== undefined && vm.home === undefined && isHostBound(before);
   if (leavesDisks) return refusal(name, 'give up its disks');
   return (
     vmVolumes(before)

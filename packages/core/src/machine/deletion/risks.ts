@@ -1,16 +1,19 @@
 /** Settings that delete nothing now, and lead n3x to delete data later. */
+
 import type { BackupSchedule, ScheduleSettings } from '../../model/backup-schedule.ts';
 import { DEFAULT_RETENTION, type Protection } from '../../model/protection.ts';
 import { keepsLess } from '../../model/retention.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
-import { mayLoseData, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { mayLoseData } from '../../model/vm-data.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Whether a new spec lets the next move or failover leave data behind that the VM keeps today. */
 export function givesUpData(vm: Vm, spec: VmSpec): boolean {
-  if (mayLoseData(vm) || !mayLoseData({ ...vm, spec })) return false;
+  // Data on shared storage is not given up: the guest finds it on its next host.
+  if (mayLoseData(vm) || !mayLoseData({ ...vm, spec: { ...spec, sharedStorage: vm.spec.sharedStorage } })) return false;
   const volumes = vmVolumes(vm);
   return volumes.length > 0 ? volumes.some(({ created }) => created) : vm.assignment !== null || vm.home !== undefined;
 }

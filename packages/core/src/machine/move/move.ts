@@ -2,8 +2,10 @@
  * Moves of VMs between hosts. The target reserves room from the beginning. The assignment changes only when the old
  * host confirms that nothing of the VM is left on it.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Cluster } from '../../model/cluster.ts';
+import { boundText } from '../../model/data-place-text.ts';
 import { isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
 import { liveText } from '../../model/live-text.ts';
@@ -17,6 +19,7 @@ import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { withoutHome } from '../vm/data-places.ts';
 import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
 import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
@@ -230,7 +233,10 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
   // Another member may have failed during the build. Members whose targets still build count as available:
   // this check runs for each of them later.
   const lacks = sparesSets(move.cause) ? setHold(tx.state, [vm], () => false) : undefined;
-  const against = lacks?.message ?? failingHosts(tx.state, vm, move.cause).get(command.hostId);
+  // The move may have begun before the cluster knew of places.
+  const bound = vm.dataPlaces && boundText(vm);
+  const against =
+    (bound && `it ${bound}`) ?? lacks?.message ?? failingHosts(tx.state, vm, move.cause).get(command.hostId);
   if (against !== undefined) {
     giveUp(tx, vm, against);
     return done();
@@ -267,7 +273,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   const message = `${off}${isOutgrown ? ', where it has no room' : ''}${waits ? ', and waits for a host' : ''}`;
   const reason = isOutgrown ? 'Outgrown' : room === undefined ? 'Moving' : 'Preempted';
   const free = tx.putVmStatus(
-    { ...unsettleVolumes(withoutMove(vm)), assignment: null },
+    { ...unsettleVolumes(withoutHome(withoutMove(vm))), assignment: null },
     { ...status, phase, reason, message },
   );
   const targetId = move?.targetId;

@@ -1,8 +1,11 @@
 /** Shared rules for moving VMs: which VMs must stay, what counts where, and how a move is cancelled. */
+
+import { boundText } from '../../model/data-place-text.ts';
 import { foreignRunnerText } from '../../model/foreign-runner-text.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
-import { isDisposable, type Vm, vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { isDisposable } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';
@@ -24,11 +27,17 @@ export function staysPut(
       message: `has used other volumes than its record has: see \`n3xctl vm show ${vm.name}\``,
     };
   }
-  if (vm.spec.source.kind === 'flake' && !isDisposable(vm)) {
-    const message =
-      'is from a flake of its own, which may keep data on its host: a spec with `disposable` says that it does not';
-    return { reason: 'HasData', message };
+  if (vm.volumeTransfer !== undefined) {
+    return { reason: 'HasData', message: 'has data that is being transferred, and can move when that is done' };
   }
+  if (vm.dataPlaces === undefined && vm.spec.source.kind === 'flake' && !isDisposable(vm)) {
+    return {
+      reason: 'HasData',
+      message: 'is from a flake of its own, which may keep data on its host: upgrade all hosts',
+    };
+  }
+  const bound = vm.dataPlaces && boundText(vm);
+  if (bound !== undefined) return { reason: 'HasData', message: bound };
   if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) {
     return { reason: 'HasData', message: 'has a volume that is being restored, and can move when that is done' };
   }

@@ -3,6 +3,7 @@
 import { CDROM_FAILED, CHANGING_CDROM, EFI_VOLUME, TPM_VOLUME } from '../../model/boot-limits.ts';
 import { flagsText, offersFlag } from '../../model/cpu-choice.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS } from '../../model/cpu-names.ts';
+import { dataPlaceText } from '../../model/data-place-text.ts';
 import { FROZEN } from '../../model/frozen.ts';
 import { FIRST_HARDWARE, hardwareOf, NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
 import type { Host } from '../../model/host.ts';
@@ -44,6 +45,10 @@ function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
   // Such a runner rewrites them at each start.
   if (mirrored.some(({ name }) => name === EFI_VOLUME.name) && hardwareOf(vm) === FIRST_HARDWARE)
     return `its UEFI variables are on a mirror, and its hardware is old: run \`n3xctl vm update ${vm.name} --hardware ${NEWEST_HARDWARE}\``;
+  const [place] = vm.dataPlaces ?? [];
+  if (place !== undefined) return `n3x cannot take ${dataPlaceText(place)} along while the guest runs`;
+  const unused = volumes.find(({ declared }) => declared !== undefined);
+  if (unused !== undefined) return `its build does not use its volume ${unused.name}: detach that`;
   return (vm.status.evaluated?.disks ?? 0) > volumes.length
     ? 'it has disks or shares that n3x does not manage'
     : undefined;

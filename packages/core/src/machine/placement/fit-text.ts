@@ -102,7 +102,8 @@ export function explainMisfit(misfit: Misfit): string {
   return `${text} (stopped VMs hold ${misfit.rule === 'vcpu' ? misfit.stopped : size(misfit.stopped)})`;
 }
 
-function dataRemedy({ gap, on }: Misfit & { rule: 'data' }, host: string): string {
+function dataRemedy({ gap, on, volume }: Misfit & { rule: 'data' }, host: string): string {
+  if (volume === '') return `run it on ${on}, and make its data volumes there with \`n3xctl volume adopt\``;
   return gap === undefined ? `migrate it to ${host}` : GAPS[gap].remedy(host, on);
 }
 

@@ -14,8 +14,9 @@ import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/pl
 import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
 import { type QemuProblem, qemuProblem } from '../../model/qemu.ts';
 import { type LinkProblem, trunkProblem } from '../../model/trunk.ts';
-import { bootOf, isFenced, mayLoseData, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
+import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
 import { isConnected } from '../../model/vm-address.ts';
+import { isHostBound, mayLoseData } from '../../model/vm-data.ts';
 import { isElsewhere } from '../../model/volume.ts';
 import { inProject, pairsInProject } from '../state/label-scope.ts';
 import { type Loads, type Occupancy, type PortKey, vmPorts } from '../state/occupancy.ts';
@@ -220,7 +221,7 @@ type PoolNeeds = Map<string, { mib: number; copies: number }>;
 function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before: Found): Found {
   let found = before;
   const mayLeave = mayLoseData(vm);
-  if (vm.home !== undefined && vm.home.hostId !== host.id && !mayLeave) {
+  if (vm.home !== undefined && vm.home.hostId !== host.id && isHostBound(vm)) {
     found = and(found, { rule: 'data', volume: '', on: vm.home.host });
   }
   // A host that gets the replicas of a VM has reserved room for its volumes.

@@ -3,7 +3,8 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host.ts';
 import { awaitsImages } from '../../model/image-uses.ts';
-import { isDisposable, type Vm, vmPriority } from '../../model/vm.ts';
+import { type Vm, vmPriority } from '../../model/vm.ts';
+import { isDisposable } from '../../model/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { guaranteeAgainst } from '../project/quota.ts';

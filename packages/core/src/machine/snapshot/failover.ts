@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
+import { boundText } from '../../model/data-place-text.ts';
 import { roughDuration } from '../../model/duration.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import type { Host } from '../../model/host.ts';
@@ -98,6 +99,8 @@ export function chooseFailover(
   if (mayRun !== undefined) return refuse(mayRun);
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return refuse(differs);
+  const bound = vm.dataPlaces && vm.home && boundText(vm);
+  if (bound !== undefined) return refuse(`it ${bound}`);
   const crowded = quotaProblem(state, vm);
   if (crowded !== undefined) return refuse(crowded);
   const holders = replica.hosts.map(({ name }) => name).join(', ');

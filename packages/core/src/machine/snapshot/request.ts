@@ -1,6 +1,7 @@
 /** Requests for snapshots. The host with the data takes each one later, and reports it. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { unsavedText } from '../../model/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import { isArriving } from '../../model/live.ts';
 import { copyMib } from '../../model/mirror.ts';
@@ -8,6 +9,7 @@ import { isLeaving, streamOf } from '../../model/move.ts';
 import { poolAbilities, poolFailure } from '../../model/pool.ts';
 import { SNAPSHOTS_MAX, type Snapshot, type SnapshotPurpose, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
 import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
+import { unsavedPlaces } from '../../model/vm-data.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
@@ -83,7 +85,7 @@ export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): 
   if (failed !== undefined) return failed;
   const { source } = vm.spec;
   // Only the host knows the hypervisor of a flake.
-  if (source.kind !== 'inline' || source.hypervisor === 'qemu') return undefined;
+  if (source.kind !== 'inline' || source.hypervisor === 'qemu' || volume.fsType === 'share') return undefined;
   return `pool ${volume.pool} of ${host?.name} is on ${can.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu or ${BETTER_POOL}`;
 }
 
@@ -91,12 +93,19 @@ function copyProblem(state: ClusterState, running: Vm | undefined, volume: VmVol
   return running === undefined ? abilityProblem(state, volume, false) : liveCopyProblem(state, running, volume);
 }
 
+function noVolumesText(vm: Vm | undefined): string {
+  return vm !== undefined && unsavedPlaces(vm).length > 0
+    ? `it ${unsavedText(vm)}`
+    : 'it has no volumes that n3x manages';
+}
+
 /** Why no snapshot can be taken now; undefined when it can. */
 export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): string | undefined {
   const { vm } = subject;
   const volumes = volumesIn(subject);
   if (vm?.foundVolumes !== undefined) return volumesDifferProblem(vm);
-  if (volumes.length === 0) return 'it has no volumes that n3x manages';
+  if (volumes.length === 0) return noVolumesText(vm);
+  if (vm?.volumeTransfer !== undefined) return 'its data is being transferred: try again when that is done';
   if (vm?.deleting === true) return 'the VM is being deleted';
   if (vm !== undefined && (isLeaving(vm) || streamOf(vm) !== undefined || isArriving(vm)))
     return 'the VM is changing hosts: try again when it has arrived';

@@ -1,7 +1,9 @@
 /** Which VMs need standby hosts, and which of those are ready. */
+
 import type { Host } from '../../model/host.ts';
 import { holdsRunner } from '../../model/standby.ts';
-import { isFenced, mayLoseData, type Vm, vmVolumes } from '../../model/vm.ts';
+import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { mayLoseData } from '../../model/vm-data.ts';
 import { wantedBuild } from '../../model/wanted-build.ts';
 import type { ClusterState } from '../state/state.ts';
 

@@ -1,17 +1,22 @@
 /** Adopts microVMs that existed on a host before, and hands VMs back. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
+import { UNKNOWN_PLACE } from '../../model/data-place.ts';
 import { usedDevices } from '../../model/device-uses.ts';
 import { isArriving } from '../../model/live.ts';
 import { isRenaming } from '../../model/vm.ts';
+import { declaredVolumes } from '../../model/vm-data.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { takeAddresses } from '../network/address-allocation.ts';
 import { decision, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { releaseDeclared } from '../volume/transfer.ts';
 import { settleVolumes } from '../volume/volumes.ts';
 import type { VmCommand } from './commands.ts';
-import { draftVm } from './vm.ts';
+import { draftVm, keepingVolumes } from './vm.ts';
 
 /** `vmAdopt`. Creates the VM and assigns it to its host in the same entry, so that no other host can get it. */
 export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { cluster }: Entry): Verdict {
@@ -38,7 +43,7 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
   takeAddresses(tx, draft.addresses);
   const message = `was on ${host.name} before; its host takes it over`;
   for (const volume of draft.taken) tx.delete(volume);
-  const settled = settleVolumes(tx, draft.vm, host);
+  const settled = settleVolumes(tx, { ...draft.vm, ...(draft.vm.dataPlaces && { dataPlaces: [UNKNOWN_PLACE] }) }, host);
   const recorded = decision(tx, { maker: 'adoption' }, { hostId });
   const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: recorded };
   const phase = command.power === 'running' ? 'starting' : 'stopped';
@@ -47,7 +52,10 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
   return done({ hostId, epoch: tx.index });
 }
 
-/** `vmRelease`. The host removes the marks of n3x and leaves everything else as it is. Then the record is deleted. */
+/**
+ * `vmRelease`. The host removes the marks of n3x and leaves everything else as it is. Then the record is deleted. For a VM with
+ * declared volumes, it only begins the transfer in the result's `transfer`, and must be repeated after that.
+ */
 export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>): Verdict {
   const { name, ifModifiedIndex } = command;
   const vm = tx.state.vm(name);
@@ -77,7 +85,9 @@ export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>)
     const message = `VM ${name} gets devices from n3x: first run \`n3xctl vm update ${name} --device none --share none\``;
     return no(ERROR_CODES.refused, message, { name });
   }
-  tx.put({ ...vm, deleting: true, releasing: true });
+  if (declaredVolumes(vm).length > 0) return releaseDeclared(tx, vm);
+  // If its host is lost now, the VM ends like a deleted one.
+  tx.put({ ...(inForce(tx.state, 8) ? keepingVolumes(vm) : vm), deleting: true, releasing: true });
   tx.event({ kind: 'vm', name }, 'ReleaseRequested', 'to be handed back on its host as it is');
   return done({ hostId: vm.assignment.hostId, epoch: vm.assignment.epoch });
 }

@@ -6,12 +6,14 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { clonedSpec, guestNotes } from '../../model/clone-spec.ts';
 import type { Cluster } from '../../model/cluster.ts';
+import { dataPlacesText } from '../../model/data-place-text.ts';
 import { hardwareOf } from '../../model/hardware-revision.ts';
 import type { Host } from '../../model/host.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { poolAbilities } from '../../model/pool.ts';
 import { type Snapshot, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
 import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
+import { declarationsOf, unsavedPlaces } from '../../model/vm-data.ts';
 import { ownPins } from '../../model/vm-pins.ts';
 import { DEFAULT_POOL, lineOf, madeAt, type VmVolume } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
@@ -29,7 +31,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, type Verdict } from '../verdict.ts';
 import type { VmCommand } from './commands.ts';
-import { mayHaveOwnDisks, type NamedDraft, sourceFor } from './new-name.ts';
+import { type NamedDraft, sourceFor } from './new-name.ts';
 import { applyVmCreate, draftVm } from './vm.ts';
 
 type Clone = VmCommand<'vmClone'>;
@@ -118,7 +120,7 @@ function extrasOf(state: ClusterState, vm: Vm): string[] {
     vm.collection && `the place in the collection ${vm.collection.name}`,
     vm.annotations && 'the annotations',
     vm.shape && `the shape ${vm.shape}`,
-    mayHaveOwnDisks(vm) && 'the data on any disk that a module declares',
+    unsavedPlaces(vm).length > 0 && `the data in ${dataPlacesText(unsavedPlaces(vm))}`,
   ].filter((one) => typeof one === 'string');
 }
 
@@ -134,8 +136,13 @@ function inherited(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identi
   };
 }
 
-function creation({ to: name, uid, power }: Clone, spec: VmSpec, { snapshot }: Data) {
+function creation({ to: name, uid, power }: Clone, spec: VmSpec, { snapshot, volumes }: Data, source: Vm) {
+  const declared = declarationsOf(source).flatMap((one) => {
+    const found = volumes.find((volume) => volume.name === one.name);
+    return found ? { ...one, sizeMib: found.sizeMib } : [];
+  });
   return {
+    declared,
     type: 'vmCreate',
     name,
     uid,
@@ -162,6 +169,12 @@ function draftClone(
       `your flake sets its MACs and disks. Add a guest there, and run \`n3xctl vm create ${to} --flake REF\``,
     );
   }
+  const common = source.dataPlaces?.find(
+    ({ type, path, fullPath, readOnly }) =>
+      !readOnly && (fullPath !== undefined || (type === 'image' && path.startsWith('/'))),
+  );
+  if (common !== undefined)
+    return refuse(`both guests would write to ${common.fullPath ?? common.path}. Give its module a relative path`);
   const snapshot = state.table('snapshot').get(command.snapshot ?? '');
   if (command.snapshot !== undefined && snapshot === undefined) return unknownSnapshot(command.snapshot);
   const asked = state.hostByName(command.host ?? '');
@@ -183,7 +196,7 @@ function draftClone(
   // The ports and probes of the source may need its interfaces.
   const [unfit] = (command.interfaces && vmSpecSchema.safeParse(spec).error?.issues) ?? [];
   if (unfit !== undefined) return refuse(`${unfit.message}: choose other interfaces`);
-  const draft = draftVm(state, cluster, creation(command, spec, data), at);
+  const draft = draftVm(state, cluster, creation(command, spec, data, source), at);
   if (draft.type === 'refused') return draft.verdict;
   const vm = { ...draft.vm, ...inherited(source), ...(draft.vm.hardware && { hardware: hardwareOf(source) }) };
   const host = data.snapshot === undefined && asked === undefined ? undefined : hostFor(state, vm, data, asked);
@@ -218,7 +231,7 @@ export function applyVmClone(tx: Transaction, command: Clone, entry: Entry): Ver
   if ('ok' in draft) return draft;
   const { source, data, host, notes } = draft;
   return tx.allOrNothing(() => {
-    const created = applyVmCreate(tx, creation(command, draft.vm.spec, data), entry);
+    const created = applyVmCreate(tx, creation(command, draft.vm.spec, data, source), entry);
     if (!created.ok) return created;
     const vm = tx.put(draft.vm);
     const assigned = host && assign(tx, state.cluster ?? entry.cluster, vm, host, ' as a clone', { maker: 'user' });

@@ -5,6 +5,7 @@ import { takenFrom } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { isHostBound } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -49,6 +50,7 @@ function takeOff(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): voi
 export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain, membership }: Host): boolean {
   if (membership === 'leaving' || membership === 'lost') return false;
   if (guestsOff !== true || reachable || drain?.mode === 'evacuate') return false;
+  if (vm.dataPlaces !== undefined && isHostBound(vm)) return !vm.deleting;
   return !vm.deleting && vm.moving === undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
 }
 

@@ -1,7 +1,7 @@
 /** What clones and renames share: a VM gets a name that must be free, and the user gets notes. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
@@ -26,14 +26,4 @@ export function sourceFor(state: ClusterState, name: string, to: string): Vm | V
   if (other === undefined) return vm;
   const wayOut = other.deleting ? 'wait until it is gone' : 'choose another name';
   return no(ERROR_CODES.conflict, `there is a ${other.kind === 'vm' ? 'VM' : 'set'} ${to}: ${wayOut}`, { name: to });
-}
-
-/** Whether the user's own Nix code may have given the VM disks that n3x does not manage. */
-export function mayHaveOwnDisks(vm: Vm): boolean {
-  const { spec, status, revision, adoptedAt } = vm;
-  if (spec.source.kind === 'inline' && spec.source.modules.length === 0) return false;
-  // A host starts no build before the log knows its evaluation.
-  if (status.evaluated === undefined) return adoptedAt !== undefined;
-  const { disks = Number.POSITIVE_INFINITY } = status.evaluated;
-  return (revision?.state ?? 'ready') !== 'ready' || disks > vmVolumes(vm).length;
 }

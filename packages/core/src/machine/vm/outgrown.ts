@@ -1,8 +1,10 @@
 /** Handles VMs whose build turns out to need more than their host has left. */
+
 import type { Host } from '../../model/host.ts';
 import { hostCapacity } from '../../model/host.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { mayLoseData, type Vm, vmResources } from '../../model/vm.ts';
+import { type Vm, vmResources } from '../../model/vm.ts';
+import { isHostBound, mayLoseData } from '../../model/vm-data.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { lastReady } from './revisions.ts';
@@ -42,7 +44,9 @@ export function canGoBack({ revision, revisions }: Vm): boolean {
  */
 export function storeOutgrown(tx: Transaction, next: Vm, host: Host, lack: string): Vm {
   const about = { kind: 'vm', name: next.name } as const;
-  const isNew = isUnstarted(next) && next.status.startedAgain === undefined;
+  // The places are still those of the builds before, with which a stopped VM may have run.
+  const hadData = next.dataPlaces !== undefined && isHostBound(next);
+  const isNew = isUnstarted(next) && next.status.startedAgain === undefined && !hadData;
   if (!isNew && (next.status.pid !== undefined || !mayLoseData(next))) {
     tx.event(about, 'Overcommitted', `stays on ${host.name}, although ${lack}`, 'warning');
     return tx.put(next);

@@ -100,6 +100,6 @@ t.test('disks in the directory of a VM would be lost with its name', async (t) =
     lab.run({ type: 'vmReport', hostId: 1, reports: [report] });
     return said(lab.apply(RENAME));
   };
-  t.match(having(1), 'its flake may keep data in its directory');
+  t.match(having(1), 'it keeps data in its directory');
   t.equal(having(0), 'ok');
 });

@@ -4,6 +4,8 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { isInside } from '../../model/data-place.ts';
+import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/data-place-text.ts';
 import { withNamedGuest } from '../../model/flake-attribute.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import { isArriving } from '../../model/live.ts';
@@ -12,6 +14,7 @@ import type { Network } from '../../model/network.ts';
 import { type GuestSelector, ruleText } from '../../model/network-rule.ts';
 import { isPending } from '../../model/snapshot.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
+import { unsavedPlaces } from '../../model/vm-data.ts';
 import { localName } from '../../model/vm-name.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
@@ -23,9 +26,23 @@ import type { Transaction } from '../state/transaction.ts';
 import { policiesNaming } from '../user/policy-names.ts';
 import { done, no, overtaken, type Verdict } from '../verdict.ts';
 import type { VmCommand } from './commands.ts';
-import { mayHaveOwnDisks, type NamedDraft, sourceFor } from './new-name.ts';
+import { mayExceedVolumes } from './disk-count.ts';
+import { type NamedDraft, sourceFor } from './new-name.ts';
 
 type Rename = VmCommand<'vmRename'>;
+
+/** Why the VM needs its present directory, which has its name. */
+function directoryProblem(vm: Vm): string | undefined {
+  const places = vm.spec.disposable === true ? [] : (vm.dataPlaces ?? []);
+  const fixed = places.find(({ fullPath }) => fullPath !== undefined);
+  if (fixed !== undefined)
+    return `its configuration names ${fixed.fullPath}. Write ${fixed.path} there instead, and rebuild it`;
+  const left = unsavedPlaces(vm).find((one) => places.includes(one) && (isInside(one) || one.type === 'unknown'));
+  if (left === undefined) return undefined;
+  const isStuck = left.type !== 'unknown' && volumeObstacle(left, places) !== undefined;
+  const wayOut = isStuck ? 'move that out of the directory first' : placeAdvice(vm, left);
+  return `it keeps data in its directory, in ${dataPlaceText(left)}: ${wayOut}`;
+}
 
 /** Why the VM cannot get another name, however long the user waits. */
 function lastingProblem(vm: Vm): string | undefined {
@@ -33,7 +50,8 @@ function lastingProblem(vm: Vm): string | undefined {
   if (memberOf !== undefined)
     return `the set ${memberOf.set} names its VMs. \`n3xctl vm clone\` makes a single VM from it`;
   if (vm.protected === true) return `it is protected. First run \`n3xctl vm unprotect ${name}\``;
-  if (spec.disposable === true || !mayHaveOwnDisks(vm)) return undefined;
+  if (vm.dataPlaces !== undefined) return directoryProblem(vm);
+  if (spec.disposable === true || !mayExceedVolumes(vm)) return undefined;
   if ((vm.revision?.state ?? 'ready') !== 'ready')
     return 'n3x does not know the disks of its new build yet. Let it boot first';
   return spec.source.kind === 'flake'

@@ -1,6 +1,7 @@
 /** Applies the reports of hosts about their VMs. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { boundText } from '../../model/data-place-text.ts';
 import type { ClusterEvent } from '../../model/event.ts';
 import { LEASE_LOST } from '../../model/health.ts';
 import { killedText, STOPPED_HARD } from '../../model/killed-text.ts';
@@ -11,6 +12,7 @@ import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { finishMove } from '../move/move.ts';
+import { giveUp } from '../move/moving.ts';
 import { withStartSeen } from '../move/starts.ts';
 import { settleFormerAddresses } from '../network/address-release.ts';
 import { growthExcesses, heldText } from '../project/quota.ts';
@@ -18,8 +20,10 @@ import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { declareNewPlaces } from '../volume/declared.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
 import type { VmCommand, VmReport } from './commands.ts';
+import { tellDroppedPlaces, withReportedPlaces } from './data-places.ts';
 import { withoutFormerGrace } from './grace.ts';
 import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
 import { hasOwnWords } from './own-words.ts';
@@ -170,6 +174,21 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   return true;
 }
 
+/** Follows a report that may have changed the places of a VM. */
+function settlePlaces(tx: Transaction, name: string): void {
+  const vm = tx.state.vm(name);
+  // A VM that leaves does not start its new build here.
+  if (vm?.dataPlaces === undefined || vm.deleting || isLeaving(vm)) return;
+  const next = withReportedPlaces(tx.state, vm);
+  if (same(next.dataPlaces, vm.dataPlaces) && same(next.home, vm.home)) return;
+  tellDroppedPlaces(tx, vm, next);
+  const listed = tx.put(next);
+  // The move was planned without these places.
+  const bound = moveOf(listed) && boundText(listed);
+  if (bound !== undefined) giveUp(tx, listed, `it ${bound}`);
+  declareNewPlaces(tx, vm, tx.state.vm(name) ?? listed);
+}
+
 /**
  * Enforces the quotas of the project. A VM whose build turned out too large is stopped. It counts with its requested
  * size until it is started again with enough quota.
@@ -193,6 +212,7 @@ export function applyVmReport(tx: Transaction, command: VmCommand<'vmReport'>): 
   let changed = false;
   for (const report of command.reports) {
     if (!applyReport(tx, hostId, report)) continue;
+    settlePlaces(tx, report.name);
     settleFormerAddresses(tx, report.name);
     changed = true;
   }

@@ -2,7 +2,10 @@
 
 import { REVISIONS_MAX } from '../../model/revision.ts';
 import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
+import { hasOwnCode } from '../../model/vm-data.ts';
+import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { PLACES_SINCE } from './data-places.ts';
 import { formerGrace } from './grace.ts';
 import { keyChangeTo } from './key-change.ts';
 import { haveOtherVolumes, rolledBackSpec } from './rollback.ts';
@@ -115,6 +118,7 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
     generation,
     poweredGeneration: generation,
     ...(isRebuilt && { volumesGeneration: generation }),
+    ...(hasOwnCode(spec) && inForce(tx.state, PLACES_SINCE) && { dataPlaces: vm.dataPlaces ?? [] }),
     restarts: vm.restarts + (needsRestart(vm.spec, spec) ? 1 : 0),
     revision: {
       generation,

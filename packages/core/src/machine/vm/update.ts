@@ -1,11 +1,14 @@
 /** Updates and rollbacks of existing VMs. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
+import { boundText } from '../../model/data-place-text.ts';
 import { usedDevices } from '../../model/device-uses.ts';
 import { hostZone } from '../../model/host.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
 import { failoverWord, isFenced, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
+import { declaredVolumes } from '../../model/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';
@@ -87,19 +90,29 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
 function leaseRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | undefined {
   const { name, assignment } = vm;
   if (assignment === null || isFenced(vm.spec) === isFenced(spec)) return undefined;
+  const host = state.host(assignment.hostId);
   if (notStoppedRefusal(state, vm, '') !== undefined) {
     const wayOut = `stop it first, \`n3xctl vm stop ${name} --wait\``;
-    return refused(
-      vm,
-      `${name} was started under failover ${failoverWord(vm.spec)}, which cannot change while it may run: ${wayOut}`,
-    );
+    const message = `${name} was started under failover ${failoverWord(vm.spec)}, which cannot change while it may run: ${wayOut}`;
+    // Such a VM got its volumes after its start, so its user could not have asked for replicas earlier.
+    const isFirstLimit = spec.maxLossSeconds !== undefined && declaredVolumes(vm).length > 0;
+    const needsRestart =
+      isFirstLimit && vm.power === 'running' && host?.reachable === true && host.facts?.fence?.works === true;
+    return no(ERROR_CODES.refused, message, { name, ...(needsRestart && { needsRestart }) });
   }
-  const host = state.host(assignment.hostId);
   if (!isFenced(spec) || host?.facts?.fence?.works === true) return undefined;
   return refused(
     vm,
     `${name} cannot fail over: the fencing watchdog of ${host?.name} does not work, see \`n3xctl host show ${host?.name}\``,
   );
+}
+
+/** Why a VM cannot begin to limit its loss of data: no replica would have all of that. */
+function maxLossRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
+  const begins = spec.maxLossSeconds !== undefined && vm.spec.maxLossSeconds === undefined;
+  const bound =
+    begins && vm.dataPlaces !== undefined && vm.status.evaluated !== undefined ? boundText({ ...vm, spec }) : undefined;
+  return bound === undefined ? undefined : refused(vm, `--max-loss cannot work, because VM ${vm.name} ${bound}`);
 }
 
 /** The result of drafting an update. */
@@ -116,6 +129,10 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     const message = `VM ${vm.name} is changing hosts: wait until it is where it goes`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
   }
+  if (vm.volumeTransfer !== undefined) {
+    const message = `the data of VM ${vm.name} is being transferred: wait until that is done`;
+    return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
+  }
   // Before format 5, the failover of a VM with a host never changes.
   const mayChange = inForce(tx.state, 5);
   const refusal =
@@ -124,6 +141,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     agentRefusal({ ...vm, spec: next.spec }) ??
     // Rollbacks and sets change specs too. They get this refusal here, so that they do not retry.
     protectedSpecRefusal(vm, next.spec) ??
+    maxLossRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
     (next.restores === undefined ? macChangeRefusal(tx.state, vm, next.spec) : undefined) ??
     (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);

@@ -9,7 +9,7 @@ import { specImages } from '../../model/image-uses.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
 import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import type { StoredVolume } from '../../model/volume.ts';
+import type { DeclaredVolume, StoredVolume } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -35,6 +35,7 @@ import { agentRefusal } from './agent-refusal.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
+import { firstPlaces, PLACES_SINCE } from './data-places.ts';
 import { forceRestart, forceStop } from './force.ts';
 import { firstIdentity } from './identity.ts';
 import { macRefusal } from './macs.ts';
@@ -104,10 +105,8 @@ export function specRefusal(state: ClusterState, name: string, spec: VmSpec, set
       { kind: 'host', name: host },
     );
   }
-  if (
-    spec.maxLossSeconds !== undefined &&
-    (!isFenced(spec) || spec.source.kind !== 'inline' || spec.disposable === true)
-  ) {
+  const mayHaveVolumes = spec.source.kind === 'inline' || inForce(state, PLACES_SINCE);
+  if (spec.maxLossSeconds !== undefined && (!isFenced(spec) || !mayHaveVolumes || spec.disposable === true)) {
     const message = `VM ${name} has a limit for lost data, which needs --failover restart and volumes that n3x manages and keeps`;
     return no(ERROR_CODES.invalid, message, { issues: [{ path: 'maxLossSeconds', message }] });
   }
@@ -150,6 +149,8 @@ interface Origin {
   readonly isClone?: true;
   /** It becomes a member of this set. */
   readonly set?: string;
+  /** The declared volumes of its backup or its original. */
+  readonly declared?: readonly DeclaredVolume[] | undefined;
 }
 
 /** Computes the effect of `vmCreate` without applying it. `at` sets the index and wall clock of the new VM. */
@@ -159,7 +160,7 @@ export function draftVm(
   command: Omit<VmCommand<'vmCreate'>, 'type'> & Origin,
   at: { readonly index: number; readonly atMs: number; readonly newVolumes?: number },
 ): VmDraft {
-  const { name, spec, power } = command;
+  const { name, spec, power, declared = [] } = command;
   const existing = state.vm(name);
   if (existing !== undefined) {
     if (existing.deleting) return { type: 'refused', verdict: beingDeleted(existing) };
@@ -183,7 +184,7 @@ export function draftVm(
     (accepted === undefined && !command.isClone ? startOrderRefusal(state, name, spec) : undefined) ??
     imageRefusal(state, name, images);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
-  const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes);
+  const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes, declared);
   if (!drafted.ok) return { type: 'refused', verdict: drafted.verdict };
   const allocated = allocate(state, cluster.nextVmOrdinal, spec);
   if (!allocated.ok) {
@@ -203,6 +204,7 @@ export function draftVm(
     allocation,
     assignment: null,
     createdAtMs: at.atMs,
+    ...firstPlaces(state, spec, declared),
     deleting: false,
     generation: 1,
     ...(spec.source.kind === 'inline' &&

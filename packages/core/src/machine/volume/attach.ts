@@ -5,6 +5,8 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { ROOT_VOLUME } from '../../model/boot-limits.ts';
+import type { DataPlace } from '../../model/data-place.ts';
+import { dataPlaceText, volumeObstacle } from '../../model/data-place-text.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { specImages } from '../../model/image-uses.ts';
 import {
@@ -17,7 +19,9 @@ import {
   vmResources,
   vmVolumes,
 } from '../../model/vm.ts';
+import { placesOf, serves } from '../../model/vm-data.ts';
 import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { volumeNameFor } from '../../model/volume-name.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { decision } from '../placement/assign.ts';
@@ -30,9 +34,11 @@ import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { withHome } from '../vm/data-places.ts';
 import { withSpec } from '../vm/revisions.ts';
 import { bootRefusal, unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
+import { declarationOf, fileSystemOf } from './declared.ts';
 import { volumesDifferRefusal } from './differing.ts';
 import { keptRunning, liveRunner, startingRefusal } from './live.ts';
 import { notStoppedRefusal } from './quiet.ts';
@@ -75,21 +81,30 @@ function changeRefusal(state: ClusterState, vm: Vm, added?: Volume): Verdict | u
 /** Why a VM cannot have another volume with this name and mount point. */
 function listRefusal(vm: Vm, { name, mountPoint }: Pick<Volume, 'name' | 'mountPoint'>): Verdict | undefined {
   const all = volumeSpecs(vm.spec);
-  if (all.some((one) => one.name === name)) {
+  if (vmVolumes(vm).some((one) => one.name === name)) {
     return refused(vm, `VM ${vm.name} has a volume ${name} already: give this one another name`);
   }
+  const place = placesOf(vm).find((one) => one.path === `${name}.img`);
+  if (place !== undefined)
+    return refused(vm, `a module of VM ${vm.name} has ${dataPlaceText(place)}: give this volume another name`);
   const other = all.find((one) => mountPoint !== undefined && one.mountPoint === mountPoint);
   if (other !== undefined) {
     return refused(vm, `VM ${vm.name} mounts its volume ${other.name} at ${mountPoint}: mount this one elsewhere`);
   }
-  if (all.length >= VOLUMES_MAX) return refused(vm, `VM ${vm.name} has ${VOLUMES_MAX} volumes, and no VM has more`);
+  if (vmVolumes(vm).length >= VOLUMES_MAX)
+    return refused(vm, `VM ${vm.name} has ${VOLUMES_MAX} volumes, and no VM has more`);
   return undefined;
+}
+
+/** The VM with other declared volumes. Its spec and its build stay the same. */
+function withDeclared({ state }: Transaction, vm: Vm, volumes: VmVolume[]): Vm {
+  return withHome(state, withVolumes({ ...vm, generation: vm.generation + 1 }, volumes));
 }
 
 /** The VM with a new list of volumes. It stays stopped. */
 export function withList(tx: Transaction, vm: Vm, asked: readonly Volume[], volumes: VmVolume[]): Vm {
   const { source } = vm.spec;
-  if (source.kind !== 'inline') return vm;
+  if (source.kind !== 'inline') return vm.dataPlaces === undefined ? vm : withDeclared(tx, vm, volumes);
   const spec: VmSpec = { ...vm.spec, source: { ...source, volumes: [...asked] } };
   const listed = withVolumes(withSpec(tx, vm, { spec }), volumes);
   const next = { ...listed, status: withoutOldDiskCount(tx.state, listed, listed.status) };
@@ -176,7 +191,7 @@ function tell(tx: Transaction, vm: Vm, volume: VmVolume, reason: string, what: s
 function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Verdict | undefined {
   const position = vmVolumes(vm).findIndex((one) => one.uid === uid);
   const asked = volumeSpecs(vm.spec)[position];
-  if (asked === undefined) return undefined;
+  if (asked === undefined) return position < 0 ? undefined : unchanged();
   const { as = asked.name, mountPoint = asked.mountPoint } = command;
   if (as === asked.name && mountPoint === asked.mountPoint) return unchanged();
   const where = asked.mountPoint === undefined ? 'not mounted' : `mounted at ${asked.mountPoint}`;
@@ -189,7 +204,7 @@ function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Ver
 /** The VM with its new volume, or the reason why it cannot have it. */
 function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume, taken: StoredVolume[] = []): Draft {
   // A firmware tries the disks in their order.
-  const at = asked.name === ROOT_VOLUME && bootOf(vm.spec.source) !== undefined ? 0 : VOLUMES_MAX;
+  const at = asked.name === ROOT_VOLUME && bootOf(vm.spec.source) !== undefined ? 0 : volumeSpecs(vm.spec).length;
   const listed = withList(tx, vm, volumeSpecs(vm.spec).toSpliced(at, 0, asked), vmVolumes(vm).toSpliced(at, 0, volume));
   return draftPlaced(tx, vm, listed, volume, taken);
 }
@@ -240,15 +255,64 @@ function exchange(tx: Transaction, vm: Vm, old: VmVolume, stored: StoredVolume, 
     apartRefusal(tx.state, withVolumes(vm, others), stored);
   if (refusal !== undefined) return refusal;
   const volumes = vmVolumes(vm).map((one) => (one === old ? volume : one));
-  const draft = draftPlaced(tx, vm, { ...vm, volumes, generation: vm.generation + 1 }, volume, [stored]);
+  return putExchanged(tx, vm, { ...vm, volumes, generation: vm.generation + 1 }, { stored, volume, old });
+}
+
+/** Stores `next`, in which `stored` has become `volume`, in the place of `old`. */
+function putExchanged(
+  tx: Transaction,
+  vm: Vm,
+  next: Vm,
+  { stored, volume, old }: { stored: StoredVolume; volume: VmVolume; old: VmVolume | undefined },
+): Verdict {
+  const draft = draftPlaced(tx, vm, next, volume, [stored]);
   if ('refusal' in draft) return draft.refusal;
   tx.delete(stored);
   // The VM must let go of its old volume before that is stored.
   put(tx, draft.vm);
-  letGo(tx, vm, old, true);
-  const kept = old.created ? `, and ${old.uid} is detached` : '';
+  if (old !== undefined) letGo(tx, vm, old, true);
+  const kept = old?.created ? `, and ${old.uid} is detached` : '';
   tell(tx, vm, volume, 'VolumeAttached', `volume ${volume.uid} is ${volume.name} of VM ${vm.name} now${kept}`);
   return done({ generation: draft.vm.generation });
+}
+
+/** The image or share of the guest's configuration that has this mount point, or else this volume name. */
+function placeFor(vm: Vm, name: string, mountPoint: string | undefined): DataPlace | undefined {
+  const { dataPlaces = [] } = vm;
+  const nameOf = (place: DataPlace) =>
+    vmVolumes(vm).find((one) => serves(one, place))?.name ?? volumeNameFor(place.path);
+  return dataPlaces
+    .filter((place) => volumeObstacle(place, dataPlaces) === undefined)
+    .find((place) => (mountPoint === undefined ? nameOf(place) === name : place.mountPoint === mountPoint));
+}
+
+/** Lets an existing volume serve a place. A volume that has served it so far is kept. */
+function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: DataPlace): Verdict {
+  const { state } = tx;
+  const old = vmVolumes(vm).find((one) => serves(one, place));
+  const others = vmVolumes(vm).filter((one) => one !== old);
+  const name =
+    old?.name ??
+    volumeNameFor(
+      place.path,
+      others.map((one) => one.name),
+    );
+  const refusal =
+    takeRefusal(
+      state,
+      vm.name,
+      { name, sizeMib: stored.sizeMib, fsType: old?.fsType ?? fileSystemOf(place) },
+      stored.uid,
+    ) ??
+    (others.length < VOLUMES_MAX ? undefined : listRefusal(vm, { name })) ??
+    notStoppedRefusal(state, vm, 'changed') ??
+    cloningRefusal(state, vm) ??
+    disposableRefusal(vm, stored.uid) ??
+    apartRefusal(state, withVolumes(vm, others), stored);
+  if (refusal !== undefined) return refusal;
+  const settings = old?.protection && { protection: old.protection };
+  const volume = { ...settings, ...ownVolume(stored, { name }), declared: declarationOf(place) };
+  return putExchanged(tx, vm, withDeclared(tx, vm, [...others, volume]), { stored, volume, old });
 }
 
 /** `volumeAttach`. */
@@ -262,6 +326,13 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
   if ('refusal' in found) return found.refusal;
   const known = volumeOf(tx.state, uid)?.volume;
   const { sizeMib = 1, fsType = 'ext4', pool = DEFAULT_POOL } = known ?? {};
+  const stored = tx.state.table('volume').get(uid);
+  const place = stored && placeFor(found.vm, command.as ?? stored.name, command.mountPoint);
+  if (stored !== undefined && place !== undefined) return attachToPlace(tx, found.vm, stored, place);
+  if (fsType === 'share') {
+    const wayOut = stored === undefined ? 'detach it first' : `name a share of VM ${found.vm.name} with --mount`;
+    return refused(found.vm, `volume ${uid} holds a share, and cannot be the disk of a guest: ${wayOut}`);
+  }
   // After a restore, the spec still names the replaced volume. A spec that names it twice could not be read again.
   const isNamed = volumeSpecs(found.vm.spec).some(({ from }) => from === uid) && inForce(tx.state, 7);
   const asked: Volume = {
@@ -273,7 +344,6 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
     ...(pool === DEFAULT_POOL ? {} : { pool }),
   };
   const impossible = takeRefusal(tx.state, found.vm.name, asked, uid);
-  const stored = tx.state.table('volume').get(uid);
   if (impossible !== undefined || stored === undefined) {
     return impossible ?? unknownVolume(uid);
   }
@@ -371,13 +441,16 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   const { vm } = owned;
   const late = overtaken('VM', vm, command.ifModifiedIndex);
   if (late !== undefined) return late;
-  const refusal = changeRefusal(tx.state, vm) ?? cloningRefusal(tx.state, vm);
+  const isDeclared = owned.volume.declared !== undefined;
+  const busy = isDeclared ? notStoppedRefusal(tx.state, vm, 'changed') : changeRefusal(tx.state, vm);
+  const refusal = busy ?? cloningRefusal(tx.state, vm);
   if (refusal !== undefined) return refusal;
   const position = vmVolumes(vm).findIndex((one) => one.uid === uid);
   const volume = vmVolumes(vm)[position];
   if (volume === undefined) return unchanged();
   const without = <T>(list: readonly T[]): T[] => list.filter((_, at) => at !== position);
-  const next = withList(tx, vm, without(volumeSpecs(vm.spec)), without(vmVolumes(vm)));
+  const volumes = without(vmVolumes(vm));
+  const next = isDeclared ? withDeclared(tx, vm, volumes) : withList(tx, vm, without(volumeSpecs(vm.spec)), volumes);
   const against =
     bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId ?? 0), vm, next);
   if (against !== undefined) return against;

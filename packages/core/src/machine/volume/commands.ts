@@ -1,5 +1,7 @@
 /** Commands about volumes. */
+
 import { z } from 'zod';
+import { innerPathSchema, PLACES_MAX } from '../../model/data-place.ts';
 import { foundVolumeListSchema, keptVolumesSchema } from '../../model/found-volumes.ts';
 import { nameSchema } from '../../model/names.ts';
 import { protectionChangesSchema } from '../../model/protection.ts';
@@ -38,6 +40,7 @@ export const VOLUME_COMMANDS = [
           uid: volumeUidSchema,
           epoch: z.int().min(0),
           usedBytes: z.int().min(0),
+          isNearlyFull: since(8, 'omit', z.literal(true).optional()),
           missing: since(7, 'omit', z.literal(true).optional()),
         }),
       )
@@ -130,6 +133,24 @@ export const VOLUME_COMMANDS = [
     /** The epoch stamped next to the copy. */
     epoch: z.int().min(0),
     failure: z.string().max(256).optional(),
+  }),
+  /** A user turns existing images and shares of a VM into volumes. The result has the transfer's index in `transfer`. */
+  z.strictObject({
+    type: z.literal('vmAdoptVolumes'),
+    name: vmNameSchema,
+    /** `mib` is the size of an image or the content of a share, as the VM's host has measured it. */
+    places: z.array(z.strictObject({ path: innerPathSchema, mib: volumeSizeSchema })).max(PLACES_MAX),
+    pool: nameSchema.optional(),
+    /** The size of each share's volume. */
+    shareMib: volumeSizeSchema.optional(),
+  }),
+  /** The host has all data of the transfer that began at `index` in its new form, or gives up. */
+  z.strictObject({
+    type: z.literal('vmVolumesTransferred'),
+    hostId,
+    name: vmNameSchema,
+    index: z.int(),
+    failure: z.string().max(512).optional(),
   }),
   /** A user enlarges a volume. Its VM may be running. */
   z.strictObject({ type: z.literal('volumeGrow'), uid: volumeUidSchema, sizeMib: volumeSizeSchema }),

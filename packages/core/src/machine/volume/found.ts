@@ -1,7 +1,3 @@
-/**
- * A recovery may lose changes that a host has carried out. The host reports them, and a user decides which volumes the VM
- * keeps. The other volumes stay. Only the two images of a moved volume cannot both have a record.
- */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { ROOT_VOLUME } from '../../model/boot-limits.ts';
 import type { GuestVolume } from '../../model/found-volumes.ts';
@@ -119,7 +115,10 @@ function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host
   const volumes = found.map((one, position): VmVolume => {
     const known = volumeOf(tx.state, one.uid)?.volume;
     if (known !== undefined)
-      return placedOn(tx, 'kind' in known ? ownVolume(known, one) : renamed(known, one.name), host);
+      return {
+        ...placedOn(tx, 'kind' in known ? ownVolume(known, one) : renamed(known, one.name), host),
+        ...(one.declared && { declared: one.declared }),
+      };
     const fresh = newRecord(tx, vm, one, host);
     const old = vmVolumes(vm).find(({ name }) => name === one.name);
     if (old?.created !== true || old.pool !== one.pool || found.some(({ uid }) => uid === old.uid)) return fresh;
@@ -129,7 +128,8 @@ function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host
     return next;
   });
   const mirrored = vmVolumes(vm).filter(({ name, mirror }) => mirror && !found.some((one) => one.name === name));
-  const rank = ({ name }: VmVolume): number => {
+  const rank = ({ name, declared }: VmVolume): number => {
+    if (declared !== undefined) return VOLUMES_MAX + 1;
     const position = vmVolumes(vm).findIndex((one) => one.name === name);
     if (position >= 0) return position;
     return name === ROOT_VOLUME && bootOf(vm.spec.source) !== undefined ? -1 : VOLUMES_MAX;
@@ -138,7 +138,8 @@ function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host
 }
 
 /** The line of the spec for a volume. The host does not know where the guest has mounted a new one. */
-function specOf(vm: Vm, { name, sizeMib, fsType, pool }: VmVolume): Volume {
+function specOf(vm: Vm, { name, sizeMib, fsType, pool, declared }: VmVolume): Volume | [] {
+  if (declared !== undefined || fsType === 'share') return [];
   const old = volumeSpecs(vm.spec).find((one) => one.name === name);
   const oldPool = vmVolumes(vm).find((one) => one.name === name)?.pool;
   if (old?.fsType === fsType && oldPool === pool && old.sizeMib <= sizeMib) return old;
@@ -160,7 +161,7 @@ function keepFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host:
     return refuse(
       `it is protected, and would lose the image on ${moved.former?.host}: first run \`n3xctl vm unprotect ${name}\``,
     );
-  const specs = volumes.map((one) => specOf(vm, one));
+  const specs = volumes.flatMap((one) => specOf(vm, one));
   const next = withList(tx, vm, specs, volumes);
   const refusal = bootRefusal(name, next.spec);
   if (refusal !== undefined) return refusal;

@@ -25,7 +25,7 @@ function checkOne(volume: VmVolume | StoredVolume, owner: string, index: number,
 /** Checks the volumes of one VM as of `index`. */
 export function checkVmVolumes(vm: Vm, index: number, found: string[]): void {
   const asked = volumeSpecs(vm.spec).map(({ name }) => name);
-  const has = vmVolumes(vm).map(({ name }) => name);
+  const has = vmVolumes(vm).flatMap(({ name, declared }) => (declared === undefined ? name : []));
   if (asked.join() !== has.join()) found.push(`${vm.name} wants the volumes ${asked.join()} but has ${has.join()}`);
   for (const volume of vmVolumes(vm)) {
     checkOne(volume, vm.name, index, found);

@@ -1,4 +1,5 @@
 /** Volumes, with and without a VM. */
+
 import { kind } from '../kind.ts';
 import { applyVolumeAttach, applyVolumeCreate, applyVolumeDetach } from './attach.ts';
 import { VOLUME_COMMANDS } from './commands.ts';
@@ -7,6 +8,7 @@ import { checkVolumes } from './invariants.ts';
 import { applyVolumeMove, applyVolumeMoveCancel, applyVolumeMoveCopied, applyVolumeMoveCopying } from './move.ts';
 import { applyVolumeGrow, applyVolumeGrown, applyVolumeRestored, applyVolumeSet } from './settings.ts';
 import { applyVolumeCreateDetached } from './standalone.ts';
+import { applyVmAdoptVolumes, applyVmVolumesTransferred } from './transfer.ts';
 import {
   applyVmDataFound,
   applyVolumeDelete,
@@ -36,6 +38,8 @@ export const VOLUME = kind({
     volumeMoveCancel: { since: 2, needs: 'operate', apply: applyVolumeMoveCancel },
     volumeMoveCopying: { since: 2, needs: 'host', apply: applyVolumeMoveCopying },
     volumeMoveCopied: { since: 2, needs: 'host', apply: applyVolumeMoveCopied },
+    vmAdoptVolumes: { since: 8, needs: 'write', apply: applyVmAdoptVolumes },
+    vmVolumesTransferred: { since: 8, needs: 'host', apply: applyVmVolumesTransferred },
     volumeGrow: { since: 5, needs: 'write', apply: applyVolumeGrow },
     volumeSet: { since: 5, needs: 'write', apply: applyVolumeSet },
     volumeRestored: { since: 5, needs: 'host', apply: applyVolumeRestored },

@@ -23,6 +23,11 @@ function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | u
   if (vm.moving !== undefined) {
     return no(ERROR_CODES.refused, `VM ${name} is changing hosts: its volumes can be ${deed} once it has`, { name });
   }
+  if (vm.volumeTransfer !== undefined) {
+    return no(ERROR_CODES.refused, `the data of VM ${name} is being transferred: its volumes can be ${deed} then`, {
+      name,
+    });
+  }
   // No job fills a volume whose host is gone.
   const hasHost = ({ place }: VmVolume) => state.host(place?.hostId ?? 0) !== undefined || !inForce(state, 7);
   if (vmVolumes(vm).some((one) => one.origin?.type === 'outside' && hasHost(one))) {
@@ -66,6 +71,7 @@ export function notStoppedRefusal(state: ClusterState, vm: Vm, deed: string): Ve
 export function isStoppedOnSilentHost(state: ClusterState, vm: Vm): boolean {
   const host = state.host(vm.assignment?.hostId ?? 0);
   if (host?.reachable !== false || host.membership === 'lost' || host.membership === 'joining') return false;
-  if (vm.moving !== undefined || vmVolumes(vm).some(({ origin }) => origin?.type === 'outside')) return false;
+  if ((vm.moving ?? vm.volumeTransfer) !== undefined || vmVolumes(vm).some(({ origin }) => origin?.type === 'outside'))
+    return false;
   return vm.power === 'stopped' && hasConfirmedStop(vm);
 }

@@ -12,6 +12,7 @@ import { dataRefusal } from '../project/quota.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { withHome } from '../vm/data-places.ts';
 import type { VolumeCommand } from './commands.ts';
 import { foundInUseProblem } from './differing.ts';
 import { notStoppedRefusal } from './quiet.ts';
@@ -30,6 +31,7 @@ export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'vol
   let changed = false;
   const volumes = vmVolumes(vm).map((volume): VmVolume => {
     if (volume.created || !made.has(volume.uid) || volume.place?.hostId !== hostId) return volume;
+    if (vm.volumeTransfer?.volumes.includes(volume.uid) === true) return volume;
     changed = true;
     const image = startImages(vm).find((use) => use.volume?.name === volume.name)?.ref;
     return { ...volume, created: true, ...(image && { madeFrom: { type: 'image', name: image } }) };
@@ -53,12 +55,13 @@ function applyReport(tx: Transaction, host: Host, report: VolumeCommand<'volumeR
   const next = {
     writer: Math.max(volume.writer, report.epoch),
     usedBytes: report.usedBytes,
+    ...(report.isNearlyFull && { isNearlyFull: report.isNearlyFull }),
     ...(report.missing && { missing: report.missing }),
     ...(isBack ? { place: { ...place, hostId: host.id, since: tx.index } } : {}),
   };
   const isKnown = next.writer === volume.writer && next.usedBytes === volume.usedBytes;
-  if (!isBack && isKnown && next.missing === volume.missing) return false;
-  const reported = <T extends VmVolume>({ missing: _, ...rest }: T) => ({ ...rest, ...next });
+  if (!isBack && isKnown && next.missing === volume.missing && next.isNearlyFull === volume.isNearlyFull) return false;
+  const reported = <T extends VmVolume>({ missing: _, isNearlyFull: _full, ...rest }: T) => ({ ...rest, ...next });
   if (vm === undefined) {
     const stored = tx.state.table('volume').get(report.uid);
     if (stored !== undefined) tx.put(reported(stored));
@@ -206,7 +209,7 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
   if (assignment === null && vm.power === 'running') {
     tx.putVmStatus(next, { ...vm.status, phase: 'pending', reason: 'VolumesRecreated', message: 'waits for a host' });
   } else {
-    tx.put(next);
+    tx.put(withHome(tx.state, next));
   }
   for (const { keep: _, ...volume } of left) {
     const successor = inForce(tx.state, 7) ? volumes.find(({ name }) => name === volume.name) : undefined;

@@ -8,14 +8,23 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import { canTakeOver } from '../../model/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { mayLoseData, type Vm, type VmSpec, type VmStatus, type Volume, vmVolumes } from '../../model/vm.ts';
-import { DEFAULT_POOL, renamed, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { type Vm, type VmSpec, type VmStatus, VOLUMES_MAX, type Volume, vmVolumes } from '../../model/vm.ts';
+import { mayLoseData } from '../../model/vm-data.ts';
+import {
+  DEFAULT_POOL,
+  type DeclaredVolume,
+  renamed,
+  type StoredVolume,
+  type VmVolume,
+  volumeUid,
+} from '../../model/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
+import { withHomeOn } from '../vm/data-places.ts';
 import { foundInUseProblem } from './differing.ts';
 import { freeMib, idleMib, moreRoomText, usedMib } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
@@ -65,7 +74,7 @@ export function emptied(volume: VmVolume, uid: string): VmVolume {
  */
 export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'keep'>): VmVolume {
   const { kind: _k, formerVm: _f, modifiedIndex: _i, createdAtMs: _c, recreatedAs: _a, ...found } = stored;
-  const { deleting: _d, moving: _m, moveFailure: _t, replaced: _r, standalone: _s, ...volume } = found;
+  const { deleting: _d, moving: _m, moveFailure: _t, replaced: _r, standalone: _s, declared: _p, ...volume } = found;
   return { ...renamed(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
 }
 
@@ -83,7 +92,12 @@ function lentProblem(state: ClusterState, volume: VmVolume | StoredVolume): stri
 }
 
 /** Why an existing volume cannot become the one in a spec. */
-export function takeRefusal(state: ClusterState, vm: string, asked: Volume, uid: string): Verdict | undefined {
+export function takeRefusal(
+  state: ClusterState,
+  vm: string,
+  asked: Pick<VmVolume, 'name' | 'sizeMib' | 'fsType'> & Pick<Volume, 'pool'>,
+  uid: string,
+): Verdict | undefined {
   const found = volumeOf(state, uid);
   if (found === undefined) return unknownVolume(uid);
   const { volume } = found;
@@ -116,7 +130,14 @@ export type DraftedVolumes =
  * Drafts the volumes of a VM that is created at `index`. Changes nothing. `first` is the number of the first new
  * volume.
  */
-export function draftVolumes(state: ClusterState, vm: string, spec: VmSpec, index: number, first = 0): DraftedVolumes {
+export function draftVolumes(
+  state: ClusterState,
+  vm: string,
+  spec: VmSpec,
+  index: number,
+  first = 0,
+  declared: readonly DeclaredVolume[] = [],
+): DraftedVolumes {
   const volumes: VmVolume[] = [];
   const taken: StoredVolume[] = [];
   for (const [position, asked] of volumeSpecs(spec).entries()) {
@@ -131,6 +152,13 @@ export function draftVolumes(state: ClusterState, vm: string, spec: VmSpec, inde
     }
     taken.push(stored);
     volumes.push(ownVolume(stored, asked));
+  }
+  for (const one of declared) {
+    if (volumes.length >= VOLUMES_MAX || volumes.some(({ name }) => name === one.name)) {
+      const message = `VM ${vm} cannot have the volume ${one.name}: it has that name twice, or more than ${VOLUMES_MAX} volumes`;
+      return { ok: false, verdict: no(ERROR_CODES.invalid, message) };
+    }
+    volumes.push({ ...one, uid: volumeUid(index, first + volumes.length), created: false, writer: 0 });
   }
   return { ok: true, volumes, taken };
 }
@@ -211,11 +239,21 @@ export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
     letGo(tx, vm, volume, false);
     return { ...emptied(volume, volumeUid(tx.index, position)), place };
   });
-  return withVolumes(isUnknown ? { ...vm, home } : vm, volumes);
+  return withHomeOn(withVolumes(isUnknown ? { ...vm, home } : vm, volumes), host);
 }
 
-/** The VM without a host. Volumes that do not exist yet lose their place. */
-export function unsettleVolumes(vm: Vm): Vm {
+/** The data keeps its old form. The host deletes the volumes of an adoption, which no guest has written, as leftovers. */
+function withoutTransfer(vm: Vm): Vm {
+  if (vm.volumeTransfer === undefined) return vm;
+  const { volumeTransfer, ...rest } = vm;
+  const transferFailure = { index: volumeTransfer.index, message: 'the VM has lost its host' };
+  const volumes = vmVolumes(vm).filter(({ uid, created }) => created || !volumeTransfer.volumes.includes(uid));
+  return withVolumes({ ...rest, transferFailure }, volumes);
+}
+
+/** The VM without a host. Volumes that do not exist yet lose their place, and a transfer fails. */
+export function unsettleVolumes(before: Vm): Vm {
+  const vm = withoutTransfer(before);
   const volumes = (vm.volumes ?? []).map((volume): VmVolume => {
     if (volume.created) return volume;
     const { place: _p, mirror: _m, ...rest } = volume;

@@ -33,6 +33,7 @@ import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
 import { copiesOf } from './copies.ts';
+import { fullShareProblem, unprotectedProblem } from './data-places.ts';
 import { followUpProblems } from './follow-ups.ts';
 import { followProblems } from './follows.ts';
 
@@ -319,6 +320,10 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
     if (problem !== undefined && problem.code !== 'BackupUnreadable')
       found.push(warning(vm, kind, problem.code, problem.message));
   }
+  const full = fullShareProblem(vm);
+  if (full !== undefined) found.push(warning(vm, 'share', 'ShareFull', full));
+  const unprotected = unprotectedProblem(vm);
+  if (unprotected !== undefined) found.push(warning(vm, 'data', 'DataUnprotected', unprotected));
   const degraded = degradedMirror(state, vm);
   if (degraded !== undefined) found.push(warning(vm, 'mirror', 'MirrorDegraded', degraded));
   return found;

@@ -139,6 +139,7 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   stopTimeoutSeconds: { ...POLICY, test: () => 1 },
   priority: { ...POLICY, privileged: ofPriority },
   disposable: POLICY,
+  sharedStorage: { ...POLICY, test: 'kept' },
   failover: { ...POLICY, test: () => 'stay' },
   hostLossGraceSeconds: POLICY,
   maxLossSeconds: POLICY,

@@ -51,6 +51,7 @@ const WORDS: Readonly<Record<string, readonly [label: string, hint?: string]>> =
   pack: ['Pack VMs with', 'prefer to run VMs with this label together: KEY=VALUE[:host|zone][:WEIGHT]'],
   costWeight: ['Weight of host costs'],
   priority: ['Priority'],
+  sharedStorage: ['Paths that all hosts share'],
   disposable: ['Its disks are disposable'],
   failover: [
     'If its host fails',

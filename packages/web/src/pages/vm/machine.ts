@@ -9,12 +9,13 @@ import { objectLink } from '../../parts/objects.ts';
 /** The fields for the source of a guest that Nix builds, or for the machine of one that boots its own system. */
 export function sourceFields(vm: VmView): Record<string, View> {
   const { source } = vm.spec;
-  if (source.kind === 'flake') return { Source: code(`${source.ref}#${source.attribute}`) };
+  const data = Object.fromEntries((vm.data ?? []).map(({ title, message }) => [title, message]));
+  if (source.kind === 'flake') return { Source: code(`${source.ref}#${source.attribute}`), ...data };
   const { boot } = source;
   const hardware = Object.fromEntries(hardwareFields(vm));
   if (boot === undefined) {
     const Disks = vm.volumes?.map(({ name, sizeMib }) => `${name} (${roughSizeMib(sizeMib)})`).join(', ');
-    return { Source: `generated NixOS, ${source.hypervisor}`, Disks, ...hardware };
+    return { Source: `generated NixOS, ${source.hypervisor}`, Disks, ...data, ...hardware };
   }
   // A disk outlives its image, so only CD-ROMs have links.
   const disks = source.volumes

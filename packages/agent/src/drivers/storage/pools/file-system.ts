@@ -1,9 +1,14 @@
 /** Creates the file system of a new image with the host's tools, like a runner of microvm.nix. */
+
 import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
+import type { Owner } from '../../../base/owner.ts';
 
 const MKFS_TIMEOUT_MS = 600_000;
+
+/** A share gets twice ext4's usual number of inodes, because its user has not chosen its size. */
+export const SHARE_BYTES_PER_INODE = 8192;
 
 /** Options for unattended use, and the option for the label (mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8), mkfs.fat(8)). */
 const ARGUMENTS = {
@@ -13,6 +18,7 @@ const ARGUMENTS = {
   xfs: { quiet: ['-q', '-f'], label: '-L' },
   btrfs: { quiet: ['-q', '-f'], label: '-L' },
   vfat: { quiet: [], label: '-n' },
+  share: { quiet: ['-q', '-F', '-T', 'default', '-m', '0', '-i', String(SHARE_BYTES_PER_INODE)], label: '-L' },
 };
 
 /**
@@ -21,6 +27,7 @@ const ARGUMENTS = {
  */
 const FOR_OLD_GUESTS: Partial<Record<FileSystem, readonly string[][]>> = {
   ext4: [['-O', '^orphan_file']],
+  share: [['-O', '^orphan_file']],
   xfs: [
     ['-i', 'exchange=0', '-n', 'parent=0'],
     ['-i', 'nrext64=0'],
@@ -28,13 +35,27 @@ const FOR_OLD_GUESTS: Partial<Record<FileSystem, readonly string[][]>> = {
   btrfs: [['-O', '^block-group-tree']],
 };
 
+/** What a guest's own configuration expects of a new file system. */
+export interface Declared {
+  readonly label?: string | undefined;
+  /** The owner of a share's root directory. */
+  readonly owner?: Owner | undefined;
+}
+
 /** Creates a file system in an image. Rejects with `DriverFailure` `FileSystemFailed` or `DiskFull`. */
-export async function makeFileSystem(exec: Exec, image: string, fsType: FileSystem, name: string): Promise<void> {
+export async function makeFileSystem(
+  exec: Exec,
+  image: string,
+  fsType: FileSystem,
+  name: string,
+  declared?: Declared,
+): Promise<void> {
   if (fsType === 'none') return;
-  const tool = `mkfs.${fsType}`;
+  const tool = `mkfs.${fsType === 'share' ? 'ext4' : fsType}`;
   const { quiet, label } = ARGUMENTS[fsType];
-  const text = fileSystemLabel(name, fsType);
-  const named = text === undefined ? [] : [label, text];
+  const text = declared === undefined ? fileSystemLabel(name, fsType) : declared.label;
+  const named = text ? [label, text] : [];
+  if (fsType === 'share' && declared?.owner) named.push('-E', `root_owner=${declared.owner.uid}:${declared.owner.gid}`);
   const env = toolEnvironment();
   const features = [...(FOR_OLD_GUESTS[fsType] ?? [])];
   const run = () => exec([tool, ...quiet, ...features.flat(), ...named, image], { env, timeoutMs: MKFS_TIMEOUT_MS });

@@ -15,10 +15,12 @@ import type { Qmp } from '../../qmp/qmp.ts';
 import type { MirrorData } from '../mirrors/mirror-data.ts';
 import type { ImagePair, PoolDriver } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
+import type { VmHost } from '../volumes/share-mounts.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
 import { plainSource } from './copy-target.ts';
 import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
+import { MountedShares } from './mounted-shares.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 
 const MIB = 1_048_576;
@@ -53,6 +55,7 @@ export interface TakeContext {
   readonly volumes: VolumeStore;
   readonly snapshots: SnapshotStore;
   readonly guests: Guests;
+  readonly vmHost?: VmHost;
   readonly mirrors?: Pick<MirrorData, 'hold'>;
 }
 
@@ -78,6 +81,7 @@ interface MirrorPart {
 interface Parts {
   readonly plain: readonly Part[];
   readonly mirrored: readonly MirrorPart[];
+  readonly shares: MountedShares;
 }
 
 /** Performs a `take`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
@@ -93,6 +97,8 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   const devices = await holdMirrors(context, action, held);
   const copyPools = await checkPools(snapshots, found, action);
   for (const { volume } of devices) copyPools.add(volume.pool);
+  const shares = held.use(new MountedShares(context.vmHost, found, copyPools));
+  await shares.flush();
   const partsOf = (targets: readonly PooledImage[]): Parts => {
     const part = <From>(from: From, uid: string) => {
       const to = targets[action.volumes.findIndex((one) => one.uid === uid)];
@@ -101,6 +107,7 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
     return {
       plain: found.flatMap((from) => part(from, from.uid)),
       mirrored: devices.flatMap((from) => part(from, from.volume.uid)),
+      shares,
     };
   };
   if (vm !== undefined && copyPools.size > 0) {
@@ -121,7 +128,9 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   await snapshots.make(id, action.volumes, async (targets) => {
     const { plain, mirrored } = partsOf(targets);
     const clone = async (): Promise<void> => {
+      await shares.hold();
       await cloneAll(plain);
+      await shares.release();
       for (const { from, to } of mirrored)
         await from.copy(to, copying.signal, (bytes) => checkCopyRoom(context, from.volume.pool, bytes));
     };
@@ -139,10 +148,13 @@ async function byLiveCopy(
   context: TakeContext & Copying,
   guest: RunningGuest,
   action: Take,
-  { plain: parts, mirrored }: Parts,
+  { plain, mirrored, shares }: Parts,
   copyPools: ReadonlySet<string>,
 ): Promise<Moment> {
   const { guests, copies, signal } = context;
+  await shares.checkDuration();
+  const frozen = plain.filter(({ from }) => shares.isCopied(from));
+  const parts = plain.filter((part) => !frozen.includes(part));
   const unplugged: FoundVolume[] = [];
   for (const { from } of guest.hypervisor === 'qemu' ? parts : []) {
     if (!action.late?.includes(from.stamp.uid)) continue;
@@ -155,24 +167,32 @@ async function byLiveCopy(
   );
   const small = mirrored.filter(({ from }) => isOfMachine(from.volume));
   const clone = async (): Promise<void> => {
+    await shares.hold();
     await cloneAll(instant);
     for (const { from, to } of small) await from.copy(to, signal, () => Promise.resolve());
   };
+  const images = [
+    ...parts.filter((part) => !instant.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
+    ...mirrored.filter((part) => !small.includes(part)),
+  ];
+  const finish = async (detach?: (control: Qmp) => Promise<void>): Promise<Moment> => {
+    await shares.flush();
+    const estimateMs = await prepare(instant.map(({ from }) => from));
+    const moment = await guests.hold(guest.name, (now) => {
+      if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
+      return ofRunning(guest, action, estimateMs, clone, detach);
+    });
+    await cloneAll(frozen);
+    await shares.release();
+    return moment;
+  };
+  if (images.length === 0 && frozen.length > 0) return await finish();
   return await copies.make({
     guest,
     signal,
-    images: [
-      ...parts.filter((part) => !instant.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
-      ...mirrored.filter((part) => !small.includes(part)),
-    ],
+    images,
+    finish,
     checkRoom: (pool, bytes) => checkCopyRoom(context, pool, bytes),
-    async finish(detach) {
-      const estimateMs = await prepare(instant.map(({ from }) => from));
-      return await guests.hold(guest.name, (now) => {
-        if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
-        return ofRunning(guest, action, estimateMs, clone, detach);
-      });
-    },
   });
 }
 

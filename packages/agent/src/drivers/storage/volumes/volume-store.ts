@@ -41,6 +41,7 @@ import type { PoolMarks } from '../pools/pool-marks.ts';
 import { PoolReads } from '../pools/pool-reads.ts';
 import { surveyPools } from './pool-survey.ts';
 import { poolDriver } from './pool-types.ts';
+import { isNearlyFull } from './share-mounts.ts';
 import { readStamp, type Stamp, writeStamp } from './stamp.ts';
 import { type Place, type PlaceKind, VolumePlaces } from './volume-places.ts';
 
@@ -194,7 +195,17 @@ export class VolumeStore {
       const found = await this.#read({ uid, pool }, path);
       if (found !== undefined) {
         const { epoch, usedBytes, sizeMib, stamp } = found;
-        return { uid, pool, epoch, usedBytes, sizeMib, fsType: stamp.fsType };
+        const isCrowded = stamp.fsType === 'share' && (await isNearlyFull(found.image));
+        return {
+          uid,
+          pool,
+          epoch,
+          usedBytes,
+          sizeMib,
+          fsType: stamp.fsType,
+          ...(stamp.released && { released: stamp.released }),
+          ...(isCrowded && { isNearlyFull: true }),
+        };
       }
       // Its data is not lost, so it must not count as missing.
       if ((await this.driver(pool).size(path)) === undefined) return undefined;
@@ -259,7 +270,13 @@ export class VolumeStore {
     return this.make(volume, async (driver, directory) => {
       await driver.create(directory, volume.sizeMib * MIB);
       const image = await driver.open(directory);
-      await makeFileSystem(this.#options.exec, image, volume.fsType, volume.name);
+      await makeFileSystem(
+        this.#options.exec,
+        image,
+        volume.fsType,
+        volume.name,
+        volume.declared && { ...volume.declared, owner: this.#options.owner },
+      );
       await syncFile(image);
       return volume.sizeMib;
     });
@@ -307,14 +324,15 @@ export class VolumeStore {
         await this.erase(volume.pool, temporary);
         throw error;
       }
-      await this.#lend(temporary);
+      await this.#lend(temporary, volume.fsType);
       await rename(temporary, directory);
       await syncDirectory(pool);
     });
   }
 
-  /** Lets runners write the image in a directory, but not replace it. */
-  async #lend(directory: string): Promise<void> {
+  /** Lets runners write the image in a directory, but not replace it. Only root may write what the host mounts. */
+  async #lend(directory: string, fsType: HostVolume['fsType']): Promise<void> {
+    if (fsType === 'share') return await chmod(directory, 0o700);
     await this.#options.own(join(directory, IMAGE_FILE));
     // The umask of n3xd must not lock them out.
     if (this.#options.owner !== undefined) await chmod(directory, 0o755);
@@ -332,10 +350,14 @@ export class VolumeStore {
   }
 
   /** Makes an image ready for a runner. A device has a new owner after each boot, so this precedes every start. */
-  async openForRunner({ driver, directory }: Pick<FoundVolume, 'driver' | 'directory'>): Promise<void> {
+  async openForRunner({
+    driver,
+    directory,
+    stamp,
+  }: Pick<FoundVolume, 'driver' | 'directory'> & { stamp?: Stamp }): Promise<void> {
     const path = await driver.open(directory);
     // Follow only links that the driver has just checked.
-    if (driver instanceof DirectoryPool) return;
+    if (driver instanceof DirectoryPool || stamp?.fsType === 'share') return;
     const device = await realpath(path);
     if ((await stat(device)).isBlockDevice()) await this.#options.own(device);
   }
@@ -394,7 +416,7 @@ export class VolumeStore {
         }
         const { uid, name, sizeMib, fsType, epoch } = copy;
         await writeStamp(copied, { format: 1, uid, name, sizeMib, fsType, epoch, move });
-        await this.#lend(copied);
+        await this.#lend(copied, fsType);
         if (await exists(directory)) {
           await this.#removeRests(volume, ['removed']);
           await rename(directory, await this.directory(volume, 'removed'));
@@ -468,6 +490,14 @@ export class VolumeStore {
       const found = await this.find(volume);
       if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
       if (found.epoch < epoch) await writeStamp(found.directory, { ...found.stamp, epoch });
+    });
+  }
+
+  /** Notes that a transfer has put the data of a volume back into its VM's directory. Durable when it resolves. */
+  stampReleased(volume: HostVolume, released: number): Promise<void> {
+    return this.#queue.run(volume.uid, async () => {
+      const found = await this.find(volume);
+      if (found !== undefined) await writeStamp(found.directory, { ...found.stamp, released });
     });
   }
 

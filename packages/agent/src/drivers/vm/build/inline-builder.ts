@@ -3,6 +3,7 @@
  * VM without a template is evaluated.
  */
 
+import { readPlaces } from '@n3x/core/guest/data-places';
 import { fillTemplate, type Template } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, type WrittenFlake, writeFlake } from '@n3x/core/guest/flake-writer';
 import { bootableMemoryMib } from '@n3x/core/guest/hardware';
@@ -80,7 +81,7 @@ export class InlineBuilder {
       return { built, resources: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib } };
     if (notes === undefined) return { built, resources: await buildSlot(() => nix.resources(target, signal), signal) };
     const memoryMib = notes.mem === bootableMemoryMib(vm.spec) ? vm.spec.memoryMib : notes.mem;
-    return { built, resources: { vcpu: notes.vcpu, memoryMib, disks: notes.disks } };
+    return { built, resources: { vcpu: notes.vcpu, memoryMib, disks: notes.disks, places: readPlaces(notes.places) } };
   }
 
   /** The VM with exact references, and with the state version that it has had so far. */

@@ -1,0 +1,85 @@
+/** Turns the images and shares of a guest's own configuration into volumes, and back. */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { adoptionRefusalText, placesToAdopt } from '@n3x/core/machine/volume/transfer';
+import { noteFields } from '@n3x/core/model/note';
+import type { Vm } from '@n3x/core/model/vm';
+import { declaredVolumes } from '@n3x/core/model/vm-data';
+import { adoptionNotes } from '@n3x/core/notes/data-places';
+import { z } from 'zod';
+import type { Call } from '../calls/call.ts';
+import { changedVm, condition } from '../calls/change.ts';
+import { readInput } from '../calls/problems.ts';
+import { knownVm } from '../calls/unknown-object.ts';
+import { isOfAgent, pass } from './on-host.ts';
+
+/** Time in ms between two checks of a transfer. */
+const POLL_MS = 100;
+
+const measuredSchema = z.array(z.object({ path: z.string(), mib: z.int() }));
+
+async function propose(call: Call<'adoptVolumes'>, places: z.infer<typeof measuredSchema>) {
+  const { name } = call.params;
+  const { paths: _, ...choices } = call.body;
+  const answer = await changedVm(call, name, await call.command({ type: 'vmAdoptVolumes', name, places, ...choices }));
+  return { ...answer, ...noteFields(adoptionNotes(knownVm(call.stateNow(), name))) };
+}
+
+/** `POST /v1/vms/:name/adopt-volumes`. The VM's host measures the data. For a confined agent, this host then proposes. */
+export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteResult<'adoptVolumes'>> {
+  const { name } = call.params;
+  const state = await call.stateFor('linearizable');
+  const vm = knownVm(state, name);
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  // There is nothing to measure, and the state machine has the answer.
+  if (host?.reachable !== true || vm.dataPlaces === undefined || vm.volumeTransfer !== undefined)
+    return await propose(call, []);
+  const places = placesToAdopt(vm, call.body.paths);
+  if (typeof places === 'string') throw new N3xError('N3X_REFUSED', adoptionRefusalText(name, places));
+  if (host.id !== call.backend.local().hostId) {
+    try {
+      return (await pass(call, host)) as RouteResult<'adoptVolumes'>;
+    } catch (error) {
+      if (!isOfAgent(error)) throw error;
+      return await propose(call, readInput(measuredSchema, error.details?.['measured']));
+    }
+  }
+  const measured = await call.backend.adoption.measure(name, places);
+  try {
+    return await propose(call, measured);
+  } catch (error) {
+    if (!isOfAgent(error)) throw error;
+    throw new N3xError(error.code, error.message, { details: { ...error.details, measured } });
+  }
+}
+
+/** Whether the data of a VM is still on its way, or its guest has yet to start with it. */
+function isUnsettled({ volumeTransfer, power, status, generation }: Vm): boolean {
+  if (volumeTransfer !== undefined || status.observedGeneration < generation) return true;
+  return power === 'running' && status.pid === undefined && ['building', 'starting'].includes(status.phase);
+}
+
+/**
+ * The first half of a release: resolves once the VM has no declared volumes, and its guest runs again if it should.
+ */
+export async function giveVolumesBack(call: Call<'releaseVm'>, vm: Vm): Promise<void> {
+  const { name } = vm;
+  if (vm.deleting || declaredVolumes(vm).length === 0) return;
+  const command = { type: 'vmRelease', name, ...condition(call) } as const;
+  // The request's own id is for the second half. Repeating this command changes nothing.
+  const { index } = await call.backend.command(command, { ...call.options(command), requestId: randomUUID() });
+  // The other half of the time is for the release itself.
+  const deadline = performance.now() + call.timeoutMs / 2;
+  await call.stateAt(index);
+  while (isUnsettled(knownVm(call.stateNow(), name))) {
+    if (call.signal.aborted || performance.now() > deadline) {
+      const message = `the data of VM ${name} is still on its way back to its directory: repeat \`n3xctl vm release ${name}\``;
+      throw new N3xError('N3X_CONFLICT', message, { details: { name, isTransferring: true } });
+    }
+    await sleep(POLL_MS);
+  }
+  const failure = knownVm(call.stateNow(), name).transferFailure;
+  if (failure !== undefined) throw new N3xError('N3X_DRIVER', `VM ${name} keeps its volumes: ${failure.message}`);
+}

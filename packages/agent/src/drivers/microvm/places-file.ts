@@ -1,0 +1,37 @@
+/** `places.json`, in a VM's directory: where its guest keeps data. Not in `n3x.json`, which earlier versions must read. */
+
+import { parseJson } from '@n3x/core/base/json';
+import { dataPlacesSchema, declarationSchema } from '@n3x/core/model/data-place';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../base/atomic-file.ts';
+import type { Layout } from './layout.ts';
+
+/** Name of the file. */
+export const PLACES_FILE = 'places.json';
+
+const fileSchema = z.object({
+  /** Those of the installed build. Absent when they are unknown. */
+  places: dataPlacesSchema.optional(),
+  /** The runner that has these places. An earlier n3xd installs another one without this file. */
+  runner: z.string().optional(),
+  /** The declared volumes of the last start. */
+  attached: z.array(z.object({ uid: z.string(), name: z.string(), declared: declarationSchema, isShare: z.boolean() })),
+  /** The other places that have existed, each with the mount point of its file system on the host. */
+  seen: z.array(z.object({ path: z.string(), mount: z.string() })),
+});
+/** The content of the file. */
+export type PlacesRecord = z.infer<typeof fileSchema>;
+
+/** Reads the file. It counts as empty if it is missing or unreadable. */
+export async function readPlacesRecord(layout: Pick<Layout, 'readFile'>, name: string): Promise<PlacesRecord> {
+  const text = await layout.readFile(name, PLACES_FILE);
+  return (text && fileSchema.safeParse(parseJson(text)).data) || { attached: [], seen: [] };
+}
+
+/** Changes fields of the file. Only actions on the VM call it, which run one at a time. Durable when it resolves. */
+export async function changePlacesRecord(layout: Layout, name: string, changes: Partial<PlacesRecord>): Promise<void> {
+  const before = await readPlacesRecord(layout, name);
+  const text = JSON.stringify(fileSchema.parse({ ...before, ...changes }));
+  if (text === JSON.stringify(before)) return;
+  await writeFileAtomically(layout.path(name, PLACES_FILE), `${text}\n`, 0o644);
+}

@@ -1,0 +1,71 @@
+/** Checks and measures the images and shares that are to become volumes. Their guest may be running. */
+import type { DataPlace } from '@n3x/core/model/data-place';
+import { dataPlaceText } from '@n3x/core/model/data-place-text';
+import { lstat } from '../../../base/disk.ts';
+import { exec, toolEnvironment } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { unlessMissing } from '../../../base/files.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import { hostPath, missingMount, mountOf, separateMount } from '../../microvm/place-state.ts';
+import { readPlacesRecord } from '../../microvm/places-file.ts';
+import { SHARE_BYTES_PER_INODE } from '../pools/file-system.ts';
+
+const MIB = 1_048_576;
+const MEASURE_MS = 3_600_000;
+
+type Place = Pick<DataPlace, 'type' | 'path'>;
+
+async function problemOf(layout: Layout, name: string, { type, path }: Place): Promise<string | undefined> {
+  const full = await hostPath(layout, name, path);
+  const seenOn = (await readPlacesRecord(layout, name)).seen.find((one) => one.path === path)?.mount ?? '';
+  const unmounted = seenOn.length > (await mountOf(full)).length ? seenOn : await missingMount(full);
+  if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
+  const others = `name only the other paths after \`n3xctl volume adopt ${name}\``;
+  const mount = await separateMount(layout, name, path);
+  if (mount !== undefined)
+    return `has the separate file system ${mount}: replace that by a plain folder with its files, or ${others}`;
+  const found = await unlessMissing(lstat(full));
+  if (found === undefined) return `does not exist: start the VM once, or ${others}`;
+  if (type === 'share' ? found.isDirectory() : found.isFile()) return undefined;
+  const is = found.isSymbolicLink() ? 'a link' : found.isBlockDevice() ? 'a block device' : 'of another file type';
+  return `is ${is}: stop the VM and put the data itself at ${full}, or ${others}`;
+}
+
+/** Rejects with `NotAdoptable` unless a place is a plain file or folder in its VM's directory. */
+export async function checkAdoptable(layout: Layout, name: string, place: Place): Promise<void> {
+  const problem = await problemOf(layout, name, place);
+  if (problem !== undefined)
+    throw new DriverFailure('NotAdoptable', `${dataPlaceText(place)} of ${name} ${problem}`, false);
+}
+
+/** du also fails if the guest deletes a file meanwhile, and still prints its sum. */
+async function sumOf(folder: string, unit: '--bytes' | '--inodes'): Promise<number> {
+  const result = await exec(['du', '--summarize', unit, '--', folder], {
+    env: toolEnvironment(),
+    timeoutMs: MEASURE_MS,
+  });
+  const sum = Number.parseInt(result.stdout, 10);
+  if (Number.isFinite(sum)) return sum;
+  throw new DriverFailure('HostError', `cannot measure ${folder}: ${result.spawnError ?? result.stderr.trim()}`, true);
+}
+
+/** The bytes that a folder needs in a volume. Its own file system may compress, so the lengths of the files count. */
+export async function contentBytes(folder: string): Promise<number> {
+  return (await sumOf(folder, '--bytes')) + (await sumOf(folder, '--inodes')) * SHARE_BYTES_PER_INODE;
+}
+
+/** The size of each image and the content of each share, in MiB. Rejects with a `DriverFailure`. */
+export async function measurePlaces(
+  layout: Layout,
+  name: string,
+  places: readonly Place[],
+): Promise<{ path: string; mib: number }[]> {
+  for (const place of places) await checkAdoptable(layout, name, place);
+  const measured = [];
+  for (const { type, path } of places) {
+    const full = layout.path(name, path);
+    const bytes = type === 'share' ? await contentBytes(full) : (await lstat(full)).size;
+    measured.push({ path, mib: Math.max(1, Math.ceil(bytes / MIB)) });
+  }
+  return measured;
+}

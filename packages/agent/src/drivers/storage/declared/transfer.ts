@@ -1,0 +1,161 @@
+/** Makes a volume from an image or a share in a VM's directory, and the reverse. The source stays valid in both. */
+import { dirname, join } from 'node:path';
+import { assert } from '@n3x/core/base/assert';
+import { placeTypeOf } from '@n3x/core/model/vm-data';
+import type { VolumeAction } from '@n3x/core/ports/volumes';
+import { syncDirectory } from '../../../base/atomic-file.ts';
+import { CLOSED_MODE, closeToOthers } from '../../../base/close-file.ts';
+import { link, lstat, mkdir, open, rename, rmdir, statfs, writeFile } from '../../../base/disk.ts';
+import { exec, toolEnvironment } from '../../../base/exec.ts';
+import { DriverFailure, FileRefused } from '../../../base/failure.ts';
+import { unlessCode } from '../../../base/files.ts';
+import { openRegular } from '../../../base/guarded-files.ts';
+import { guardedPath } from '../../microvm/place-state.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
+import { makeFileSystem } from '../pools/file-system.ts';
+import { IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
+import { COPY_MS, runShare, type VmHost } from '../volumes/share-mounts.ts';
+import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
+import { freePlace, removeStaging, STAGING, unmountShares } from './attach.ts';
+import { checkAdoptable, contentBytes } from './measure.ts';
+
+const MIB = 1_048_576;
+/** Unit of `st_blocks`: stat(2). */
+const BLOCK_BYTES = 512;
+
+/** Gives a file a second name. False if the two are on different file systems. */
+async function linked(from: string, to: string): Promise<boolean> {
+  return (
+    (await unlessCode(
+      link(from, to).then(() => true),
+      'EXDEV',
+      'EPERM',
+    )) ?? false
+  );
+}
+
+/** A copy that fills a disk would stop the other guests on it. */
+function checkRoom(where: string, freeBytes: number, neededBytes: number): void {
+  if (neededBytes < freeBytes) return;
+  const message = `the copy needs ${Math.ceil(neededBytes / MIB)} MiB, and ${where} has ${Math.floor(freeBytes / MIB)} MiB free: make room there`;
+  throw new DriverFailure('DiskFull', message, true);
+}
+
+/** Copies into an existing image that reads as zeros. Between files it tries a reflink, and only otherwise needs room. */
+async function copyImage(from: string, to: string, isToDevice: boolean, needRoom: () => Promise<void>): Promise<void> {
+  const run = (...argv: [string, ...string[]]) => exec(argv, { env: toolEnvironment(), timeoutMs: COPY_MS });
+  if (isToDevice || (await run('cp', '--reflink=always', '--', from, to)).code !== 0) {
+    await needRoom();
+    const { code, stderr, spawnError } = isToDevice
+      ? await run('dd', `if=${from}`, `of=${to}`, 'bs=64K', 'conv=sparse,notrunc,nocreat', 'status=none')
+      : await run('cp', '--sparse=always', '--', from, to);
+    if (code !== 0) throw new DriverFailure('HostError', `cannot copy an image: ${spawnError ?? stderr.trim()}`, true);
+  }
+  await using file = await open(to, 'r');
+  await file.sync();
+}
+
+async function checkPoolRoom(driver: PoolDriver, bytes: number): Promise<void> {
+  checkRoom('the pool', (await driver.room()).freeBytes, bytes);
+}
+
+async function adoptImage(path: string, driver: PoolDriver, directory: string, bytes: number): Promise<void> {
+  await using source = await openRegular(path);
+  const { size, blocks, ino } = source.stats;
+  if (size > bytes) throw new DriverFailure('NotAdoptable', `${path} has grown meanwhile: try again`, false);
+  const isFile = driver instanceof DirectoryPool;
+  const image = join(directory, IMAGE_FILE);
+  if (isFile && (await linked(path, image))) {
+    if ((await lstat(image)).ino !== ino) throw new FileRefused(path, 'was replaced meanwhile');
+    await closeToOthers(image);
+  } else {
+    await driver.create(directory, bytes);
+    const opened = `/proc/${process.pid}/fd/${source.file.fd}`;
+    await copyImage(opened, await driver.open(directory), !isFile, () => checkPoolRoom(driver, blocks * BLOCK_BYTES));
+  }
+  // A volume has whole MiB. This also makes the guest's last writes durable.
+  await driver.grow(directory, bytes);
+}
+
+async function adoptShare(
+  host: VmHost,
+  path: string,
+  driver: PoolDriver,
+  directory: string,
+  bytes: number,
+): Promise<void> {
+  await checkPoolRoom(driver, await contentBytes(path));
+  await driver.create(directory, bytes);
+  const image = await driver.open(directory);
+  await makeFileSystem(exec, image, 'share', '');
+  const mountPoint = join(directory, 'mount');
+  await mkdir(mountPoint, 0o700);
+  await runShare(host, 'copy-in', [image, path, mountPoint]);
+  await rmdir(mountPoint);
+}
+
+/** Performs an `adopt`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
+export function adoptPlace(
+  host: VmHost,
+  store: VolumeStore,
+  { volume, vm }: Extract<VolumeAction, { type: 'adopt' }>,
+): Promise<void> {
+  const { declared, fsType, sizeMib } = volume;
+  assert(declared !== undefined, 'only a declared volume is adopted');
+  return store.make(volume, async (driver, directory) => {
+    await checkAdoptable(host.layout, vm, { type: placeTypeOf(fsType), path: declared.path });
+    const path = await guardedPath(host.layout, vm, declared.path);
+    if (fsType === 'share') await adoptShare(host, path, driver, directory, sizeMib * MIB);
+    else await adoptImage(path, driver, directory, sizeMib * MIB);
+    return sizeMib;
+  });
+}
+
+/** Gives the data of a volume its plain form at `copy`. */
+async function copyOut(
+  host: VmHost,
+  { driver, directory, stamp, usedBytes }: FoundVolume,
+  copy: string,
+): Promise<void> {
+  const image = await driver.open(directory);
+  const needRoom = async (): Promise<void> => {
+    const { bavail, bsize } = await statfs(dirname(copy));
+    checkRoom(dirname(dirname(copy)), bavail * bsize, usedBytes);
+  };
+  if (stamp.fsType === 'share') {
+    await needRoom();
+    const mountPoint = `${copy}.mount`;
+    for (const folder of [copy, mountPoint]) await mkdir(folder);
+    return await runShare(host, 'copy-out', [image, copy, mountPoint]);
+  }
+  if (driver instanceof DirectoryPool && (await lstat(image)).isFile() && (await linked(image, copy))) return;
+  await writeFile(copy, '', { flag: 'wx', mode: CLOSED_MODE });
+  await copyImage(image, copy, false, needRoom);
+  await host.layout.own(copy);
+}
+
+/** Performs a `release`. Rejects with a `DriverFailure` or a system error. */
+export async function releasePlace(
+  host: VmHost,
+  store: VolumeStore,
+  { volume, vm, transfer }: Extract<VolumeAction, { type: 'release' }>,
+): Promise<void> {
+  const { layout } = host;
+  assert(volume.declared !== undefined, 'only a declared volume is released');
+  const found = await store.find(volume);
+  if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
+  if (found.stamp.released === transfer) return;
+  await unmountShares(host, vm);
+  await removeStaging(layout, vm);
+  await mkdir(layout.path(vm, STAGING), 0o700);
+  try {
+    const copy = layout.path(vm, `${STAGING}/data`);
+    await copyOut(host, found, copy);
+    const path = await freePlace(layout, vm, volume.declared.path, found);
+    await rename(copy, path);
+    await syncDirectory(dirname(path));
+  } finally {
+    await removeStaging(layout, vm);
+  }
+  await store.stampReleased(volume, transfer);
+}

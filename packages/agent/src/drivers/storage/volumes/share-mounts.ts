@@ -1,0 +1,133 @@
+/** Mounts, grows, freezes and copies the volumes of shares. `share.sh` does the work. */
+
+import { basename } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { open, readFile, realpath, statfs } from '../../../base/disk.ts';
+import { exec, IN_UNIT, type RunOptions, toolEnvironment } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, unlessGone, unlessMissing } from '../../../base/files.ts';
+import { inlineScript } from '../../../base/inline-script.ts';
+import { listMounts, type Mount } from '../../../base/mounts.ts';
+import type { Layout } from '../../microvm/layout.ts';
+
+const SCRIPT = inlineScript(new URL('./share.sh', import.meta.url));
+/** Time limit in ms of a copy, and of all other work. */
+export const COPY_MS = 24 * 3_600_000;
+const WORK_MS = 3_600_000;
+/** A share counts as nearly full with less than this part of its space or inodes. */
+const FREE_PART_MIN = 0.1;
+
+/** Where the VMs of this host are, and how they run. */
+export interface VmHost {
+  readonly layout: Layout;
+  /** Whether VMs have units. Then n3xd cannot mount, and lets systemd run what does. */
+  readonly hasUnits: boolean;
+}
+
+type Work = 'mount' | 'check-and-mount' | 'unmount' | 'grow' | 'freeze' | 'copy-in' | 'copy-out';
+
+const VERBS: Readonly<Record<Work, string>> = {
+  mount: 'mount',
+  'check-and-mount': 'mount',
+  unmount: 'unmount',
+  grow: 'grow',
+  freeze: 'freeze',
+  'copy-in': 'fill',
+  'copy-out': 'copy',
+};
+
+/** Whether this host can mount the volumes of shares. */
+export async function canMountShares(): Promise<boolean> {
+  return process.geteuid?.() === 0 && (await exists('/dev/loop-control'));
+}
+
+/** Runs a part of `share.sh`. Rejects with a `DriverFailure`. */
+export async function runShare(
+  { hasUnits }: Pick<VmHost, 'hasUnits'>,
+  work: Work,
+  words: readonly string[],
+  streams: Pick<RunOptions, 'input' | 'onOutput'> = {},
+): Promise<void> {
+  const env = toolEnvironment();
+  const isCopy = work === 'copy-in' || work === 'copy-out';
+  const command = [...(isCopy ? ['unshare', '--mount', '--propagation=slave'] : []), ...SCRIPT, work, ...words];
+  const options = { env, timeoutMs: isCopy ? COPY_MS : WORK_MS, keepBytes: 4096, ...streams };
+  const inUnit = ['--wait', '--pipe', `--setenv=PATH=${env['PATH']}`, '--setenv=LC_ALL=C', '--'];
+  // systemd would expand variables in each word.
+  const result = hasUnits
+    ? await exec([...IN_UNIT, ...inUnit, ...command.map((word) => word.replaceAll('$', '$$$$'))], options)
+    : await exec(['env', ...command], options);
+  if (result.code === 0) return;
+  const said =
+    result.spawnError ??
+    result.stderr
+      .trim()
+      .split(/\s*\n\s*/)
+      .slice(-2)
+      .join(' ');
+  throw new DriverFailure('HostError', `cannot ${VERBS[work]} the volume of a share (${words[0]}): ${said}`, true);
+}
+
+/** The file behind the loop device of a mount. Undefined for other devices. */
+async function backingFile({ source }: Mount): Promise<string | undefined> {
+  if (!source.startsWith('/dev/loop')) return undefined;
+  return (await unlessGone(readFile(`/sys/class/block/${basename(source)}/loop/backing_file`, 'utf8')))?.trimEnd();
+}
+
+/** Where the volume with this image is mounted; undefined when it is not. */
+export async function mountPointOf(image: string): Promise<string | undefined> {
+  const real = await unlessMissing(realpath(image));
+  if (real === undefined) return undefined;
+  for (const mount of (await listMounts()).filter(isShareMount)) {
+    if ((await unlessMissing(realpath(mount.source))) === real || (await backingFile(mount)) === real)
+      return mount.point;
+  }
+  return undefined;
+}
+
+/** Whether a mount has the type and the options that `share.sh` gives a volume. */
+export function isShareMount({ type, options }: Mount): boolean {
+  return type === 'ext4' && options.includes('nodev') && options.includes('nosuid');
+}
+
+/** Whether a mounted volume has little space or few inodes left. */
+export async function isNearlyFull(image: string): Promise<boolean> {
+  const point = await mountPointOf(image);
+  const found = point === undefined ? undefined : await unlessMissing(statfs(point));
+  return found !== undefined && Math.min(found.bavail / found.blocks, found.ffree / found.files) < FREE_PART_MIN;
+}
+
+/** Whether the file system in an image is smaller than `bytes`. The kernel's ext4 documentation has the superblock's fields. */
+export async function mustGrow(image: string, bytes: number): Promise<boolean> {
+  await using file = await open(image, 'r');
+  const { buffer } = await file.read(Buffer.alloc(1024), 0, 1024, 1024);
+  const blocks = buffer.readUInt32LE(0x4) + buffer.readUInt32LE(0x150) * 2 ** 32;
+  // ext4 leaves out a last group of blocks that is too small for its own tables.
+  return blocks * 2 ** (10 + buffer.readUInt32LE(0x18)) + 16 * 2 ** 20 < bytes;
+}
+
+/** Writes what the host has cached of a mounted share to its image. */
+export async function flushShare(point: string): Promise<void> {
+  const { code, stderr } = await exec(['sync', '-f', point], { env: toolEnvironment(), timeoutMs: WORK_MS });
+  if (code !== 0)
+    throw new DriverFailure('HostError', `cannot write the share ${point} to its volume: ${stderr.trim()}`, true);
+}
+
+/**
+ * Holds up all writes to a mounted share for at most `limitMs`, even if n3xd dies. The returned function thaws it, and tells
+ * whether it was frozen until then.
+ */
+export async function freezeShare(host: VmHost, point: string, limitMs: number): Promise<() => Promise<boolean>> {
+  const input = new PassThrough();
+  const frozen = Promise.withResolvers<void>();
+  const onOutput: RunOptions['onOutput'] = (_chunk, stream) => stream === 'stdout' && frozen.resolve();
+  const ended = runShare(host, 'freeze', [point, String(limitMs / 1000)], { input, onOutput });
+  await Promise.race([frozen.promise, ended]);
+  return () => {
+    input.end();
+    return ended.then(
+      () => true,
+      () => false,
+    );
+  };
+}

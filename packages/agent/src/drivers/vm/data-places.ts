@@ -1,0 +1,166 @@
+/** Records the images and shares of a build, and keeps a guest from starting on an empty one where it had data. */
+import { join } from 'node:path';
+import { locatePlaces } from '@n3x/core/guest/data-places';
+import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
+import { type DataPlace, isInside, isOnDisk, isSamePlace } from '@n3x/core/model/data-place';
+import { dataPlaceText } from '@n3x/core/model/data-place-text';
+import { isOnSharedStorage, serves } from '@n3x/core/model/vm-data';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { chmod, mkdir, stat } from '../../base/disk.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists, namesIn, unlessMissing } from '../../base/files.ts';
+import { readStored } from '../../base/guarded-files.ts';
+import type { Layout } from '../microvm/layout.ts';
+import type { Marker } from '../microvm/marker.ts';
+import { guardedPath, hostPath, isVacant, missingMount, mountOf, separateMount } from '../microvm/place-state.ts';
+import { changePlacesRecord, type PlacesRecord, readPlacesRecord } from '../microvm/places-file.ts';
+import { canMountShares } from '../storage/volumes/share-mounts.ts';
+
+/** The mode that microvm.nix's host module gives the source of a share. */
+const SOURCE_MODE = 0o775;
+
+async function isThere(path: string): Promise<boolean> {
+  return (await unlessMissing(stat(path))) !== undefined;
+}
+
+/** The images and shares that no volume serves, and that the runner expects to stay as they are. */
+function plainPlaces({ volumes = [] }: DriverVm, places: readonly DataPlace[]): DataPlace[] {
+  return places.filter(
+    (place) =>
+      isOnDisk(place) &&
+      place.obstacle !== 'script' &&
+      place.obstacle !== 'scratch' &&
+      !volumes.some((volume) => serves(volume, place)),
+  );
+}
+
+/** A place with the facts of this host, instead of those of the host that evaluated it. */
+async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): Promise<DataPlace> {
+  if (!isInside(evaluated)) return evaluated;
+  const { isOccupied: _, obstacle: known, ...place } = evaluated;
+  const cannotMount = place.type === 'share' && !(await canMountShares());
+  const obstacle = cannotMount ? 'mounts' : place.type === 'image' && known;
+  const isOccupied =
+    (await separateMount(layout, name, place.path)) !== undefined || !(await isVacant(layout.path(name, place.path)));
+  return { ...place, ...(obstacle && { obstacle }), ...(isOccupied && { isOccupied }) };
+}
+
+/** Why a build would give its guest an empty image or share at a mount point where it has data now. */
+async function renameProblem(layout: Layout, vm: DriverVm, next: readonly DataPlace[]): Promise<string | undefined> {
+  const { places = [], attached } = await readPlacesRecord(layout, vm.name);
+  if (vm.restore !== undefined || vm.spec.disposable === true) return undefined;
+  for (const old of plainPlaces(vm, places)) {
+    const successor = next.find(({ mountPoint }) => mountPoint !== undefined && mountPoint === old.mountPoint);
+    const isDetached = attached.some(({ declared }) => declared.path === old.path);
+    if (successor === undefined || old.readOnly || isDetached || next.some((one) => isSamePlace(one, old))) continue;
+    const from = await hostPath(layout, vm.name, old.path);
+    if ((await isVacant(from)) || !(await isVacant(await hostPath(layout, vm.name, successor.path)))) continue;
+    return `the build has ${successor.path} instead of ${dataPlaceText(old)}, so ${old.mountPoint} would be empty: declare that path again, or stop the VM and move ${from}`;
+  }
+  return undefined;
+}
+
+/** Records the places of a build that is about to be installed. Rejects with `DataDropped` if it must not be. */
+export async function installPlaces(
+  layout: Layout,
+  vm: DriverVm,
+  runner: string,
+  evaluated?: readonly DataPlace[],
+): Promise<void> {
+  const places: DataPlace[] = [];
+  for (const place of locatePlaces(evaluated ?? [], layout.directory(vm.name), vm.spec))
+    places.push(await onThisHost(layout, vm.name, place));
+  const problem = droppedVolumeProblem(vm, places) ?? (await renameProblem(layout, vm, places));
+  if (problem !== undefined) throw new DriverFailure('DataDropped', problem, false);
+  await changePlacesRecord(layout, vm.name, { places: evaluated && places, runner: evaluated && runner });
+}
+
+/** The images in a VM's directory and the virtiofs shares that a runner names. */
+async function placesIn(layout: Layout, name: string, runner: string): Promise<DataPlace[]> {
+  const script = await readStored(join(runner, 'bin/microvm-run'));
+  const images = (await namesIn(layout.directory(name))).filter(
+    (file) => /\.(?:img|raw|qcow2)$/.test(file) && script.includes(file),
+  );
+  const places = images.map(
+    (path): DataPlace => ({ type: 'image', path, ...(path.endsWith('.qcow2') && { obstacle: 'format' }) }),
+  );
+  const shares = join(runner, 'share/microvm/virtiofs');
+  for (const tag of await namesIn(shares)) {
+    const path = (await readStored(join(shares, tag, 'source'))).trim();
+    if (path !== '' && !path.startsWith('/nix/store')) places.push({ type: 'share', path });
+  }
+  return places;
+}
+
+/** Records the places of an adopted microVM. Its runners may be older than its flake, and so have further ones. */
+export async function adoptPlaces(layout: Layout, vm: DriverVm, evaluated?: readonly DataPlace[]): Promise<void> {
+  const { name, spec } = vm;
+  const current = await layout.readLink(name, 'current');
+  await changePlacesRecord(layout, name, { places: undefined, attached: [], seen: [] });
+  if (evaluated === undefined || current === undefined) return;
+  const places = locatePlaces(evaluated, layout.directory(name), spec);
+  for (const runner of new Set([current, (await layout.readLink(name, 'booted')) ?? current])) {
+    const named = locatePlaces(await placesIn(layout, name, runner), layout.directory(name), spec);
+    places.push(...named.filter(({ path }) => !places.some((one) => one.path === path)));
+  }
+  await installPlaces(layout, vm, current, places);
+  await noteSeen(layout, vm, places);
+}
+
+async function noteSeen(layout: Layout, vm: DriverVm, places: readonly DataPlace[]): Promise<void> {
+  const seen: PlacesRecord['seen'] = [];
+  for (const { path } of plainPlaces(vm, places)) {
+    const full = await hostPath(layout, vm.name, path);
+    if (await isThere(full)) seen.push({ path, mount: await mountOf(full) });
+  }
+  await changePlacesRecord(layout, vm.name, { seen });
+}
+
+/** Why the guest would not find its data at a place, as text to follow it. `seenOn` is the file system that had it. */
+async function absence(
+  { spec }: DriverVm,
+  place: DataPlace,
+  full: string,
+  seenOn?: string,
+): Promise<string | undefined> {
+  const unmounted = await missingMount(full);
+  if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
+  if (seenOn !== undefined && seenOn.length > (await mountOf(full)).length && (await isVacant(full)))
+    return `was on ${seenOn}, which is not mounted: mount it, or copy the data to ${full}`;
+  const isExpected = seenOn !== undefined || isOnSharedStorage(spec, place);
+  if (!isExpected || (await isThere(full))) return undefined;
+  return `is missing on this host: bring ${full} back, or create an empty one`;
+}
+
+async function createSource(layout: Layout, name: string, place: DataPlace): Promise<void> {
+  const path = isInside(place) ? await guardedPath(layout, name, place.path) : place.path;
+  if ((await mkdir(path, { recursive: true })) === undefined) return;
+  await chmod(path, SOURCE_MODE);
+  await layout.own(path);
+}
+
+/** A runner creates a new, empty image for a missing one. Refuse that if the old one held data. */
+async function refuseLostImages(layout: Layout, name: string, images: readonly string[]): Promise<void> {
+  for (const image of images) {
+    if (await exists(layout.path(name, image))) continue;
+    const message = `the volume image ${image} of ${name} is missing on this host, and a start would create an empty one`;
+    throw new DriverFailure('VolumeMissing', message, false);
+  }
+}
+
+/** Checks the places without a volume before a start, and creates the sources of new shares. Rejects with `VolumeMissing`. */
+export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker): Promise<void> {
+  const { name } = vm;
+  const { places, seen } = await readPlacesRecord(layout, name);
+  if (places === undefined) return await refuseLostImages(layout, name, marker.volumes);
+  const plain = plainPlaces(vm, places);
+  const isUsed = (image: string) => plain.some(({ path }) => path === image) || places.some((one) => !isOnDisk(one));
+  await refuseLostImages(layout, name, marker.volumes.filter(isUsed));
+  for (const place of plain) {
+    const full = await hostPath(layout, name, place.path);
+    const why = await absence(vm, place, full, seen.find(({ path }) => path === place.path)?.mount);
+    if (why !== undefined) throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${name} ${why}`, true);
+    if (place.type === 'share' && !(await exists(full))) await createSource(layout, name, place);
+  }
+  await noteSeen(layout, vm, places);
+}

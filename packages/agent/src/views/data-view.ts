@@ -1,0 +1,50 @@
+/** The places where a guest's own configuration keeps data, each with what protects it. */
+
+import type { VmView } from '@n3x/core/api/schemas';
+import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { DataPlace } from '@n3x/core/model/data-place';
+import { placeAdvice, volumeObstacle } from '@n3x/core/model/data-place-text';
+import { formatSizeMib } from '@n3x/core/model/quantity';
+import type { Vm } from '@n3x/core/model/vm';
+import { declaredVolumes, keepingOf, placesOf, serves, unusedVolumes } from '@n3x/core/model/vm-data';
+import type { VmVolume } from '@n3x/core/model/volume';
+
+const TITLES = { image: 'Image', share: 'Share', other: 'Device' } as const;
+
+function volumeText(state: ClusterState, vm: Vm, { name, uid, sizeMib, pool }: VmVolume): string {
+  const replica = newestReplica(state, vm)?.hosts.map((host) => host.name);
+  const copies = replica === undefined ? 'has no replica' : `has a replica on ${replica.join(', ')}`;
+  return `volume ${name} (${uid}, ${formatSizeMib(sizeMib)}, pool ${pool}); goes into moves, snapshots and backups, and ${copies}`;
+}
+
+function protectionText(state: ClusterState, vm: Vm, place: DataPlace): string {
+  const volume = declaredVolumes(vm).find((one) => serves(one, place));
+  const keeping = keepingOf(vm, place);
+  if (volume !== undefined) return keeping === 'volume' ? volumeText(state, vm, volume) : 'is being transferred';
+  if (keeping === 'none') return `no data: it is ${place.readOnly === true ? 'read-only' : 'deleted at each start'}`;
+  if (keeping === 'shared') return 'on shared storage, and in no snapshot or backup';
+  if (vm.spec.disposable === true) return 'disposable: the guest starts without it on another host';
+  const obstacle = place.type === 'unknown' ? 'is unknown' : volumeObstacle(place, placesOf(vm));
+  const why = obstacle === undefined ? '' : `, because it ${obstacle}`;
+  return `only on ${vm.home?.host ?? 'its host'}, with no backup, move or failover${why}: ${placeAdvice(vm, place)}`;
+}
+
+/** The field `data` of a VM's view; nothing for a VM without such places. */
+export function dataView(state: ClusterState, vm: Vm): Pick<VmView, 'data'> {
+  const { dataPlaces } = vm;
+  if (dataPlaces === undefined) return {};
+  const used = dataPlaces.map((place) => ({
+    path: place.path,
+    keeping: keepingOf(vm, place),
+    title: place.type === 'unknown' ? 'Data' : `${TITLES[place.type]} ${place.path}`,
+    message: `${place.mountPoint === undefined ? '' : `at ${place.mountPoint}; `}${protectionText(state, vm, place)}`,
+  }));
+  const unused = unusedVolumes(vm).map((volume) => ({
+    path: volume.declared?.path ?? '',
+    keeping: 'volume' as const,
+    title: `Unused ${volume.declared?.path}`,
+    message: volumeText(state, vm, volume),
+  }));
+  return { data: [...used, ...unused] };
+}

@@ -1,0 +1,52 @@
+import type { VmView } from '@n3x/core/api/schemas';
+import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import { parseSize } from '../../sdk/requests/volume.ts';
+import { formatMemory } from '../../sdk/texts/memory.ts';
+import { printable } from '../../sdk/texts/printable.ts';
+import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
+import { bootedIf } from '../../wait/vm-wait.ts';
+
+/** Flags of `volume adopt`. */
+export interface AdoptFlags {
+  readonly pool?: string;
+  readonly size?: string;
+  readonly wait?: boolean;
+}
+
+function adoptedText({ name, volumes = [], volumeTransfer, hostName }: VmView): string {
+  const verb = volumeTransfer === undefined ? 'is' : 'becomes';
+  const lines = volumes.flatMap(({ declared, ...volume }) =>
+    declared
+      ? `vm ${name}: ${printable(declared.path)} ${verb} volume ${name}/${volume.name} (${formatMemory(volume.sizeMib)})\n`
+      : [],
+  );
+  return `${lines.join('')}the guest's start sets aside any original that was copied: see \`n3xctl host orphans ${hostName}\`\n`;
+}
+
+/** `volume adopt VM [PATH...]`. */
+export async function adopt(
+  context: Context,
+  [name = '', ...paths]: readonly string[],
+  flags: AdoptFlags,
+): Promise<void> {
+  context.refuseStale();
+  const { pool, size } = flags;
+  const body = {
+    ...(paths.length > 0 && { paths }),
+    ...(pool !== undefined && { pool }),
+    ...(size !== undefined && { shareMib: parseSize('--size', size) }),
+  };
+  const deadline = context.deadline(TRANSFER_TIMEOUT_MS);
+  // The host measures the shares before it answers.
+  const answer = await context.call('adoptVolumes', {
+    deadline: context.deadline(WAIT_TIMEOUT_MS),
+    params: { name },
+    body,
+  });
+  context.showNotes(answer);
+  const isUnderWay = answer.changed || answer.vm.volumeTransfer !== undefined;
+  const waits = isUnderWay && flags.wait !== false;
+  const vm = waits ? await bootedIf(context, true, await waitForTransfer(context, name, deadline)) : answer.vm;
+  const text = () => (isUnderWay ? adoptedText(vm) : `vm ${name}: unchanged\n`);
+  await context.show({ ...answer, vm }, { names: [name], text });
+}

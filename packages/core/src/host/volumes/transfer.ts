@@ -1,0 +1,47 @@
+/** Takes the data of a stopped guest over into volumes, or gives it back. Pure. */
+import type { VolumeCommand } from '../../machine/volume/commands.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { TRANSFERRING, type VmVolume, type VolumeTransfer } from '../../model/volume.ts';
+import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
+import type { ActionFailure } from '../attempts.ts';
+import { type CopyInput, copyToAccept, hostVolume } from './copies.ts';
+import { volumeProblem } from './start-hold.ts';
+
+/** Input of a reconciliation. */
+export interface TransferInput extends CopyInput {
+  readonly observed: ReadonlyMap<string, ObservedVolume>;
+  /** Why exactly this action has failed. */
+  readonly failureOf?: (action: VolumeAction) => ActionFailure | undefined;
+}
+
+/** The next action of a transfer, or the report of its end. */
+export type TransferStep =
+  | { readonly action: VolumeAction }
+  | { readonly report: VolumeCommand<'vmVolumesTransferred'> };
+
+function isDone({ observed }: TransferInput, { type, index }: VolumeTransfer, { uid }: VmVolume): boolean {
+  return type === 'adopt' ? observed.has(uid) : observed.get(uid)?.released === index;
+}
+
+/**
+ * One volume is transferred at a time, and the first failure ends the transfer, because the guest waits. Undefined until
+ * the log has the host's word that the guest is stopped for this transfer.
+ */
+export function transferStep(input: TransferInput, vm: Vm): TransferStep | undefined {
+  const { hostId, observed, copies } = input;
+  const { name, status, volumeTransfer: transfer } = vm;
+  if (transfer === undefined || vm.deleting) return undefined;
+  if (status.reason !== TRANSFERRING || status.observedGeneration !== vm.generation) return undefined;
+  const report = { type: 'vmVolumesTransferred', hostId, name, index: transfer.index } as const;
+  const next = vmVolumes(vm).find((one) => transfer.volumes.includes(one.uid) && !isDone(input, transfer, one));
+  if (next === undefined) return { report };
+  if (copyToAccept(next, hostId, copies) !== undefined) return undefined;
+  const subject = { volume: hostVolume(next), vm: name };
+  const action: VolumeAction =
+    transfer.type === 'adopt'
+      ? { type: 'adopt', ...subject }
+      : { type: 'release', ...subject, transfer: transfer.index };
+  const unusable = next.created ? volumeProblem(name, next, observed.get(next.uid), next.place?.host ?? '') : undefined;
+  const failure = unusable ?? input.failureOf?.(action);
+  return failure === undefined ? { action } : { report: { ...report, failure: failure.message.slice(0, 512) } };
+}

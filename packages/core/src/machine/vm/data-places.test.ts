@@ -1,0 +1,191 @@
+import t from 'tap';
+import { droppedVolumeProblem } from '../../host/vm/data-places.ts';
+import { driverVm } from '../../host/vm/want.ts';
+import type { DataPlace } from '../../model/data-place.ts';
+import { type Vm, type VmSpecInput, type VmStatus, vmVolumes } from '../../model/vm.ts';
+import { isDisposable } from '../../model/vm-data.ts';
+import { SampleCluster } from '../sample.ts';
+import { DataCluster, said } from '../snapshot/test-cluster.ts';
+import { vmWarnings } from '../warning/warnings.ts';
+
+const FLAKE = { source: { kind: 'flake', ref: 'github:acme/vms', attribute: 'db' } } as const;
+const MODULE: Partial<VmSpecInput> = { source: { kind: 'inline', modules: [{ kind: 'text', name: 'm', text: '{}' }] } };
+const IMAGE: DataPlace = { type: 'image', path: 'var.img', mountPoint: '/var', sizeMib: 64, fsType: 'ext4' };
+const SHARE: DataPlace = { type: 'share', path: 'persist', mountPoint: '/persist' };
+const USED = [IMAGE, SHARE].map((place): DataPlace => ({ ...place, isOccupied: true }));
+const STORE: DataPlace = { type: 'share', path: '/nix/store', readOnly: true };
+const NAS: DataPlace = { type: 'share', path: '/mnt/nas/db' };
+
+class Lab extends DataCluster {
+  report(places: DataPlace[] | undefined, changes: Partial<VmStatus> = {}): this {
+    const { name, uid, assignment, generation } = this.db;
+    const evaluated = { vcpu: 1, memoryMib: 512, ...(places && { places }) };
+    const status = {
+      ...this.db.status,
+      phase: 'running' as const,
+      reason: '',
+      message: '',
+      currentRunner: '/nix/store/r',
+      evaluated,
+    };
+    const reports = [
+      { name, uid, epoch: assignment?.epoch ?? 0, status: { ...status, observedGeneration: generation, ...changes } },
+    ];
+    this.run({ type: 'vmReport', hostId: assignment?.hostId ?? 0, reports });
+    return this;
+  }
+
+  move(): string {
+    const { name, uid, assignment } = this.db;
+    return said(
+      this.apply({ type: 'vmMove', name, uid, epoch: assignment?.epoch ?? 0, cause: 'migrate', targetId: 2 }),
+    );
+  }
+
+  update(changes: Partial<Vm['spec']>): string {
+    return said(this.apply({ type: 'vmUpdate', name: 'db', spec: { ...this.db.spec, ...changes }, rebuild: false }));
+  }
+
+  adopt(mib = 64): string {
+    return said(this.apply({ type: 'vmAdoptVolumes', name: 'db', places: USED.map(({ path }) => ({ path, mib })) }));
+  }
+
+  transferred(failure?: string): void {
+    const index = this.db.volumeTransfer?.index ?? 0;
+    this.run({ type: 'vmVolumesTransferred', hostId: 1, name: 'db', index, ...(failure && { failure }) });
+  }
+
+  get names(): string[] {
+    return vmVolumes(this.db).map(({ name }) => name);
+  }
+}
+
+for (const [kind, spec] of Object.entries({ flake: FLAKE, module: MODULE })) {
+  t.test(`the data of a ${kind} keeps its VM on its host`, async (t) => {
+    for (const places of [USED, [NAS], undefined, [{ type: 'other' as const, path: 'pci:0000:01:00.0' }]]) {
+      const lab = new Lab({ ...spec, failover: 'restart' }).report(places);
+      t.match(lab.move(), /stays on n1: it has data that only its host has/);
+      t.notOk(isDisposable(lab.db), 'so it is not preempted or rebalanced');
+      t.match(lab.update({ maxLossSeconds: 300 }), /--max-loss cannot work/);
+      t.ok(vmWarnings(lab.state, lab.db, 0).some(({ code }) => code === 'DataUnprotected'));
+      lab.lose();
+      t.match(said(lab.assign('db', 2)), /does not have its data, which is on n1/);
+      lab.reach(1, true);
+      t.equal(said(lab.assign('db', 1)), 'ok');
+    }
+  });
+
+  t.test(`a ${kind} moves with the store, with shared storage, or as disposable`, async (t) => {
+    t.equal(new Lab(spec).report([STORE]).move(), 'ok');
+    t.equal(new Lab({ ...spec, sharedStorage: ['/mnt/nas'] }).report([NAS]).move(), 'ok');
+    t.match(new Lab({ ...spec, sharedStorage: ['/mnt/na'] }).report([NAS]).move(), /--shared-storage \/mnt\/nas\/db/);
+    t.equal(new Lab({ ...spec, disposable: true }).report(USED).move(), 'ok');
+  });
+
+  t.test(`the new places of a ${kind} are volumes from the start`, async (t) => {
+    const lab = new Lab(spec).report([IMAGE, SHARE, STORE]);
+    t.same(
+      vmVolumes(lab.db).map(({ name, fsType, created }) => [name, fsType, created]),
+      [
+        ['var', 'ext4', true],
+        ['persist', 'share', true],
+      ],
+    );
+    t.notOk(isDisposable(lab.db));
+    t.equal(lab.move(), 'ok');
+  });
+}
+
+t.test('without room in the pool, a new VM runs as under microvm.nix, and stays', async (t) => {
+  const lab = new Lab(FLAKE).report([{ ...IMAGE, sizeMib: 5000 }]);
+  t.same(lab.names, []);
+  t.match(lab.move(), /volume adopt db/);
+});
+
+t.test('a place that appears during a move cancels it', async (t) => {
+  const lab = new Lab(MODULE).report([]);
+  t.equal(lab.move(), 'ok');
+  t.equal(lab.report([NAS]).db.moving, undefined);
+});
+
+t.test('a stopped VM with data does not leave a host that its new build has outgrown', async (t) => {
+  const lab = new Lab(FLAKE).report(USED);
+  lab.report(USED, { phase: 'starting', evaluated: { vcpu: 1, memoryMib: 9_000_000, places: USED } });
+  t.equal(lab.db.moving, undefined);
+});
+
+t.test('an adoption counts only from its last entry on', async (t) => {
+  const lab = new Lab({ ...FLAKE, failover: 'restart' }).report(USED);
+  t.match(lab.adopt(900), /n1 has 1000M free .* choose another --pool/);
+  t.equal(lab.adopt(), 'ok');
+  t.match(lab.move(), /being transferred/);
+  lab.transferred('no space');
+  t.same([lab.names, lab.db.transferFailure?.message], [[], 'no space']);
+
+  t.equal(lab.adopt(), 'ok');
+  lab.lose();
+  t.same(lab.names, []);
+  t.match(said(lab.assign('db', 2)), /does not have its data/);
+  lab.reach(1, true);
+  lab.must(lab.assign('db', 1));
+
+  t.equal(lab.adopt(), 'ok');
+  lab.transferred();
+  t.same([lab.names, lab.db.home], [['var', 'persist'], undefined]);
+  t.equal(lab.move(), 'ok');
+});
+
+t.test('a release gives the data back first, and keeps the volumes if that fails', async (t) => {
+  const lab = new Lab(FLAKE).report([IMAGE, SHARE]);
+  const release = () => lab.run({ type: 'vmRelease', name: 'db' });
+  release();
+  lab.transferred('no space');
+  t.same([lab.names, lab.db.deleting], [['var', 'persist'], false]);
+  release();
+  lab.transferred();
+  t.same(lab.report([IMAGE, SHARE]).names, [], 'the places do not become volumes again');
+  t.match(lab.move(), /only its host has/);
+  release();
+  t.ok(lab.db.releasing);
+});
+
+t.test('a build must keep the paths of its volumes, until they are detached', async (t) => {
+  const lab = new Lab(FLAKE).report([IMAGE]);
+  const problem = (places: DataPlace[]) => droppedVolumeProblem(driverVm(lab.db, 1), places);
+  t.equal(problem([IMAGE, SHARE]), undefined);
+  t.match(problem([]), /no longer has the image var.img.*volume detach db\/var/);
+  t.match(problem([{ ...IMAGE, path: 'new.img' }]), /has new.img instead of/);
+  t.match(problem([{ ...SHARE, path: 'var.img' }]), /no longer has/);
+  lab.stop();
+  lab.run({ type: 'volumeDetach', uid: lab.uid() });
+  t.equal(problem([]), undefined);
+});
+
+t.test('no disk becomes a share, and no share a disk', async (t) => {
+  const lab = new Lab(MODULE).report([IMAGE, SHARE]);
+  const image = lab.uid(0);
+  const share = lab.uid(1);
+  lab.stop();
+  for (const uid of [image, share]) lab.run({ type: 'volumeDetach', uid });
+  const attach = (uid: string, mountPoint: string) =>
+    said(lab.apply({ type: 'volumeAttach', name: 'db', uid, mountPoint }));
+  t.match(attach(image, '/persist'), /file system is ext4, not share/);
+  t.match(attach(share, '/var'), /file system is share, not ext4/);
+  t.match(attach(share, '/other'), /cannot be the disk of a guest/);
+  t.same([attach(share, '/persist'), attach(image, '/var')], ['ok', 'ok']);
+  t.equal(lab.db.home, undefined);
+});
+
+t.test('the upgrade binds an existing VM whose modules have disks', async (t) => {
+  for (const disks of [0, 1]) {
+    const lab = new SampleCluster();
+    if (lab.state.cluster) lab.state.put({ ...lab.state.cluster, commandFormat: 7 });
+    lab.create('db', MODULE);
+    lab.assign('db');
+    const old = lab.state.vm('db');
+    if (old) lab.state.put({ ...old, status: { ...old.status, evaluated: { vcpu: 1, memoryMib: 512, disks } } });
+    lab.apply({ type: 'commandFormatRaise', format: 8 });
+    const { dataPlaces, home } = lab.state.vm('db') ?? {};
+    t.same([dataPlaces?.map(({ type }) => type), home?.host], disks === 0 ? [[], undefined] : [['unknown'], 'n1']);
+  }
+});

@@ -1,0 +1,87 @@
+/** Keeps a VM's list of places with data up to date, and with it the host that the VM is bound to. */
+
+import { type DataPlace, isOnDisk, isSamePlace, PLACES_MAX, UNKNOWN_PLACE } from '../../model/data-place.ts';
+import { dataPlacesText } from '../../model/data-place-text.ts';
+import type { Host } from '../../model/host.ts';
+import { buildGeneration, type Vm, type VmSpec } from '../../model/vm.ts';
+import { countedPlaces, hasOwnCode, placeTypeOf, unsavedPlaces } from '../../model/vm-data.ts';
+import type { DeclaredVolume } from '../../model/volume.ts';
+import { aboutVm } from '../about.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+
+/** The command format since which VMs have `dataPlaces`. */
+export const PLACES_SINCE = 8;
+
+/** The places of a new VM before its first build: those of the volumes that it begins with. */
+export function firstPlaces(
+  state: ClusterState,
+  spec: VmSpec,
+  volumes: readonly DeclaredVolume[],
+): Pick<Vm, 'dataPlaces'> {
+  if (!inForce(state, PLACES_SINCE) || (!hasOwnCode(spec) && volumes.length === 0)) return {};
+  return { dataPlaces: volumes.map(({ declared, fsType }) => ({ ...declared, type: placeTypeOf(fsType) })) };
+}
+
+/** The VM with `host` as its home if it has data outside its volumes, and else without a home. */
+export function withHomeOn(vm: Vm, host: Host | undefined): Vm {
+  if (vm.dataPlaces === undefined || host === undefined) return vm;
+  const { home: _, ...rest } = vm;
+  return unsavedPlaces(vm).length === 0 ? rest : { ...rest, home: { hostId: host.id, host: host.name } };
+}
+
+/** The same on its present host. Call this after a change of its places or its declared volumes. */
+export function withHome(state: ClusterState, vm: Vm): Vm {
+  return withHomeOn(vm, state.host(vm.assignment?.hostId ?? 0));
+}
+
+/** A VM that its host has removed in order, and that therefore has nothing to return to. */
+export function withoutHome(vm: Vm): Vm {
+  if (vm.dataPlaces === undefined) return vm;
+  const { home: _, ...rest } = vm;
+  return rest;
+}
+
+/** The places of the installed build. A host starts no build before the log has its evaluation, except an adopted one. */
+function reportedPlaces(vm: Vm): readonly DataPlace[] {
+  const { evaluated, pid, built } = vm.status;
+  if ((evaluated ?? pid ?? vm.adoptedAt) === undefined) return vm.dataPlaces ?? [];
+  if (evaluated?.places !== undefined) return evaluated.places;
+  // Until the new build is installed, the count of disks belongs to another spec.
+  const isOutdated = vm.revision?.state === 'pending' && built !== undefined && built.generation < buildGeneration(vm);
+  return (isOutdated ? vm.dataPlaces : undefined) ?? countedPlaces(vm);
+}
+
+/** The VM with the places in its status. Those of the previous build stay until the new build has proved itself. */
+export function withReportedPlaces(state: ClusterState, vm: Vm): Vm {
+  const { dataPlaces: before, revision } = vm;
+  if (before === undefined) return vm;
+  const now = reportedPlaces(vm);
+  const isSettled = (revision?.state ?? 'ready') === 'ready' && !now.some(({ type }) => type === 'unknown');
+  const earlier = isSettled ? [] : before.filter((old) => !now.some((one) => isSamePlace(one, old)));
+  const all = [...now, ...earlier];
+  return withHome(state, { ...vm, dataPlaces: all.length > 2 * PLACES_MAX ? [...now, UNKNOWN_PLACE] : all });
+}
+
+/** Tells of data that the guest no longer gets. */
+export function tellDroppedPlaces(tx: Transaction, before: Vm, { name, dataPlaces }: Vm): void {
+  if (dataPlaces === undefined) return;
+  const dropped = unsavedPlaces(before).filter(
+    (old) => isOnDisk(old) && !dataPlaces.some((one) => isSamePlace(one, old)),
+  );
+  if (dropped.length === 0) return;
+  const message = `its new build no longer uses ${dataPlacesText(dropped)}. That data stays on ${before.home?.host ?? 'its host'}`;
+  tx.event(aboutVm(name), 'DataUnused', message, 'warning');
+}
+
+/** Gives the existing VMs their lists, in the entry that raises the command format. */
+export function introducePlaces(tx: Transaction): void {
+  for (const vm of [...tx.state.vms()]) {
+    // During an update, the count of disks may be that of another spec.
+    const isUpdating = (vm.revision?.state ?? 'ready') !== 'ready' && (vm.status.evaluated?.disks ?? 0) > 0;
+    if (!hasOwnCode(vm.spec) && !isUpdating) continue;
+    const listed = { ...vm, dataPlaces: isUpdating ? [UNKNOWN_PLACE] : [...reportedPlaces(vm)] };
+    tx.put(withHomeOn(listed, tx.state.host((vm.assignment ?? vm.takenFrom)?.hostId ?? 0)));
+  }
+}

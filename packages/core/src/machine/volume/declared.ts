@@ -1,0 +1,129 @@
+/** Volumes for the images and shares of a guest's own configuration. A new, empty place gets its volume unasked. */
+import { type DataPlace, type Declaration, isSamePlace } from '../../model/data-place.ts';
+import { dataPlacesText, volumeObstacle } from '../../model/data-place-text.ts';
+import type { Host } from '../../model/host.ts';
+import { poolEngine } from '../../model/mirror.ts';
+import { type Vm, VOLUMES_MAX, vmVolumes } from '../../model/vm.ts';
+import { bindingPlaces, placesOf } from '../../model/vm-data.ts';
+import { DEFAULT_POOL, diskFileSystemSchema, NEW_VOLUMES_MAX, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { volumeNameFor } from '../../model/volume-name.ts';
+import { aboutVm } from '../about.ts';
+import { quotaRefusal } from '../project/quota.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { withHome } from '../vm/data-places.ts';
+import { freeMib, moreRoomText, roomProblem } from './room.ts';
+
+/** A share declares no size. Its volume gets this many MiB, or twice its content, if the pool can spare that. */
+const SHARE_MIB = 10_240;
+/** The minimum: its content, and room for the file system's own data. */
+const SHARE_MARGIN = { factor: 1.25, mib: 256 };
+/** Beyond the minimum, a share takes at most this part of the free room of its pool. */
+const POOL_PART = 1 / 8;
+
+/** A place that is to become a volume. `mib` is the size of an image, or the content of a share. */
+export interface SizedPlace {
+  readonly place: DataPlace;
+  readonly mib: number;
+}
+
+/** The minimum size of the volume for a share with this much content. */
+export function leastShareMib(contentMib: number): number {
+  return Math.ceil(contentMib * SHARE_MARGIN.factor) + SHARE_MARGIN.mib;
+}
+
+function defaultShareMib(contentMib: number, poolFreeMib: number): number {
+  const wanted = Math.max(SHARE_MIB, 2 * contentMib);
+  return Math.min(wanted, leastShareMib(contentMib) + Math.max(0, Math.floor(poolFreeMib * POOL_PART)));
+}
+
+/** What a volume records about its place. */
+export function declarationOf({ path, mountPoint, label }: DataPlace): Declaration {
+  return { path, ...(mountPoint !== undefined && { mountPoint }), ...(label !== undefined && { label }) };
+}
+
+/** The file system of the volume for a place. */
+export function fileSystemOf({ type, fsType }: DataPlace): VmVolume['fsType'] {
+  return type === 'share' ? 'share' : (diskFileSystemSchema.safeParse(fsType).data ?? 'none');
+}
+
+/** New volumes for these places on `host`. Changes nothing but the count of the entry's new volumes. */
+export function draftDeclared(
+  tx: Transaction,
+  vm: Vm,
+  host: Host,
+  places: readonly SizedPlace[],
+  {
+    pool = DEFAULT_POOL,
+    shareMib,
+  }: { readonly pool?: string | undefined; readonly shareMib?: number | undefined } = {},
+): VmVolume[] {
+  const names = vmVolumes(vm).map(({ name }) => name);
+  const neededMib = places.reduce(
+    (sum, { place, mib }) => sum + (place.type === 'share' ? leastShareMib(mib) : mib),
+    0,
+  );
+  const spareMib = (freeMib(tx.state, host, pool) ?? 0) - neededMib;
+  return places.map(({ place, mib }) => {
+    const name = volumeNameFor(place.path, names);
+    names.push(name);
+    return {
+      uid: volumeUid(tx.index, tx.newVolumes++),
+      name,
+      sizeMib: place.type === 'share' ? (shareMib ?? defaultShareMib(mib, spareMib)) : mib,
+      fsType: fileSystemOf(place),
+      pool,
+      declared: declarationOf(place),
+      place: { hostId: host.id, host: host.name, since: tx.index },
+      created: false,
+      writer: 0,
+    };
+  });
+}
+
+/** Why a stored VM cannot get these further volumes on its host, with the way out. Undefined if it can. */
+export function declaredProblem(
+  state: ClusterState,
+  vm: Vm,
+  host: Host,
+  added: readonly VmVolume[],
+): string | undefined {
+  const volumes = [...vmVolumes(vm), ...added];
+  if (volumes.length > VOLUMES_MAX) return `a VM can have at most ${VOLUMES_MAX} volumes`;
+  const mirrored = added.find(({ pool }) => poolEngine(host, pool) !== undefined);
+  if (mirrored !== undefined) return `the pool ${mirrored.pool} is mirrored: choose another --pool`;
+  const full = roomProblem(state, host, added);
+  if (full !== undefined) return `${host.name} ${full}: choose another --pool, ${moreRoomText(host)}`;
+  const over = quotaRefusal(state, vm, { ...vm, volumes }, 'get them');
+  return over?.ok === false ? over.error.message : undefined;
+}
+
+/** Whether an empty volume is just what the runner would have made. */
+function isCreatable(place: DataPlace, all: readonly DataPlace[]): boolean {
+  if (place.isOccupied === true || volumeObstacle(place, all) !== undefined) return false;
+  return place.type === 'share' || (place.sizeMib !== undefined && fileSystemOf(place) !== 'none');
+}
+
+/**
+ * Gives the stored `vm` volumes for the places that `before` did not have. Its guest has not run with them yet. Where that
+ * is not possible, the guest keeps its data in the VM's directory, as under microvm.nix.
+ */
+export function declareNewPlaces(tx: Transaction, before: Vm, vm: Vm): Vm {
+  const known = before.dataPlaces;
+  const host = tx.state.host(vm.assignment?.hostId ?? 0);
+  if (known === undefined || host === undefined || known.some(({ type }) => type === 'unknown')) return vm;
+  const fresh = bindingPlaces(vm).filter(
+    (place) => !known.some((old) => isSamePlace(old, place)) && isCreatable(place, placesOf(vm)),
+  );
+  if (fresh.length === 0 || tx.newVolumes + fresh.length > NEW_VOLUMES_MAX) return vm;
+  const sized = fresh.map((place) => ({ place, mib: place.sizeMib ?? 0 }));
+  const added = draftDeclared(tx, vm, host, sized);
+  const problem = declaredProblem(tx.state, vm, host, added);
+  if (problem !== undefined) {
+    const message = `keeps ${dataPlacesText(fresh)} outside of volumes, until you run \`n3xctl volume adopt ${vm.name}\`. Reason: ${problem}`;
+    tx.event(aboutVm(vm.name), 'DataUnmanaged', message, 'warning');
+    return vm;
+  }
+  tx.event(aboutVm(vm.name), 'VolumeAdded', `gets volumes for ${dataPlacesText(fresh)}`);
+  return tx.put(withHome(tx.state, { ...vm, volumes: [...vmVolumes(vm), ...added] }));
+}

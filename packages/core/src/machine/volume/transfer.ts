@@ -1,0 +1,141 @@
+/**
+ * Takes the existing images and shares of a VM over as volumes, and gives them back. The host stops the guest, and makes the
+ * data available in its new form. The old form stays valid until one entry ends the transfer, so a failure changes nothing.
+ */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { DataPlace } from '../../model/data-place.ts';
+import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/data-place-text.ts';
+import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
+import type { Host } from '../../model/host.ts';
+import { isArriving } from '../../model/live.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
+import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
+import { bindingPlaces, declaredVolumes, placesOf } from '../../model/vm-data.ts';
+import type { VmVolume, VolumeTransfer } from '../../model/volume.ts';
+import { aboutVm } from '../about.ts';
+import { activeJobs } from '../backup/queue.ts';
+import { cloningRefusal } from '../snapshot/find.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { withHome } from '../vm/data-places.ts';
+import { unknownVm } from '../vm/vm.ts';
+import type { VolumeCommand } from './commands.ts';
+import { declaredProblem, draftDeclared, leastShareMib, type SizedPlace } from './declared.ts';
+import { letGo, withVolumes } from './volumes.ts';
+
+/** The host of a VM whose data can be transferred now, or why there is none. */
+function idleHost(state: ClusterState, vm: Vm): Host | string {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  if (vm.deleting) return 'it is being deleted';
+  if (host === undefined) return 'it has no host: start it first';
+  if (!host.reachable) return `its host ${host.name} is unreachable: bring that back first`;
+  if (vm.moving !== undefined || isArriving(vm) || isRenaming(vm)) return 'it is being moved or renamed: wait for that';
+  if (vm.volumeTransfer !== undefined) return 'its data is being transferred in the other direction: wait for that';
+  if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) return 'it is being restored: wait for that';
+  const job = activeJobs(state).find(({ saved, replaces }) => (saved ?? replaces)?.uid === vm.uid);
+  if (job !== undefined) return `the ${job.type} ${job.name} uses its volumes: wait for that`;
+  return volumesDifferProblem(vm) ?? host;
+}
+
+/** The places that `volume adopt` takes: the named ones, or all that can be taken. Else why it cannot. */
+export function placesToAdopt(vm: Vm, named?: readonly string[]): DataPlace[] | string {
+  if (vm.spec.disposable === true) return `it is disposable: first run \`n3xctl vm update ${vm.name} --no-disposable\``;
+  const all = placesOf(vm);
+  if (vm.revision?.state === 'pending' && vm.power === 'running') return 'it is being updated: wait for that';
+  const unknown = all.find(({ type }) => type === 'unknown');
+  if (unknown !== undefined) return `n3x does not know its disks and shares: ${placeAdvice(vm, unknown)}`;
+  const isCalled = ({ path, fullPath, mountPoint }: DataPlace, name: string) =>
+    [path, fullPath, mountPoint].includes(name);
+  const missing = named?.find((name) => !all.some((place) => isCalled(place, name)));
+  if (missing !== undefined) return `it has no image or share ${missing}: \`n3xctl vm show ${vm.name}\` lists them`;
+  const asked = bindingPlaces(vm).filter((place) => named?.some((name) => isCalled(place, name)) ?? true);
+  const possible = asked.filter((place) => volumeObstacle(place, all) === undefined);
+  const left = asked.find((place) => !possible.includes(place));
+  const hasResult = named === undefined && possible.length + declaredVolumes(vm).length > 0;
+  if (left === undefined || hasResult) return possible;
+  return `${dataPlaceText(left)} ${volumeObstacle(left, all)}. Change that in its configuration, or, ${placeAdvice(vm, left)}`;
+}
+
+function begin(tx: Transaction, vm: Vm, type: VolumeTransfer['type'], volumes: readonly VmVolume[]): Verdict {
+  const { transferFailure: _, ...rest } = vm;
+  const volumeTransfer = { type, index: tx.index, volumes: volumes.map(({ uid }) => uid) };
+  tx.put(withHome(tx.state, { ...rest, volumeTransfer, generation: vm.generation + 1 }));
+  const paths = volumes.map(({ declared }) => declared?.path).join(', ');
+  const what = type === 'adopt' ? `takes over ${paths} as volumes` : `gives ${paths} back to its directory`;
+  tx.event(aboutVm(vm.name), 'TransferRequested', `its host ${what}, with the guest stopped`);
+  return done({ transfer: tx.index });
+}
+
+/** The refusal of `volume adopt`. */
+export function adoptionRefusalText(name: string, why: string): string {
+  return `the data of VM ${name} cannot become volumes: ${why}`;
+}
+
+/** `vmAdoptVolumes`. */
+export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmAdoptVolumes'>): Verdict {
+  const { name, shareMib } = command;
+  const vm = tx.state.vm(name);
+  if (vm === undefined) return unknownVm(name);
+  if (vm.volumeTransfer?.type === 'adopt') return unchanged({ transfer: vm.volumeTransfer.index });
+  const refuse = (why: string) => no(ERROR_CODES.refused, adoptionRefusalText(name, why), { name });
+  const host = idleHost(tx.state, vm);
+  if (typeof host === 'string') return refuse(host);
+  const sizes = new Map(command.places.map(({ path, mib }) => [path, mib]));
+  const places = placesToAdopt(vm, [...sizes.keys()]);
+  if (typeof places === 'string') return refuse(places);
+  if (places.length === 0) return unchanged();
+  const sized = places.map((place): SizedPlace => ({ place, mib: sizes.get(place.path) ?? 1 }));
+  const large = sized.find(({ place, mib }) => place.type === 'share' && leastShareMib(mib) > (shareMib ?? Infinity));
+  if (large !== undefined)
+    return refuse(
+      `${dataPlaceText(large.place)} needs a --size of at least ${formatSizeMib(leastShareMib(large.mib))}`,
+    );
+  const added = draftDeclared(tx, vm, host, sized, command);
+  const problem = declaredProblem(tx.state, vm, host, added);
+  if (problem !== undefined) return refuse(problem);
+  return begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added);
+}
+
+/** Begins to give the declared volumes of a VM back, as the first half of its release. */
+export function releaseDeclared(tx: Transaction, vm: Vm): Verdict {
+  const { name } = vm;
+  if (vm.volumeTransfer?.type === 'release') return unchanged({ transfer: vm.volumeTransfer.index });
+  const refuse = (why: string) => no(ERROR_CODES.refused, `VM ${name} cannot be handed back: ${why}`, { name });
+  if (vm.protected === true) return refuse(`it is protected: first run \`n3xctl vm unprotect ${name}\``);
+  const host = idleHost(tx.state, vm);
+  if (typeof host === 'string') return refuse(host);
+  if (vm.status.currentRunner === undefined || declaredVolumes(vm).some(({ created }) => !created))
+    return refuse(`it has not run on ${host.name} yet: first run \`n3xctl vm start ${name} --wait\``);
+  return cloningRefusal(tx.state, vm) ?? begin(tx, vm, 'release', declaredVolumes(vm));
+}
+
+/** Ends the transfer of a stored VM. With a `failure`, the data keeps its old form. */
+function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
+  const { volumeTransfer: transfer, ...rest } = vm;
+  if (transfer === undefined) return;
+  const own = vmVolumes(vm).filter(({ uid }) => transfer.volumes.includes(uid));
+  const keepsVolumes = (transfer.type === 'adopt') === (failure === undefined);
+  const volumes = vmVolumes(vm).flatMap((one) => {
+    if (!own.includes(one)) return one;
+    return keepsVolumes ? { ...one, created: true } : [];
+  });
+  const failed = failure !== undefined && { transferFailure: { index: transfer.index, message: failure } };
+  tx.put(withHome(tx.state, withVolumes({ ...rest, ...failed, generation: vm.generation + 1 }, volumes)));
+  if (!keepsVolumes) for (const volume of own) letGo(tx, vm, volume, false);
+  const about = aboutVm(vm.name);
+  const names = own.map((one) => one.name).join(', ');
+  if (failure !== undefined) tx.event(about, 'TransferFailed', `its data stays as it was: ${failure}`, 'warning');
+  else if (keepsVolumes) tx.event(about, 'VolumesAdopted', `its data is in the volumes ${names} now`);
+  else tx.event(about, 'VolumesReleased', `the data of ${names} is in its directory again`);
+}
+
+/** `vmVolumesTransferred`. */
+export function applyVmVolumesTransferred(tx: Transaction, command: VolumeCommand<'vmVolumesTransferred'>): Verdict {
+  const vm = tx.state.vm(command.name);
+  if (vm?.volumeTransfer?.index !== command.index || vm.assignment?.hostId !== command.hostId) return unchanged();
+  // A deletion may have promised to keep the volumes.
+  const isKept = vm.volumeTransfer.type === 'release' && (vm.protected === true || vm.deleting);
+  endTransfer(tx, vm, command.failure ?? (isKept ? 'the VM was protected or deleted meanwhile' : undefined));
+  return done();
+}

@@ -1,0 +1,77 @@
+/** The places where a guest's own Nix code keeps data: `microvm.volumes`, `microvm.shares`, and devices of the host. */
+import { z } from 'zod';
+
+/** Maximum number of places of one build. A build with more has unknown places. */
+export const PLACES_MAX = 32;
+
+/** A path of a host or a guest. It goes into messages, so it has no control characters. */
+export const placePathSchema = z
+  .string()
+  .max(255)
+  .regex(/^\P{Cc}+$/u, 'a path must not be empty, or have control characters');
+
+/** A path in a VM's directory. No part of it begins with a dot, so it cannot lead outside. */
+export const innerPathSchema = placePathSchema.regex(/^[^./][^/]*(?:\/[^./][^/]*)*$/);
+
+const labelSchema = placePathSchema.optional();
+
+/** One place with data, as the evaluation of a guest has found it. */
+export const dataPlaceSchema = z.strictObject({
+  /** `other`: a device, or a disk in the hypervisor's extra arguments. `unknown`: the build has not been evaluated. */
+  type: z.enum(['image', 'share', 'other', 'unknown']),
+  /** On the host. It is relative if, and only if, it is below the VM's directory. */
+  path: placePathSchema,
+  /** Set if the configuration spells a relative `path` in full. The build then works only in that directory. */
+  fullPath: placePathSchema.optional(),
+  /** In the guest. */
+  mountPoint: placePathSchema.optional(),
+  readOnly: z.literal(true).optional(),
+  /** Size, file system and label of an image. The size is absent unless n3x could create it exactly as the runner would. */
+  sizeMib: z.int().min(1).optional(),
+  fsType: z.string().max(32).optional(),
+  label: labelSchema,
+  /**
+   * Why it cannot be a volume. `format`: it is no raw image. `script`: the runner's `preStart` names it. `scratch`: that
+   * script deletes it, and it holds the store's overlay. `mounts`: its host cannot mount volumes.
+   */
+  obstacle: z.enum(['format', 'script', 'scratch', 'mounts']).optional(),
+  /** Set if the host had something at this path when it installed the build. */
+  isOccupied: z.literal(true).optional(),
+});
+/** One place with data. */
+export type DataPlace = z.infer<typeof dataPlaceSchema>;
+
+/** The places of one build. */
+export const dataPlacesSchema = z.array(dataPlaceSchema).max(PLACES_MAX);
+
+/** Stands for all places of a build that n3x knows nothing about. */
+export const UNKNOWN_PLACE: DataPlace = { type: 'unknown', path: '?' };
+
+/** The place that a volume serves. The guest's configuration declares such a volume, and the VM's spec does not. */
+export const declarationSchema = z.strictObject({
+  path: innerPathSchema,
+  mountPoint: placePathSchema.optional(),
+  label: labelSchema,
+});
+/** The place that a volume serves. */
+export type Declaration = z.infer<typeof declarationSchema>;
+
+/** Whether a place is an image or a share, so that its path names a file. */
+export function isOnDisk({ type }: DataPlace): boolean {
+  return type === 'image' || type === 'share';
+}
+
+/** Whether an image or a share is below the directory of its VM. */
+export function isInside(place: DataPlace): boolean {
+  return isOnDisk(place) && !place.path.startsWith('/');
+}
+
+/** Whether `path` is `folder`, or below it. */
+export function isBelow(path: string, folder: string): boolean {
+  return `${path}/`.startsWith(folder.endsWith('/') ? folder : `${folder}/`);
+}
+
+/** Whether two builds mean the same place. */
+export function isSamePlace(a: DataPlace, b: DataPlace): boolean {
+  return a.type === b.type && a.path === b.path;
+}

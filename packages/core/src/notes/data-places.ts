@@ -1,0 +1,29 @@
+/** Notes about the images and shares of a guest's own configuration. */
+import type { ClusterState } from '../machine/state/state.ts';
+import { dataPlacesText, dataPlaceText, placeAdvice, volumeObstacle } from '../model/data-place-text.ts';
+import type { Note } from '../model/note.ts';
+import type { Vm } from '../model/vm.ts';
+import { bindingPlaces, placesOf, unsavedPlaces } from '../model/vm-data.ts';
+
+/** For a VM that is deleted: the data that n3x did not make, and therefore leaves. */
+export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
+  const host = state.host(vm?.assignment?.hostId ?? 0)?.name ?? vm?.home?.host;
+  if (vm === undefined || host === undefined || unsavedPlaces(vm).length === 0) return [];
+  const message = `n3x does not delete ${dataPlacesText(unsavedPlaces(vm))}. It sets aside what is in the directory of ${vm.name}: see \`n3xctl host orphans ${host}\``;
+  return [{ code: 'DataStays', message }];
+}
+
+/** For `volume adopt`: what still keeps the VM on its host. */
+export function adoptionNotes(vm: Vm): Note[] {
+  if (vm.spec.failover !== 'stay') return unadoptedNotes(vm);
+  const message = `drains skip ${vm.name}, because it has --failover stay: \`n3xctl vm update ${vm.memberOf?.set ?? vm.name} --failover off\` lets them move it, and --max-loss adds failovers`;
+  return [...unadoptedNotes(vm), { code: 'DrainsSkip', message }];
+}
+
+function unadoptedNotes(vm: Vm): Note[] {
+  return bindingPlaces(vm).flatMap((place) => {
+    const obstacle = volumeObstacle(place, placesOf(vm));
+    const message = `${dataPlaceText(place)} ${obstacle}, so it gets no volume, and keeps ${vm.name} on its host: ${placeAdvice(vm, place)}`;
+    return obstacle === undefined ? [] : { code: 'DataStays' as const, message };
+  });
+}
