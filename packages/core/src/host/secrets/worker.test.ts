@@ -127,3 +127,17 @@ t.test('a request gets an attempt of its own at once, when an earlier attempt fa
     t.same(actions, [{ type: 'addKey' }, { type: 'addKey' }]);
   }
 });
+
+t.test('the disk of a VM on another host stays only while the VM moves here', async (t) => {
+  for (const isMoving of [true, false]) {
+    const { cluster, actions, pass, withSecret } = lab();
+    cluster.create('db');
+    cluster.assign('db', 2);
+    const { uid = '', assignment } = cluster.state.vm('db') ?? {};
+    const epoch = assignment?.epoch ?? 0;
+    if (isMoving) cluster.apply({ type: 'vmMove', name: 'db', uid, epoch, cause: 'migrate', targetId: 1 });
+    withSecret([1, 2], { disks: ['db'] });
+    pass(1);
+    t.same(actions, isMoving ? [] : [{ type: 'removeDisks', names: ['db'] }]);
+  }
+});
