@@ -46,8 +46,8 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     replace: 'false',
   }),
   bug('disk-of-starting-vm-swept', 'a VM loses its disk with secrets before it runs', WHERE, {
-    find: "!== host.id || vm.power !== 'running' || isHalted(vm)",
-    replace: "!== host.id || vm.status.phase !== 'running'",
+    find: "host.id) || vm.power !== 'running' || isHalted(vm)",
+    replace: "host.id) || vm.status.phase !== 'running'",
   }),
   bug(
     'only-leader-wraps',
