@@ -93,7 +93,7 @@ await t.test('a flake in the store is not rebuilt', async (t) => {
   await kill('dns');
   await sh(`nix-store --add /srv/infra >${STATE_DIRECTORY}/dns/flake`);
   t.match(await ctl('vm adopt dns'), { code: 0, stderr: /a copy in the Nix store/ });
-  t.match(await ctl('vm update dns --rebuild'), { code: 1, stdout: /^$/, stderr: /vm update dns --flake FLAKE/ });
+  t.match(await ctl('vm update dns --rebuild'), { code: 7, stdout: /^$/, stderr: /vm update dns --flake FLAKE/ });
   t.match(await ctl('vm update dns --flake path:/srv/infra#n1 --rebuild'), { code: 0 });
 });
 
