@@ -8,7 +8,7 @@ export const HOST_MUTATIONS: readonly Mutation[] = [
     'every host starts every VM',
     { budget: 10, workload: 'vms' },
     { file: 'host/vm/reconcile', find: 'state.vmsOnHost(hostId)', replace: 'state.vms()' },
-    { find: 'isExpectedOn(vm, hostId)', replace: 'vm !== undefined' },
+    { find: '&& isExpectedOn(vm, hostId)', replace: '&& vm !== undefined' },
   ),
   bug(
     'deleted-vm-left-running',
