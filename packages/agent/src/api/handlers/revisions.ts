@@ -41,6 +41,8 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
 function refuseSameBuild({ name, spec, status }: Vm, next: VmSpec): void {
   if (spec.source.kind !== 'flake' || !isInStore(spec.source.ref) || !isDeepStrictEqual(spec, next)) return;
   if (status.built?.runner !== status.currentRunner) return;
+  // A rebuild also finds the places with data that an earlier n3xd has not recorded.
+  if (status.evaluated !== undefined && status.evaluated.places === undefined) return;
   if (status.phase === 'failed' && status.reason !== 'NotAdopted') return;
   const [note] = fixedFlakeNotes(name, spec);
   if (note !== undefined) throw new N3xError('N3X_REFUSED', note.message, { details: { name } });
