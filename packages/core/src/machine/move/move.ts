@@ -12,6 +12,7 @@ import { liveText } from '../../model/live-text.ts';
 import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
+import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { setHold, sparesSets } from '../set/spare.ts';
@@ -188,7 +189,9 @@ function leave(tx: Transaction, vm: Vm, move: Move): void {
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const to = move.targetId === undefined ? '' : ` to ${hostNameOf(tx.state, move.targetId)}`;
   const message = `moves off ${from}${to} ${FOR[move.cause]}`;
-  const owed = withStartOwed(tx.state, vm, move);
+  // The adopted files go now. If the move is cancelled after that, the host must build the VM like any other.
+  const { adoptedAt: _, ...ordinary } = vm;
+  const owed = withStartOwed(tx.state, inForce(tx.state, 8) ? ordinary : vm, move);
   tx.putVmStatus({ ...owed, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
   tx.event(aboutVm(vm.name), 'Moving', move.whyCold === undefined ? message : `${message}; ${liveText(move)}`);
 }
