@@ -55,8 +55,8 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
     'a VM that has left its host is taken for one that nobody wants to run',
     { budget: 20, ...MOVES, profile: 'calm' },
     {
-      find: '{ ...unsettleVolumes(withoutMove(vm)), assignment: null }',
-      replace: '{ ...unsettleVolumes(withoutMove(vm)), power: "stopped", assignment: null }',
+      find: '{ ...unsettleVolumes(withoutHome(withoutMove(vm))), assignment: null }',
+      replace: '{ ...unsettleVolumes(withoutHome(withoutMove(vm))), power: "stopped", assignment: null }',
     },
   ),
   bug(
