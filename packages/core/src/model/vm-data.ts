@@ -104,6 +104,12 @@ export function mayLoseData(vm: VmData): boolean {
   return vmVolumes(vm).length === 0 && !isHostBound(vm);
 }
 
+/** Whether the host of an adopted VM has yet to take it over. It cannot stop that guest, so a move would make it run twice. */
+export function awaitsTakeOver({ dataPlaces, adoptedAt, assignment, status }: Vm): boolean {
+  if (dataPlaces === undefined || assignment === null || adoptedAt !== assignment.epoch) return false;
+  return status.currentRunner === undefined && status.evaluated === undefined;
+}
+
 /** Whether n3x may also restart it elsewhere unasked, to make room or to even out the hosts. */
 export function isDisposable(vm: VmData): boolean {
   return isDisposableSpec(vm.spec) && mayLoseData(vm);

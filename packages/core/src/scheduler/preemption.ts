@@ -10,7 +10,7 @@ import { type Loads, withoutVms } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone } from '../model/host.ts';
 import { type Vm, vmPriority } from '../model/vm.ts';
-import { isDisposable } from '../model/vm-data.ts';
+import { awaitsTakeOver, isDisposable } from '../model/vm-data.ts';
 
 /** VMs on one host to preempt. */
 export interface Preemption {
@@ -97,6 +97,7 @@ export function planPreemption(
     if (misfits(vm, host, loads).some(isLasting)) continue;
     const movable: Vm[] = [];
     for (const other of state.vmsOnHost(host.id)) {
+      if (awaitsTakeOver(other)) continue;
       const goes = other.deleting || other.moving !== undefined || spared.has(other.name);
       if (!goes && vmPriority(other) < priority && isDisposable(other) && may([other])) movable.push(other);
     }

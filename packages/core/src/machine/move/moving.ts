@@ -5,7 +5,7 @@ import { foreignRunnerText } from '../../model/foreign-runner-text.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { isDisposable } from '../../model/vm-data.ts';
+import { awaitsTakeOver, isDisposable } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';
@@ -21,6 +21,8 @@ export function staysPut(
 ): { readonly reason: string; readonly message: string } | undefined {
   if (vm.status.foreignRunner !== undefined && cause !== 'evacuate')
     return { reason: 'ForeignRunner', message: foreignRunnerText(vm.name) };
+  if (awaitsTakeOver(vm))
+    return { reason: 'Stays', message: `is not fully adopted yet: repeat \`n3xctl vm adopt ${vm.name}\`` };
   if (vm.foundVolumes !== undefined) {
     return {
       reason: 'HasData',

@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host.ts';
 import { awaitsImages } from '../../model/image-uses.ts';
 import { type Vm, vmPriority } from '../../model/vm.ts';
-import { isDisposable } from '../../model/vm-data.ts';
+import { awaitsTakeOver, isDisposable } from '../../model/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { guaranteeAgainst } from '../project/quota.ts';
@@ -69,6 +69,7 @@ function keeps(other: Vm | undefined, vm: Vm, victim: Victim, hostId: number): s
   if (other.assignment?.hostId !== hostId || other.assignment.epoch !== victim.epoch) return 'has moved';
   if (other.deleting || other.moving !== undefined) return 'is going already';
   if (vmPriority(other) >= vmPriority(vm)) return 'is as important';
+  if (awaitsTakeOver(other)) return 'is being adopted';
   return isDisposable(other) ? undefined : 'has its data there';
 }
 

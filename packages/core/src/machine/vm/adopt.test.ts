@@ -91,16 +91,31 @@ t.test('a renamed VM keeps the guest that its name had selected', async (t) => {
   t.same(cluster.state.vm('shop')?.spec.source, { ...source, ...guest });
 });
 
-t.test('an adopted VM is built again if its move is cancelled after its files were removed', async (t) => {
-  const cluster = new SampleCluster();
-  cluster.join('n2');
-  cluster.members([1, 2]);
-  const { index: epoch } = cluster.apply(adopt({ spec: { ...adopt().spec, disposable: true } }));
-  const web = { name: 'web', uid: 'vm-1' };
-  const { index } = cluster.apply({ type: 'vmMove', ...web, epoch, cause: 'migrate', targetId: 2 });
-  t.equal(cluster.state.vm('web')?.adoptedAt, epoch, 'so far, its host may only take it over');
-  cluster.apply({ type: 'vmMoveBuilt', ...web, hostId: 2, index });
-  t.match(cluster.apply({ type: 'vmMoveCancel', ...web, index, reason: 'n2 is away' }), { changed: true });
-  t.same(cluster.state.vm('web')?.assignment, { hostId: 1, epoch });
-  t.equal(cluster.state.vm('web')?.adoptedAt, undefined);
-});
+t.test(
+  'an adopted VM moves once its host has taken it over, and is built again if that move is cancelled',
+  async (t) => {
+    const cluster = new SampleCluster();
+    cluster.join('n2');
+    cluster.members([1, 2]);
+    const { index: epoch } = cluster.apply(adopt({ spec: { ...adopt().spec, disposable: true } }));
+    const web = { name: 'web', uid: 'vm-1' };
+    const move = { type: 'vmMove', ...web, epoch, cause: 'migrate', targetId: 2 } as const;
+    t.match(cluster.apply(move), { error: { message: /is not fully adopted yet/ } });
+    const status = {
+      phase: 'running',
+      reason: '',
+      message: '',
+      sinceMs: 1,
+      observedGeneration: 1,
+      observedRestarts: 0,
+      currentRunner: '/nix/store/web',
+    } as const;
+    cluster.apply({ type: 'vmReport', hostId: 1, reports: [{ ...web, epoch, status }] });
+    const { index } = cluster.apply(move);
+    t.equal(cluster.state.vm('web')?.adoptedAt, epoch, 'it still has its adopted files');
+    cluster.apply({ type: 'vmMoveBuilt', ...web, hostId: 2, index });
+    t.match(cluster.apply({ type: 'vmMoveCancel', ...web, index, reason: 'n2 is away' }), { changed: true });
+    t.same(cluster.state.vm('web')?.assignment, { hostId: 1, epoch });
+    t.equal(cluster.state.vm('web')?.adoptedAt, undefined);
+  },
+);
