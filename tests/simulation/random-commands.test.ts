@@ -15,6 +15,7 @@ import { SampleCluster } from '@n3x/core/machine/sample';
 import { arbitraryDataHistory } from '@n3x/core/machine/snapshot/test-arbitrary';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { arbitraryStep, type Step } from '@n3x/core/machine/test-arbitrary';
+import { arbitraryPlacesHistory } from '@n3x/core/machine/test-arbitrary-places';
 import { fresh, take } from '@n3x/core/machine/test-steps';
 import { playLostChanges } from '@n3x/core/machine/volume/test-recovered';
 import { keyIdOf } from '@n3x/core/model/user';
@@ -74,7 +75,11 @@ t.test('the random commands have every kind of effect', (t) => {
   for (const play of fc.sample(arbitraryBackupHistory, { numRuns: 16, seed: 1 })) {
     for (const type of play()) effects.add(type);
   }
-  for (const play of fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 })) {
+  const histories = [
+    ...fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 }),
+    ...fc.sample(arbitraryPlacesHistory, { numRuns: 30, seed: 1 }),
+  ];
+  for (const play of histories) {
     for (const type of play().effects) effects.add(type);
   }
   for (const type of [...playChannels(), ...playDevices(), ...playImages(), ...playLiveMove()]) effects.add(type);

@@ -11,6 +11,7 @@ import { DataCluster, said, XFS } from '../machine/snapshot/test-cluster.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { arbitraryStep } from '../machine/test-arbitrary.ts';
+import { arbitraryPlacesHistory } from '../machine/test-arbitrary-places.ts';
 import { vmVolumes } from '../model/vm.ts';
 import { explainUnplaceable } from '../scheduler/feasible.ts';
 import { renew, type TotalLoss } from './renew.ts';
@@ -142,7 +143,7 @@ const arbitraryHistory = fc.array(arbitraryStep, { minLength: 60, maxLength: 150
 });
 
 t.test('every state survives the loss of its hosts', async () => {
-  const histories = fc.oneof(arbitraryHistory, arbitraryDataHistory, arbitraryMirrorHistory);
+  const histories = fc.oneof(arbitraryHistory, arbitraryDataHistory, arbitraryMirrorHistory, arbitraryPlacesHistory);
   fc.assert(
     fc.property(histories, fc.boolean(), (play, keepsPlace) => {
       const { meta, records } = lose(play().state, 'n1', { keepsPlace });

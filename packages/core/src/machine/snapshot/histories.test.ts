@@ -4,11 +4,12 @@ import t from 'tap';
 import { SnapshotControl } from '../../control/snapshots.ts';
 import { firstDifference } from '../invariants.ts';
 import { ClusterState } from '../state/state.ts';
+import { arbitraryPlacesHistory } from '../test-arbitrary-places.ts';
 import { arbitraryDataHistory } from './test-arbitrary.ts';
 
 t.test('a restarted host has the same state and decides the same, and the disks end up as the log says', async (t) => {
   fc.assert(
-    fc.property(arbitraryDataHistory, (play) => {
+    fc.property(fc.oneof(arbitraryDataHistory, arbitraryPlacesHistory), (play) => {
       const lab = play();
       const restored = ClusterState.fromRecords(lab.state.index, lab.state.records());
       const [before, after] = [lab.state, restored].map((state) =>
@@ -25,7 +26,7 @@ t.test('a restarted host has the same state and decides the same, and the disks 
         if (wanted !== found) throw new Error(`host ${hostId} has ${found}, and the log says ${wanted}`);
       }
     }),
-    { numRuns: 40 },
+    { numRuns: 80 },
   );
   t.pass();
 });
