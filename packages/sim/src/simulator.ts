@@ -54,7 +54,7 @@ import { placers as makePlacers } from './workloads/placers.ts';
 import { Reinstalls } from './workloads/reinstalls.ts';
 import { rollers as makeRollers } from './workloads/rollouts.ts';
 import { SetKeepers } from './workloads/sets.ts';
-import { clocksAgree, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
+import { clocksAgree, hasSnapshotUsers, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
 import { startSourceUsers } from './workloads/sources.ts';
 import { partsOf } from './workloads/subjects.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
@@ -351,7 +351,7 @@ class Run {
     const appliers = collectionUsers(world, this.#random.fork('collections'), this.#trace, this.#checkers.collections);
     if (workload.collections === true) appliers.start();
     const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload);
-    if (workload.data !== undefined) savers.start();
+    if (hasSnapshotUsers(workload)) savers.start();
     for (const parts of this.#parts) parts.start(this.#trace);
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;

@@ -26,7 +26,7 @@ export const CONVERGENCE = rule('L1 convergence', {
 });
 
 /** Reasons for which a VM may wait. Without a host chosen by a user it may wait forever. */
-const WAITS: ReadonlySet<string> = new Set(['NoHostFits', 'WaitsForData', 'Manual']);
+const WAITS: ReadonlySet<string> = new Set(['NoHostFits', 'WaitsForData', 'HostUnavailable', 'Manual']);
 
 /**
  * Virtual time in ms within which a cluster without faults must settle. Includes back-offs of one minute and a build.

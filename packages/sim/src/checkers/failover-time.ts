@@ -3,7 +3,9 @@
  * nothing else can hold the failover back then. Checked every virtual second.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Host, hostCapacity } from '@n3x/core/model/host';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { isHostBound } from '@n3x/core/model/vm-data';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -20,10 +22,16 @@ export const FAILS_OVER = rule('L1 fails-over', {
 /** Number of consecutive checks at which a VM may be found waiting. */
 const LOOKS_MAX = 4;
 
+function hasMemory(state: ClusterState, host: Host, vm: Vm): boolean {
+  const vms = [vm, ...state.vmsOnHost(host.id), ...state.vmsMovingTo(host.id)];
+  return vms.reduce((sum, { spec }) => sum + spec.memoryMib, 0) <= hostCapacity(host).memoryMib;
+}
+
 /** The name of a host on which the VM could continue automatically; undefined when it must wait. */
 function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefined {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined || vm.assignment !== null || vm.power !== 'running' || vm.deleting) return undefined;
+  if (isHostBound(vm)) return undefined;
   const home = state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0);
   if (home?.reachable === true || home?.shutdownIndex !== undefined) return undefined;
   const [newest] = replicasOf(state, vm);
@@ -32,7 +40,14 @@ function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefine
     const host = state.host(hostId);
     const isMember = host?.membership === 'voter' || host?.membership === 'learner';
     const stays = host?.restarting === undefined && host?.shutdownIndex === undefined;
-    return missing !== true && isMember && stays && host.reachable && host.cordonedSinceMs === undefined;
+    return (
+      missing !== true &&
+      isMember &&
+      stays &&
+      host.reachable &&
+      host.cordonedSinceMs === undefined &&
+      hasMemory(state, host, vm)
+    );
   })?.host;
 }
 

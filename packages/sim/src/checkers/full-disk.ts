@@ -39,7 +39,7 @@ export class FullDisks {
     for (const host of world.hosts) {
       if (!host.driver.isFull || host.isStalled || host.loop?.status.hasQuorum !== true) continue;
       for (const vm of state.vmsOnHost(host.id)) {
-        if (!isToGo(host, vm)) continue;
+        if (!isToGo(host, vm) || host.driver.hangsOn(vm.name)) continue;
         const sinceMs = this.#waiting.get(vm.uid) ?? nowMs;
         waiting.set(vm.uid, sinceMs);
         if (nowMs - sinceMs < LIMIT_MS) continue;

@@ -36,6 +36,7 @@ function hasReason(state: ClusterState, { host, vm: started, restarts }: Run): b
   const vm = state.vm(started.name);
   const isMovingCold = vm?.moving !== undefined && moveOf(vm)?.live === undefined;
   if (vm?.uid !== started.uid || vm.deleting || vm.power === 'stopped' || isMovingCold) return true;
+  if (vm.volumeTransfer !== undefined) return true;
   if (vm.restarts !== restarts || buildGeneration(vm) > started.generation) return true;
   if ((vm.forced?.generation ?? 0) > started.generation) return true;
   if (vm.assignment?.epoch === started.epoch) return false;

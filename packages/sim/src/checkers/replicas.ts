@@ -10,7 +10,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { lineOf } from '@n3x/core/model/volume';
+import { lineOf, madeAt } from '@n3x/core/model/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { FailoverRules, Usable } from './failovers.ts';
@@ -155,6 +155,9 @@ export class ReplicaRules implements WorldObserver {
       }));
       this.#known.set(vm.uid, replicas);
       if (replicas.length > 0 || !wantsReplicas(vm) || (command !== undefined && OTHER_DATA.has(command.type)))
+        continue;
+      // A user's update or adoption has given it a further volume.
+      if (vmVolumes(vm).some(({ uid, declared, origin }) => declared && !origin && madeAt(uid) === state.index))
         continue;
       const home = vmVolumes(vm)[0]?.place?.hostId;
       const lost = before

@@ -9,7 +9,7 @@ import { offersSystem } from '@n3x/core/model/emulation';
 import { type Host, hostCapacity, hostLabels, hostZone } from '@n3x/core/model/host';
 import { hasPair } from '@n3x/core/model/placement';
 import { type Vm, vmPriority, vmResources, vmVolumes } from '@n3x/core/model/vm';
-import { isDisposable } from '@n3x/core/model/vm-data';
+import { isDisposable, isHostBound } from '@n3x/core/model/vm-data';
 import { projectOf } from '@n3x/core/model/vm-name';
 
 /** Whether a guarantee may protect `other` from being preempted by `vm`. This is not checked in more detail. */
@@ -43,6 +43,7 @@ function takes(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => bo
   if (placement.host !== undefined && placement.host !== host.name) return false;
   if (host.cordonedSinceMs !== undefined || host.facts === undefined) return false;
   if (vmVolumes(vm).some(({ created, place }) => created && place?.hostId !== host.id)) return false;
+  if (vm.home !== undefined && vm.home.hostId !== host.id && isHostBound(vm)) return false;
   const all = [...state.vms()].filter(({ assignment }) => assignment !== null);
   const on = (id: number) => all.filter((other) => other.assignment?.hostId === id && (id !== host.id || stays(other)));
   const here = on(host.id);

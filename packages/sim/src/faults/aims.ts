@@ -7,7 +7,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { CommandOutcome } from '@n3x/core/ports/client';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
-import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
+import type { ObservedHost, PlaceEvent, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
 import { MirrorFaults } from './mirror-faults.ts';
 import { Outages } from './outages.ts';
@@ -27,7 +27,7 @@ export interface AimedRates {
   readonly snapshot?: number;
   /** The leader is killed right after any host has told a client that its change took effect. */
   readonly answer?: number;
-  /** A host fails briefly, is cut off or runs out of room during a step of a snapshot, a copy or a restore. */
+  /** A host fails briefly, is cut off or runs out of room during a step of a snapshot, a copy, a restore or a transfer. */
   readonly step?: number;
   /** Hosts of VMs with replicas are away for longer than a lease, and replicas fall behind. */
   readonly outages?: true;
@@ -120,6 +120,12 @@ export class AimedFaults implements WorldObserver {
     if (event === 'restored') this.#outages?.restored(host);
     if (event === 'copied') this.#pools?.copied(host, uid);
     if (event === 'restored' || event === 'copied') this.#disturb(host);
+  }
+
+  place(host: ObservedHost, { type }: PlaceEvent): void {
+    if (!this.#isOn || (type !== 'adopting' && type !== 'releasing')) return;
+    this.#outages?.restored(host);
+    this.#disturb(host);
   }
 
   #disturb({ name: host }: ObservedHost): void {

@@ -56,7 +56,7 @@ export class Outages {
     if (mostReplicas(state, host.id) >= (lateMs < CHOOSY_MS ? 2 : 1)) this.#takeAway(host);
   }
 
-  /** This host has restored a volume. It may be away before its VM has a new replica, or before it has even started. */
+  /** This host has restored a volume, or transfers one. It may be away before its VM has a new replica, or before it has even started. */
   restored(host: ObservedHost): void {
     if (this.#random.below(8) === 0) this.#takeAway(host);
   }

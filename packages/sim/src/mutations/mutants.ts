@@ -34,6 +34,7 @@ import { NOTIFICATION_MUTATIONS } from './notifications.ts';
 import { OTHERS_MUTATIONS } from './others.ts';
 import { OUTAGE_MUTATIONS } from './outages.ts';
 import { OVERLOAD_MUTATIONS } from './overload.ts';
+import { OWN_DATA_MUTATIONS } from './own-data.ts';
 import { POOL_MUTATIONS } from './pools.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
 import { PROTECTED_MUTATIONS } from './protected.ts';
@@ -116,4 +117,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...CLONE_MUTATIONS,
   ...START_ORDER_MUTATIONS,
   ...FOLLOW_MUTATIONS,
+  ...OWN_DATA_MUTATIONS,
 ];

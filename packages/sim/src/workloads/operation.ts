@@ -149,6 +149,8 @@ export interface Workload {
   readonly notifications?: true;
   /** Whether admins shape the links of hosts. */
   readonly shaping?: true;
+  /** Adds guests with their own images and shares. Their users replace those of `data`. */
+  readonly ownData?: true;
   /** Adds devices, and VMs that compete for them. */
   readonly devices?: true;
   /** Adds VMs that start after each other. */

@@ -254,6 +254,11 @@ export function poolsOf(
     : 'instant';
 }
 
+/** Whether a workload has these users. */
+export function hasSnapshotUsers({ data, ownData }: Workload): boolean {
+  return data !== undefined && ownData === undefined;
+}
+
 /** The users of a workload about snapshots or replicas. */
 export function snapshotUsers(
   world: World,

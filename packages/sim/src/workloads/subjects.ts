@@ -17,6 +17,7 @@ import { LostChangeParts } from './lost-changes.ts';
 import { MirrorCopyParts } from './mirror-copies.ts';
 import { MirrorParts } from './mirrors.ts';
 import { NotificationParts } from './notifications.ts';
+import { OwnDataParts } from './own-data.ts';
 import type { Parts } from './parts.ts';
 import { relayParts } from './relays.ts';
 import { RemovalParts } from './removals.ts';
@@ -42,6 +43,7 @@ export function partsOf(
   if (workload.backups) parts.push(new BackupParts(world, state, random.fork('backups')));
   if (workload.notifications) parts.push(new NotificationParts(world, random.fork('notify')));
   if (workload.devices) parts.push(deviceParts(world, random.fork('devices')));
+  if (workload.ownData) parts.push(new OwnDataParts(world, state, random.fork('own data')));
   if (workload.live) parts.push(new LiveParts(world, random.fork('live'), workload.mirrors));
   if (workload.images) parts.push(new ImageParts(world, random.fork('images'), !workload.casualties));
   const mirrored = workload.mirrors && new MirrorParts(world, state, random, workload, trustsLeases);

@@ -5,6 +5,7 @@ import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
 import { mirrorBackupWorkload } from './mirror-copies.ts';
 import { mirrorWorkloads } from './mirror-workloads.ts';
 import type { Workload } from './operation.ts';
+import { ownDataWorkloads } from './own-data.ts';
 import { nextInProjects } from './projects.ts';
 import {
   BOUND,
@@ -793,4 +794,5 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     next: vmRead,
   },
   'mirror-backups': mirrorBackupWorkload(vmRead),
+  ...ownDataWorkloads(vmRead),
 };

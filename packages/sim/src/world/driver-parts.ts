@@ -6,6 +6,7 @@ import type { LiveAction } from '@n3x/core/ports/live';
 import type { MicroVm } from './micro-vm.ts';
 import type { MirrorData } from './mirrors/contents.ts';
 import type { VmCourse } from './observer.ts';
+import type { SimulatedPlaces } from './simulated-places.ts';
 
 /** The virtual time that a driver needs. */
 export interface DriverTime {
@@ -75,6 +76,7 @@ export interface MirrorDevices {
 
 /** The disks of the host, for a runner and its guest. */
 export interface DriverDisks {
+  readonly places?: SimulatedPlaces | undefined;
   readonly mirrors?: MirrorDevices | undefined;
   open(volumes: readonly AttachedVolume[], epoch: number): void;
   write(volumes: readonly AttachedVolume[]): void;

@@ -22,7 +22,7 @@ export interface MicroVm {
   /** Number of starts so far. */
   starts: number;
   again: readonly number[];
-  evaluated: { readonly vcpu: number; readonly memoryMib: number } | undefined;
+  evaluated: ObservedVm['evaluated'];
   unhealthy: boolean;
   /** Since when its guest is or was ill, on the host's clock; undefined for a process whose guest was well so far. */
   unhealthySinceMs: number | undefined;
@@ -95,8 +95,8 @@ export function standstillIn(vm: MicroVm | undefined): MicroVm['standstill'] {
 }
 
 function usedVolumes(volumes: readonly AttachedVolume[], isOpen: boolean): UsedVolume[] {
-  return volumes.flatMap(({ uid, name, mirror }) =>
-    mirror === undefined ? { uid, name, ...(isOpen && { isOpen }) } : [],
+  return volumes.flatMap(({ uid, name, mirror, declared }) =>
+    mirror === undefined ? { uid, name, ...(isOpen && { isOpen }), ...(declared && { declared }) } : [],
   );
 }
 

@@ -23,6 +23,24 @@ export type SnapshotEvent =
   /** It is whole. `contents` has its volumes by uid. */
   | { readonly type: 'taken' | 'fetched'; readonly id: string; readonly contents: ReadonlyMap<string, number> };
 
+/** An image or a share of a guest's own configuration, as one of its processes has it. */
+export interface PlaceContent {
+  readonly path: string;
+  readonly content: number;
+  /** The uid of the volume at that path. Undefined for a plain file. */
+  readonly volume: string | undefined;
+  /** The assignment of the process, and the generation that it was started for. */
+  readonly epoch: number;
+  readonly generation: number;
+}
+
+/** An event of the images and shares of the VM `name`. `found`: its guest starts, or is handed back. */
+export type PlaceEvent = { readonly name: string } & (
+  | { readonly type: 'found' | 'written'; readonly places: readonly PlaceContent[] }
+  | { readonly type: 'deleted'; readonly path: string }
+  | { readonly type: 'adopting' | 'releasing'; readonly path: string; readonly volume: string }
+);
+
 /** A host in the view of an observer. */
 export interface ObservedHost {
   readonly id: NodeId;
@@ -96,6 +114,8 @@ export interface WorldObserver {
   course?(host: ObservedHost, course: VmCourse): void;
   /** An event of a volume's data on this machine. */
   volume?(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void;
+  /** An event of a guest's own images and shares on this machine. */
+  place?(host: ObservedHost, event: PlaceEvent): void;
   /** An event of a snapshot on this machine. */
   snapshot?(host: ObservedHost, event: SnapshotEvent): void;
   /** The daemon of this machine changes or uses something that another member of a cluster left on its disks. */
@@ -148,6 +168,7 @@ export class Observers implements Required<WorldObserver> {
   readonly #acting: readonly Telling<'acting'>[];
   readonly #course: readonly Telling<'course'>[];
   readonly #volume: readonly Telling<'volume'>[];
+  readonly #place: readonly Telling<'place'>[];
   readonly #snapshot: readonly Telling<'snapshot'>[];
   readonly #touched: readonly Telling<'touched'>[];
   readonly #system: readonly Telling<'system'>[];
@@ -167,6 +188,7 @@ export class Observers implements Required<WorldObserver> {
     this.#acting = told(list, 'acting');
     this.#course = told(list, 'course');
     this.#volume = told(list, 'volume');
+    this.#place = told(list, 'place');
     this.#snapshot = told(list, 'snapshot');
     this.#touched = told(list, 'touched');
     this.#system = told(list, 'system');
@@ -220,6 +242,10 @@ export class Observers implements Required<WorldObserver> {
 
   volume(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
     for (const observer of this.#volume) observer.volume(host, uid, event, content);
+  }
+
+  place(host: ObservedHost, event: PlaceEvent): void {
+    for (const observer of this.#place) observer.place(host, event);
   }
 
   snapshot(host: ObservedHost, event: SnapshotEvent): void {

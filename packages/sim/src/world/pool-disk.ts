@@ -17,6 +17,8 @@ export interface Image {
   /** Number of writes. 0 when it is empty. */
   content: number;
   sizeMib: number;
+  /** The last transfer for which it was released. */
+  released?: number;
 }
 
 /** A copy of a volume for a move. */

@@ -33,6 +33,7 @@ import { BAD_SOURCE, builtFor, planMishaps } from './guest-life.ts';
 import { type MicroVm, observedOf, unstarted } from './micro-vm.ts';
 import type { VmCourse } from './observer.ts';
 import { askForKeys, bootWithKeys } from './simulated-keys.ts';
+import { isMountedBy } from './simulated-places.ts';
 import { isOf, NOBODY, type Tenant } from './tenant.ts';
 
 /** Slowdown factor of a slow driver. */
@@ -60,6 +61,8 @@ export class SimulatedDriver {
   readonly #vms = new Map<string, MicroVm>();
   /** Tokens of the builds that the current daemon has begun. */
   readonly #builds = new Set<number>();
+  /** True time until which an action hangs, by the name of its VM. */
+  readonly #hangsUntilMs = new Map<string, number>();
   #profile: DriverProfile;
   /** Current problems, one per fault. */
   readonly #troubles: DriverTrouble[] = [];
@@ -127,6 +130,11 @@ export class SimulatedDriver {
   /** Whether a full disk for VMs is the only problem here. */
   get isFull(): boolean {
     return this.#troubles.length > 0 && this.#troubles.every((kind) => kind === 'full-driver');
+  }
+
+  /** Whether an action on this VM hangs. */
+  hangsOn(name: string): boolean {
+    return this.#time.nowMs < (this.#hangsUntilMs.get(name) ?? 0);
   }
 
   /** Whether the guest of this assignment is ready and healthy. */
@@ -231,17 +239,18 @@ export class SimulatedDriver {
   }
 
   /** A user creates a microVM that n3x does not know. Observers know it by `uid`. */
-  place(name: string, uid: string, runs: boolean): void {
-    const runner = `/nix/store/${name}`;
+  place(name: string, uid: string, runs: boolean, runner = `/nix/store/${name}`): void {
     const process = runs ? { pid: this.#nextPid++, startedAtMs: this.#bootMs() } : undefined;
-    this.#vms.set(name, {
+    const vm = {
       ...unstarted(name, uid, this.tenant),
       managed: false,
       runner,
       bootedRunner: runner,
       process,
       ready: runs,
-    });
+    };
+    this.#vms.set(name, vm);
+    if (runs && this.#machine.disks.places?.open(vm)) this.#goOnWriting(vm, process, []);
     if (runs) this.#machine.onProcess(uid, true);
     this.#tell();
   }
@@ -257,10 +266,13 @@ export class SimulatedDriver {
   }
 
   /** Adopts an existing VM without touching its process. */
-  adopt({ name, uid, epoch, generation }: DriverVm): void {
+  adopt(vm: DriverVm): void {
+    const { name, uid, epoch, generation } = vm;
     const found = this.#vms.get(name);
     if (found?.uid !== uid || found.managed) return;
-    const built = { builtGeneration: generation, startedGeneration: generation };
+    const evaluated = this.#machine.disks.places?.evaluate(vm, found.runner);
+    if (typeof evaluated === 'string') return;
+    const built = { ...evaluated, builtGeneration: generation, startedGeneration: generation };
     Object.assign(found, { ...built, managed: true, epoch, restarts: 0, again: [], mark: this.tenant.mark });
     this.#tell();
   }
@@ -270,6 +282,7 @@ export class SimulatedDriver {
     const found = this.#vms.get(name);
     if (found?.uid !== uid) return;
     found.managed = false;
+    this.#machine.disks.places?.handBack(found);
     this.#tell();
   }
 
@@ -362,6 +375,8 @@ export class SimulatedDriver {
     const power = this.#power;
     const starts = action.type === 'start' ? this.#vms.get(action.vm.name)?.starts : undefined;
     if (action.type === 'build') this.#builds.add(token);
+    if (hangs)
+      this.#hangsUntilMs.set('vm' in action ? action.vm.name : action.name, this.#time.nowMs + this.#profile.hangMs);
     const usualMs = this.#slowed(this.#between(durationOf(this.#profile, action)));
     this.#time.after(hangs ? this.#profile.hangMs : usualMs, () => {
       if (power !== this.#power || (this.#isShuttingDown && action.type === 'start')) return;
@@ -421,6 +436,7 @@ export class SimulatedDriver {
         if (vm === undefined) return { ok: true };
         this.#end(vm);
         this.#vms.delete(action.name);
+        this.#machine.disks.places?.remove(action.name, action.discard);
         return { ok: true };
       }
     }
@@ -441,14 +457,20 @@ export class SimulatedDriver {
     const built = builtFor(wanted);
     if (found === undefined && this.#vms.has(name)) return refusal('NotManaged', `${name} is another VM`);
     if (built === undefined) return BAD_SOURCE;
-    this.#vms.set(name, Object.assign(found ?? unstarted(name, uid, this.tenant), built));
+    const evaluated = this.#machine.disks.places?.evaluate(wanted, built.runner ?? '', found);
+    if (typeof evaluated === 'string')
+      return { ok: false, reason: 'DataDropped', message: evaluated, retriable: false };
+    this.#vms.set(name, Object.assign(found ?? unstarted(name, uid, this.tenant), built, evaluated));
     return { ok: true };
   }
 
   #goOnWriting(vm: MicroVm, process: MicroVm['process'], volumes: readonly AttachedVolume[]): void {
     this.#time.after(this.#between(WRITE_MS), () => {
       if (vm.process !== process) return;
-      if (!vm.frozen && !vm.paused) this.#machine.disks.write(volumes);
+      if (!vm.frozen && !vm.paused) {
+        this.#machine.disks.write(volumes);
+        this.#machine.disks.places?.write(vm);
+      }
       this.#goOnWriting(vm, process, volumes);
     });
   }
@@ -489,10 +511,10 @@ export class SimulatedDriver {
     const { name, uid, epoch, volumes } = wanted;
     vm.paused = false;
     this.#machine.onCourse({ type: 'started', vm: wanted, restarts, devices });
-    if (volumes !== undefined) {
-      this.#machine.disks.open(volumes, epoch);
-      this.#goOnWriting(vm, vm.process, volumes);
-    }
+    if (volumes !== undefined) this.#machine.disks.open(volumes, epoch);
+    const hasPlaces = this.#machine.disks.places?.open(vm) === true;
+    const mounted = volumes?.filter((volume) => isMountedBy(vm.runner, volume));
+    if (mounted !== undefined || hasPlaces) this.#goOnWriting(vm, vm.process, mounted ?? []);
     this.#machine.onProcess(uid, true);
     const isBad = vm.runner.endsWith('/boot');
     const bootMs = this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs);

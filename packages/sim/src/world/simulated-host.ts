@@ -9,6 +9,7 @@ import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS, type LoopOptions } from '@n3x/core/loop/options';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { FormatRange } from '@n3x/core/machine/format-range';
+import { PLACES_SINCE } from '@n3x/core/machine/vm/data-places';
 import type { HostFacts } from '@n3x/core/model/host';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -24,6 +25,7 @@ import { NO_CRASH } from './rule.ts';
 import { SimulatedDriver } from './simulated-driver.ts';
 import { SimulatedFence } from './simulated-fence.ts';
 import { SimulatedNetworks } from './simulated-networks.ts';
+import { SimulatedPlaces } from './simulated-places.ts';
 import { SimulatedSnapshots } from './simulated-snapshots.ts';
 import { SimulatedSystem } from './simulated-system.ts';
 import { SimulatedVolumes } from './simulated-volumes.ts';
@@ -97,6 +99,11 @@ export class SimulatedHost implements ObservedHost {
       (uid, event, content) => parts.observer.volume?.(this, uid, event, content),
       (sourceId, uid, move, base) => parts.read(this, sourceId, { uid, move }, base),
     );
+    this.volumes.places = new SimulatedPlaces({
+      onEvent: (event) => parts.observer.place?.(this, event),
+      contentOf: (uid) => this.volumes.contentOf(uid),
+      readsPlaces: () => this.#formats[1] >= PLACES_SINCE,
+    });
     this.driver = new SimulatedDriver(
       ...([timeline, random.fork('driver'), () => this.clock.nowMs, parts.driver] as const),
       {

@@ -8,6 +8,7 @@
  * compared. If parts differ, the copy is torn: its content never existed.
  */
 
+import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
 import { type AttachedVolume, DEFAULT_POOL } from '@n3x/core/model/volume';
 import type { FilledVolume } from '@n3x/core/ports/backups';
@@ -35,6 +36,7 @@ import {
   type Source,
   TORN,
 } from './pool-disk.ts';
+import type { SimulatedPlaces } from './simulated-places.ts';
 import { NOBODY, type Tenant } from './tenant.ts';
 
 /** Callbacks to the loop. */
@@ -46,9 +48,13 @@ export interface VolumeListener {
 /** Asks the host with this id. */
 export type ReadSource = (sourceId: NodeId, uid: string, move: number, base: PartRef | undefined) => Source;
 
+type Transfer = Extract<VolumeAction, { type: 'adopt' | 'release' }>;
+
 /** Number of parts of a copy, and time in ms for each. */
 export const COPY_PARTS = 4;
 const PART_MS: readonly [number, number] = [20, 1_500];
+/** Time in ms for one step of an adoption or a release. */
+const TRANSFER_STEP_MS: readonly [number, number] = [10, 500];
 
 /**
  * In ms: time between two regular checks, duration of an action, and time until a disk is mounted after a power cut.
@@ -81,6 +87,8 @@ export class SimulatedVolumes {
   tenant: Tenant = NOBODY;
   /** Set on a machine with mirrored pools. They are on the same disk. */
   mirrors: MirrorDevices | undefined;
+  /** The images and shares of guests that are no volumes. */
+  places: SimulatedPlaces | undefined;
   /** Whether actions fail now and then. */
   isFlaky = true;
   /** Whether the disk has no room. */
@@ -220,6 +228,11 @@ export class SimulatedVolumes {
     this.#tell();
   }
 
+  /** The content of a volume for a guest that has it open. */
+  contentOf(uid: string): number {
+    return this.#mounted.images.get(uid)?.content ?? 0;
+  }
+
   /** The guest writes to its volumes. */
   write(volumes: readonly AttachedVolume[]): void {
     for (const { uid } of volumes) {
@@ -267,13 +280,14 @@ export class SimulatedVolumes {
     const { images, copies, others } = this.visible;
     const { failure } = this;
     this.#listener?.observed(
-      [...images.values(), ...others.images].map(({ mark, uid, pool, epoch, content, sizeMib }) => ({
+      [...images.values(), ...others.images].map(({ mark, uid, pool, epoch, content, sizeMib, released }) => ({
         mark,
         uid,
         pool,
         epoch,
         sizeMib,
         usedBytes: Math.max(0, content),
+        ...(released !== undefined && { released }),
       })),
       [...copies.values(), ...others.copies].map(({ mark, uid, pool, move, epoch, parts }) => ({
         mark,
@@ -290,6 +304,10 @@ export class SimulatedVolumes {
 
   #perform(incarnation: number, token: number, action: VolumeAction): void {
     const power = this.#power;
+    if (action.type === 'adopt' || action.type === 'release') {
+      this.#stepThrough(incarnation, token, this.#transfer(action));
+      return;
+    }
     if (action.type === 'copy') {
       this.#copyPart(incarnation, token, action);
       return;
@@ -301,6 +319,39 @@ export class SimulatedVolumes {
       if (outcome.ok) this.#tell();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
+  }
+
+  /** Takes the steps of an action one by one. The end of the daemon or a full disk may come before each. */
+  #stepThrough(incarnation: number, token: number, steps: Generator<void, VolumeOutcome>): void {
+    this.#time.after(this.#between(TRANSFER_STEP_MS), () => {
+      if (incarnation !== this.#incarnation) return;
+      const outcome = this.failure ?? (this.lacksRoom() ? NO_ROOM : steps.next().value);
+      if (outcome === undefined) return this.#stepThrough(incarnation, token, steps);
+      this.#tell();
+      this.#listener?.done(token, outcome);
+    });
+  }
+
+  /** The steps of an adoption or a release: the copy, its stamp, and the answer. The source stays valid. */
+  *#transfer(action: Transfer): Generator<void, VolumeOutcome> {
+    const { uid, pool, sizeMib, declared } = action.volume;
+    assert(declared !== undefined, 'only a declared volume is transferred');
+    const image = this.#disk.images.get(uid);
+    if (action.type === 'release') {
+      if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);
+      if (image.released === action.transfer) return { ok: true };
+      this.places?.copyOut(action.vm, declared.path, uid);
+      yield;
+      image.released = action.transfer;
+    } else if (image === undefined) {
+      const content = this.places?.copyIn(action.vm, declared.path, uid);
+      if (content === undefined) return refusal('NotAdoptable', `${action.vm} has no ${declared.path} on this host`);
+      yield;
+      this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, content, sizeMib });
+      this.#onData(uid, 'filled', content);
+    }
+    yield;
+    return { ok: true };
   }
 
   /** Reads the next part, until the copy is complete or the source cannot be read. */
@@ -356,7 +407,7 @@ export class SimulatedVolumes {
     return { ok: true };
   }
 
-  #do(action: Exclude<VolumeAction, { type: 'copy' }>): VolumeOutcome {
+  #do(action: Exclude<VolumeAction, { type: 'copy' } | Transfer>): VolumeOutcome {
     const { uid, pool } = action.volume;
     const { images, copies, others } = this.visible;
     const { mark } = this.tenant;
@@ -364,9 +415,6 @@ export class SimulatedVolumes {
       case 'create':
       case 'restore':
         return this.#make(action);
-      case 'adopt':
-      case 'release':
-        return refusal('NotAdoptable', `${action.vm} has no files on this host`);
       case 'grow': {
         const image = images.get(uid);
         if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);

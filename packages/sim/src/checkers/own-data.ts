@@ -1,0 +1,196 @@
+/**
+ * S9 for the images and shares of flakes and modules. The checker follows what guests write and find on the simulated
+ * disks, by path. The log tells it only what users have given up. It never reads a VM's list of places.
+ */
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isLeaving } from '@n3x/core/model/move';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { dataPathsIn } from '../world/guest-places.ts';
+import {
+  type ObservedHost,
+  type PlaceContent,
+  type PlaceEvent,
+  type SnapshotEvent,
+  Violation,
+  type WorldObserver,
+} from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
+import type { AppliedProposal } from './reference-machine.ts';
+
+export const OWN_DATA = rule('S9 own-data', {
+  summary: 'a guest finds its last writes in its own images and shares, unless its user has given them up',
+  broken: 'A guest has lost data. Look at what the log knew of its places when it got that host, build or volume.',
+  shows: ['clients', 'applies'],
+});
+
+export const NOT_DELETED = rule('S9 not-deleted', {
+  summary: 'n3x deletes the images and shares in the directory of a VM only if the VM is disposable',
+  broken: 'A host has deleted data that it had to set aside. Look at why it has removed the VM.',
+  shows: ['clients', 'applies'],
+});
+
+export const TRANSFER_STOPPED = rule('S9 transfer-stopped', {
+  summary: 'no guest runs while its data becomes a volume, or goes back to its directory',
+  broken: 'The guest can write to the form of its data that is given up. Look at the last report of its host.',
+  shows: ['clients', 'applies'],
+});
+
+/** Before this command format, the data of a module does not keep its VM on its host. */
+const PROTECTS_MODULES = 8;
+
+/** What a guest may expect. */
+interface Guest {
+  /** Its last writes, by path. */
+  readonly data: Map<string, PlaceContent & { readonly host: string }>;
+  /** The paths of its volumes as of the last entry, by uid. */
+  paths: ReadonlyMap<string, string>;
+  isDisposable: boolean;
+  /** The writes of earlier assignments are given up. */
+  firstEpoch: number;
+  /** The generation of its last rollback, which may return to a build without a volume. */
+  rolledBackAt: number;
+  /** The index of the last transfer for which a host has touched its data. */
+  transfer?: number | undefined;
+}
+
+/** Follows the data of all guests. A run must not use a name for two guests. */
+export class OwnDataRules implements WorldObserver {
+  readonly counts = {
+    startsWithFiles: 0,
+    startsWithMovedPlaces: 0,
+    startsAfterAdoption: 0,
+    startsAfterRelease: 0,
+    placesFromReplicas: 0,
+    placesDiscarded: 0,
+    failedTransfers: 0,
+  };
+  readonly #state: () => ClusterState | undefined;
+  readonly #runs: (hostId: number, name: string) => boolean;
+  readonly #guests = new Map<string, Guest>();
+  /** The volumes of each snapshot as it was taken, by its id. */
+  readonly #snapshots = new Map<string, ReadonlyMap<string, number>>();
+
+  /** `state` returns the agreed state. `runs` says whether a machine has a process of a VM, even a frozen one. */
+  constructor(state: () => ClusterState | undefined, runs: (hostId: number, name: string) => boolean) {
+    this.#state = state;
+    this.#runs = runs;
+  }
+
+  #guest(name: string): Guest {
+    const fresh = { data: new Map(), paths: new Map(), isDisposable: false, firstEpoch: 0, rolledBackAt: 0 };
+    const guest = this.#guests.get(name) ?? fresh;
+    this.#guests.set(name, guest);
+    return guest;
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
+    const state = this.#state();
+    for (const { object: vm } of changes) {
+      if (vm?.kind !== 'vm' || state === undefined) continue;
+      const guest = this.#guest(vm.name);
+      const before = guest.paths;
+      guest.paths = new Map(vmVolumes(vm).map(({ uid, declared }) => [uid, declared?.path ?? '']));
+      if (applied !== undefined) this.#followCommand(vm, applied.proposal.command, before);
+      followSpec(guest, vm);
+      if ((state.cluster?.commandFormat ?? 0) < PROTECTS_MODULES && vm.spec.source.kind === 'inline')
+        guest.firstEpoch = (isLeaving(vm) ? undefined : (vm.assignment ?? vm.takenFrom)?.epoch) ?? state.index;
+    }
+  }
+
+  #followCommand(vm: Vm, command: Command, before: Guest['paths']): void {
+    const { data, paths } = this.#guest(vm.name);
+    // The user chooses other data for a path. S5 checks that a volume has its own.
+    if (command.type === 'volumeDetach') data.delete(before.get(command.uid) ?? '');
+    if (command.type === 'volumeAttach') data.delete(paths.get(command.uid) ?? '');
+    if (command.type === 'vmVolumesTransferred' && command.failure !== undefined) this.counts.failedTransfers++;
+    if (command.type === 'vmUseReplica' && (command.acceptLoss === true || vm.spec.maxLossSeconds !== undefined))
+      this.#acceptReplica(vm);
+  }
+
+  /** The user has accepted older data, but only where the replica has some. */
+  #acceptReplica(vm: Vm): void {
+    const { data } = this.#guest(vm.name);
+    for (const { uid, declared, origin } of vmVolumes(vm)) {
+      const last = data.get(declared?.path ?? '');
+      const content = origin?.type === 'snapshot' ? this.#snapshots.get(origin.snapshot)?.get(origin.uid) : undefined;
+      if (last === undefined || content === undefined) continue;
+      data.set(last.path, { ...last, content, volume: uid, epoch: this.#state()?.index ?? 0 });
+      this.counts.placesFromReplicas++;
+    }
+  }
+
+  snapshot(_host: ObservedHost, event: SnapshotEvent): void {
+    if (event.type === 'taken') this.#snapshots.set(event.id, event.contents);
+  }
+
+  place(host: ObservedHost, event: PlaceEvent): void {
+    const { name } = event;
+    const { data, isDisposable } = this.#guest(name);
+    switch (event.type) {
+      case 'found':
+        this.#found(host, name, event.places);
+        return;
+      case 'written':
+        for (const one of event.places) {
+          // If clocks are too wrong for leases, a guest may write after its failover.
+          if (one.epoch >= (data.get(one.path)?.epoch ?? 0)) data.set(one.path, { ...one, host: host.name });
+        }
+        return;
+      case 'deleted':
+        if (!isDisposable) throw new Violation(NOT_DELETED, `${host.name} deletes ${event.path} of VM ${name}`);
+        this.counts.placesDiscarded++;
+        return;
+      default:
+        this.#transferring(host, event);
+    }
+  }
+
+  #transferring(host: ObservedHost, { type, name, path, volume }: Extract<PlaceEvent, { volume: string }>): void {
+    const transfer = this.#state()?.vm(name)?.volumeTransfer;
+    const isCurrent = transfer?.volumes.includes(volume) === true;
+    // The log has given this adoption up, so no guest will get its copy.
+    if (type === 'adopting' && !isCurrent) return;
+    if (this.#runs(host.id, name))
+      throw new Violation(TRANSFER_STOPPED, `${host.name} is ${type} ${path} of VM ${name}, whose guest runs`);
+    if (isCurrent) this.#guest(name).transfer = transfer.index;
+  }
+
+  #found(host: ObservedHost, name: string, places: readonly PlaceContent[]): void {
+    const guest = this.#guest(name);
+    if (guest.transfer !== undefined && guest.transfer === this.#state()?.vm(name)?.volumeTransfer?.index)
+      throw new Violation(TRANSFER_STOPPED, `VM ${name} starts on ${host.name} in the middle of a transfer`);
+    if (guest.isDisposable) return;
+    for (const last of guest.data.values()) {
+      if (last.epoch < guest.firstEpoch) continue;
+      const found = places.find(({ path }) => path === last.path);
+      const mayLack = !guest.paths.has(last.volume ?? '') || guest.rolledBackAt > last.generation;
+      if (found === undefined && mayLack) continue;
+      if (found?.content !== last.content) {
+        const what = found === undefined ? `no ${last.path}` : `${last.path} at ${found.content}`;
+        throw new Violation(
+          OWN_DATA,
+          `VM ${name} finds ${what} on ${host.name}, but left it at ${last.content} on ${last.host}`,
+        );
+      }
+      this.#count(last, found, last.host !== host.name);
+    }
+  }
+
+  #count(last: PlaceContent, found: PlaceContent, hasMoved: boolean): void {
+    if (hasMoved) this.counts.startsWithMovedPlaces++;
+    if (found.volume === undefined) this.counts[last.volume === undefined ? 'startsWithFiles' : 'startsAfterRelease']++;
+    else if (last.volume === undefined) this.counts.startsAfterAdoption++;
+  }
+}
+
+/** Notes what a spec gives up: all data if it is disposable, and the files that a build lacks once it has proved itself. */
+function followSpec(guest: Guest, { spec, revision }: Vm): void {
+  guest.isDisposable ||= spec.disposable === true;
+  if (revision?.restores !== undefined) guest.rolledBackAt = revision.generation;
+  if (revision?.state !== 'ready') return;
+  const kept = [...dataPathsIn(JSON.stringify(spec.source)), ...guest.paths.values()];
+  for (const path of guest.data.keys()) if (!kept.includes(path)) guest.data.delete(path);
+}

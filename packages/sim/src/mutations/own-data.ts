@@ -1,0 +1,71 @@
+/** Planted bugs in the care for the images and shares of flakes and modules. */
+import { bug, type Mutation } from './mutation.ts';
+
+const OWN = { workload: 'own-data', profile: 'default', hosts: 3, durationMs: 30_000, budget: 30 } as const;
+const UPGRADED = { ...OWN, profile: 'released' } as const;
+
+/** The planted bugs of S9. */
+export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
+  bug('module-places-ignored', 'only the places of a flake keep a VM on its host', OWN, {
+    find: 'return vm.spec.disposable === true ? [] : placesOf(vm)',
+    replace: "return vm.spec.disposable === true || vm.spec.source.kind === 'inline' ? [] : placesOf(vm)",
+  }),
+  bug('unknown-is-no-data', 'a VM with unknown places may leave its host', UPGRADED, {
+    find: "if (place.obstacle === 'scratch' || (place.readOnly",
+    replace: "if (place.type === 'unknown' || place.obstacle === 'scratch' || (place.readOnly",
+  }),
+  bug('older-vms-get-no-places', 'the rise of the command format leaves existing VMs as they are', UPGRADED, {
+    find: 'introducePlaces(tx);',
+    replace: 'void tx;',
+  }),
+  bug('start-before-places', 'a host starts a build before the log has its places', OWN, {
+    find: '!placesAreKnown(vm, observed)',
+    replace: 'false',
+  }),
+  bug(
+    'occupied-place-gets-volume',
+    'existing data gets a new, empty volume in its place',
+    OWN,
+    {
+      find: 'place.isOccupied === true || ',
+      replace: '',
+    },
+    {
+      find: " || known.some(({ type }) => type === 'unknown')) return vm;",
+      replace: ') return vm;',
+    },
+  ),
+  bug('build-drops-volume', 'a build may lack the path of a volume', OWN, {
+    find: '...neededVolumes(vm),',
+    replace: '',
+  }),
+  bug('adoption-of-first-place', 'an adoption copies only its first place', OWN, {
+    find: "begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added)",
+    replace: "begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added.slice(0, 1))",
+  }),
+  bug(
+    'adoption-counts-early',
+    'an adoption counts when its VM loses its host before the last entry',
+    { ...OWN, profile: 'leases', budget: 100 },
+    {
+      find: 'created || !volumeTransfer.volumes.includes(uid)',
+      replace: 'true',
+    },
+  ),
+  bug('transfer-while-it-runs', 'a transfer does not wait for the guest to stop', OWN, {
+    find: 'status.reason !== TRANSFERRING || status.observedGeneration !== vm.generation',
+    replace: 'false',
+  }),
+  bug('failed-release-deletes', 'a release deletes the volumes after a failure', OWN, {
+    find: "(transfer.type === 'adopt') === (failure === undefined)",
+    replace: "transfer.type === 'adopt' && failure === undefined",
+  }),
+  bug('failed-transfer-stays', 'a failure does not end a transfer', OWN, {
+    find: '{ report: { ...report, failure: failure.message.slice(0, 512) } }',
+    replace: 'undefined',
+  }),
+  bug('removal-discards-data', 'the removal of any VM deletes its images and shares', OWN, {
+    find: 'vm.spec.disposable === true && !vm.deleting && ',
+    replace: '',
+  }),
+];

@@ -1,0 +1,151 @@
+/** The requests of users whose flakes and modules declare images and shares. Many of them must be refused. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Vm, type VmSpec, type VmSpecInput, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm';
+import { BAD_MODULE } from '../world/driver-parts.ts';
+import { dataPathsIn, declaring, type PlaceName, SHARED_STORAGE } from '../world/guest-places.ts';
+import type { Pick } from './asker.ts';
+
+/** A VM that needs a host of its own, and preempts others for it. */
+export const URGENT = 'urgent';
+const URGENT_SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 32_768, priority: 10 });
+
+const CONFIGURATIONS: readonly (readonly PlaceName[])[] = [
+  [],
+  ['var'],
+  ['persist'],
+  ['var', 'persist'],
+  ['renamed', 'persist'],
+  ['tuned'],
+  ['tuned', 'overlay'],
+  ['var', 'tuned'],
+  ['var', 'persist', 'tuned'],
+  ['var', 'outside'],
+  ['persist', 'nas'],
+];
+
+const POLICIES: readonly Partial<VmSpecInput>[] = [
+  {},
+  { failover: 'restart' },
+  { failover: 'restart', maxLossSeconds: 24 },
+  { failover: 'restart', maxLossSeconds: 24 },
+  { failover: 'stay' },
+  { disposable: true },
+];
+
+/** What a user looks at for one request. */
+export interface View {
+  readonly state: ClusterState;
+  readonly vm: Vm;
+  readonly pick: Pick;
+  readonly random: Random;
+}
+
+type Wish = (view: View) => Command | undefined;
+
+/** A source with some places. With `isBroken`, the guest of a module never gets ready. */
+function drawSource(kind: VmSpec['source']['kind'], pick: Pick, isBroken = false): VmSpecInput['source'] {
+  const names = pick(CONFIGURATIONS) ?? [];
+  const text = declaring(names);
+  if (kind === 'flake') return { kind, ref: `github:people/${text}`, attribute: 'guest' };
+  const broken = isBroken ? [{ kind: 'text', name: BAD_MODULE, text: 'boot' } as const] : [];
+  return { kind, modules: names.length === 0 ? broken : [...broken, { kind: 'text', name: 'data', text }] };
+}
+
+/** The spec of a new guest. */
+export function drawSpec(kind: VmSpec['source']['kind'], pick: Pick): VmSpec {
+  return vmSpecSchema.parse({
+    source: drawSource(kind, pick),
+    memoryMib: 64,
+    readyTimeoutSeconds: 8,
+    ...pick(POLICIES),
+  });
+}
+
+const start: Wish = ({ state, pick }) => {
+  const vm = pick([...state.vms()].filter(({ power }) => power === 'stopped'));
+  return vm && { type: 'vmSetPower', name: vm.name, power: 'running' };
+};
+
+const update: Wish = ({ vm: { name, spec, status }, pick, random }) => {
+  const source = drawSource(spec.source.kind, pick, status.phase === 'running' && random.below(6) === 0);
+  return { type: 'vmUpdate', name, spec: vmSpecSchema.parse({ ...spec, source }), rebuild: false };
+};
+
+const rebuild: Wish = ({ vm: { name, spec } }) => ({ type: 'vmUpdate', name, spec, rebuild: true });
+
+const shareStorage: Wish = ({ vm: { name, spec } }) => ({
+  type: 'vmUpdate',
+  name,
+  spec: { ...spec, sharedStorage: [SHARED_STORAGE] },
+  rebuild: false,
+});
+
+const rollBack: Wish = ({ vm }) => ({ type: 'vmRollback', name: vm.name });
+
+const adoptVolumes: Wish = ({ vm, random }) => {
+  const paths = dataPathsIn(JSON.stringify(vm.spec.source)).filter(
+    (path) => !path.startsWith('/') && random.below(6) > 0,
+  );
+  return { type: 'vmAdoptVolumes', name: vm.name, places: paths.map((path) => ({ path, mib: 64 })) };
+};
+
+const release: Wish = ({ vm }) =>
+  vm.status.pid === undefined && vm.power === 'running' ? undefined : { type: 'vmRelease', name: vm.name };
+
+const migrate: Wish = ({ state, vm: { name, uid, assignment }, pick }) => {
+  const targetId = pick([...state.hosts()])?.id;
+  if (assignment === null || targetId === undefined) return undefined;
+  return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId };
+};
+
+const replicate: Wish = ({ vm }) => {
+  const [volume] = vmVolumes(vm);
+  return volume && { type: 'volumeSet', uid: volume.uid, changes: { replicateSeconds: 5, replicas: 2 } };
+};
+
+const rewire: Wish = ({ state, vm, pick, random }) => {
+  const stopped = pick([...state.vms()].filter(({ power }) => power === 'stopped'));
+  if (stopped === undefined) return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
+  const stored = pick([...state.table('volume').all()]);
+  const mountPoint = stored?.declared?.mountPoint;
+  const hasPlace = stopped.dataPlaces?.some((place) => place.mountPoint === mountPoint) === true;
+  if (stored !== undefined && mountPoint !== undefined && hasPlace && random.below(3) > 0)
+    return { type: 'volumeAttach', name: stopped.name, uid: stored.uid, mountPoint };
+  const volume = pick(vmVolumes(stopped));
+  return volume && { type: 'volumeDetach', uid: volume.uid };
+};
+
+const protect: Wish = ({ vm, random }) => ({ type: 'vmProtect', name: vm.name, isOn: random.below(3) === 0 });
+
+const remove: Wish = ({ vm, random }) => ({ type: 'vmDelete', name: vm.name, keepVolumes: random.below(2) === 0 });
+
+const preempt: Wish = ({ state }) =>
+  state.vm(URGENT) === undefined
+    ? { type: 'vmCreate', name: URGENT, uid: `urgent${state.index}`, spec: URGENT_SPEC, power: 'running' }
+    : { type: 'vmDelete', name: URGENT };
+
+const WEIGHTS: readonly (readonly [Wish, number])[] = [
+  [start, 3],
+  [update, 4],
+  [rebuild, 1],
+  [shareStorage, 1],
+  [rollBack, 1],
+  [adoptVolumes, 8],
+  [release, 3],
+  [migrate, 8],
+  [replicate, 5],
+  [rewire, 4],
+  [protect, 1],
+  [remove, 1],
+  [preempt, 1],
+];
+const WISHES = WEIGHTS.flatMap(([wish, weight]) => new Array<Wish>(weight).fill(wish));
+
+/** The next request, if the user has one. */
+export function drawRequest(view: View): Command | undefined {
+  // A VM must be left alone for a while to get replicas.
+  const isLeftAlone = view.vm.spec.maxLossSeconds !== undefined && view.random.below(6) > 0;
+  return (isLeftAlone ? adoptVolumes : view.pick(WISHES))?.(view);
+}

@@ -1,0 +1,128 @@
+/** The parts of a run whose guests have their own images and shares. Some of these guests are older than n3x. */
+import type { Random } from '@n3x/core/base/random';
+import { driverVm } from '@n3x/core/host/vm/want';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { PLACES_SINCE } from '@n3x/core/machine/vm/data-places';
+import type { Vm } from '@n3x/core/model/vm';
+import { OwnDataRules } from '../checkers/own-data.ts';
+import type { Trace } from '../trace/trace.ts';
+import { badnessOf } from '../world/driver-parts.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import { FailoverRequests } from './failover-requests.ts';
+import type { Workload } from './operation.ts';
+import { drawRequest, drawSpec, URGENT } from './own-data-users.ts';
+import type { Parts } from './parts.ts';
+import { SNAPSHOT_USER } from './snapshot-users.ts';
+
+const GUESTS = 8;
+
+/** The workloads with these parts. */
+export function ownDataWorkloads(next: Workload['next']): Record<string, Workload> {
+  const base = { clients: 1, pauseMs: 3_000, membership: false, ownData: true, data: 'replicas', next } as const;
+  return {
+    'own-data': {
+      ...base,
+      name: 'own-data',
+      summary: 'guests with their own images and shares, which become volumes, move and are handed back',
+      moves: true,
+      aims: { step: 30, outages: true },
+    },
+    'own-data-rollouts': {
+      ...base,
+      name: 'own-data-rollouts',
+      summary: 'like own-data, while hosts get new NixOS systems',
+      rollouts: true,
+    },
+  };
+}
+
+/** Does what the API of a host does after an adoption or a release is in the log. */
+function changeMarks({ id, loop, driver }: SimulatedHost): void {
+  for (const vm of loop?.state.vmsOnHost(id) ?? []) {
+    if (vm.releasing === true) {
+      if (driver.manages(vm.name)) driver.release(vm.name, vm.uid);
+    } else if (!vm.deleting && vm.adoptedAt !== undefined && vm.adoptedAt === vm.assignment?.epoch) {
+      driver.adopt(driverVm(vm, vm.adoptedAt));
+    }
+  }
+}
+
+/** Whether a user has asked for a build that cannot run, and n3x has none to go back to. */
+function isBroken({ spec, revision, status }: Vm): boolean {
+  if (revision?.state !== 'failed') return false;
+  return badnessOf(spec) !== '' || (status.reason === 'DataDropped' && revision.restores === undefined);
+}
+
+/** What a run needs to exercise and check S9. */
+export class OwnDataParts implements Parts {
+  readonly rules: OwnDataRules;
+  readonly observer: OwnDataRules;
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #failovers: FailoverRequests;
+  #made = 0;
+  #isFinished = false;
+
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
+    this.#world = world;
+    this.#random = random;
+    this.#failovers = new FailoverRequests(random);
+    this.rules = new OwnDataRules(state, (hostId, name) => world().hostById(hostId)?.driver.runs(name) === true);
+    this.observer = this.rules;
+  }
+
+  around(inner: Tampering): Tampering {
+    return inner;
+  }
+
+  start(trace: Trace): void {
+    new Asker<Command>(this.#world(), this.#random, trace, {
+      name: SNAPSHOT_USER,
+      pauseMs: 150,
+      choose: (state, through, pick) => (through.isStalled ? [] : this.#choose(state, through, pick)),
+      text: (command) => `asks for ${JSON.stringify(command)}`,
+    }).start();
+  }
+
+  /** From now on, users only complete adoptions and releases, and stop the guests that they have broken. */
+  finish(): void {
+    this.#isFinished = true;
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    const vm = [...state.vms()].find(({ volumeTransfer }) => volumeTransfer !== undefined);
+    return vm && `the transfer of the data of VM ${vm.name} has not ended`;
+  }
+
+  #choose(state: ClusterState, through: SimulatedHost, pick: Pick): Command[] {
+    changeMarks(through);
+    const vms = [...state.vms()].filter(({ name }) => name !== URGENT);
+    if (this.#isFinished) {
+      const broken = vms.filter((vm) => vm.power === 'running' && !vm.deleting && isBroken(vm));
+      return broken.map(({ name }) => ({ type: 'vmSetPower', name, power: 'stopped' }));
+    }
+    const vm = pick(vms);
+    if (vm === undefined || vms.length < GUESTS)
+      return through.loop?.status.hasQuorum ? [this.#create(through, pick)] : [];
+    const request = drawRequest({ state, vm, pick, random: this.#random });
+    return [...(request === undefined ? [] : [request]), ...this.#failovers.next(state, vms, pick)];
+  }
+
+  #create(host: SimulatedHost, pick: Pick): Command {
+    const name = `guest-${++this.#made}`;
+    const spec = drawSpec(this.#random.below(2) === 0 ? 'flake' : 'inline', pick);
+    const guest = { name, uid: name, spec, power: 'running' } as const;
+    if (spec.source.kind === 'inline' || this.#random.below(2) === 0) return { type: 'vmCreate', ...guest };
+    host.driver.place(name, name, true, `/nix/store/${spec.source.ref}`);
+    // No watchdog knows the process that it has now.
+    const { maxLossSeconds: _, ...rest } = spec;
+    const isPinned = (host.loop?.state.cluster?.commandFormat ?? 0) < PLACES_SINCE;
+    const placement = { ...spec.placement, ...(isPinned && { host: host.name }) };
+    const failover = isPinned ? 'stay' : 'off';
+    return { type: 'vmAdopt', ...guest, spec: { ...rest, failover, placement }, hostId: host.id };
+  }
+}

@@ -1,0 +1,37 @@
+/** The images and shares that simulated flakes and modules declare. A source lists them by name, and so does its runner's path. */
+import type { DataPlace } from '@n3x/core/model/data-place';
+
+/** A folder that all hosts have. */
+export const SHARED_STORAGE = '/mnt/nas';
+
+const PLACES = {
+  var: { type: 'image', path: 'var.img', mountPoint: '/var', sizeMib: 64, fsType: 'ext4' },
+  renamed: { type: 'image', path: 'state.img', mountPoint: '/var', sizeMib: 64, fsType: 'ext4' },
+  // Without a size, only `volume adopt` makes it a volume.
+  tuned: { type: 'image', path: 'tuned.img', mountPoint: '/srv', fsType: 'ext4' },
+  persist: { type: 'share', path: 'persist', mountPoint: '/persist' },
+  outside: { type: 'share', path: '/srv/media', mountPoint: '/media' },
+  nas: { type: 'share', path: SHARED_STORAGE, mountPoint: '/nas' },
+  overlay: { type: 'image', path: 'overlay.img', mountPoint: '/nix/.rw-store', obstacle: 'scratch' },
+  store: { type: 'share', path: '/nix/store', readOnly: true },
+} as const satisfies Record<string, DataPlace>;
+
+/** The name of a place. */
+export type PlaceName = keyof typeof PLACES;
+
+/** The text with which a source declares these places. */
+export function declaring(names: readonly PlaceName[]): string {
+  return ['declares', 'store', ...names].join('-');
+}
+
+/** The places in the text of a source or a runner. Undefined for a guest without such Nix code. */
+export function declaredIn(text: string): DataPlace[] | undefined {
+  const names = /declares-([a-z-]+)/.exec(text)?.[1]?.split('-');
+  return names && Object.entries(PLACES).flatMap(([name, place]) => (names.includes(name) ? place : []));
+}
+
+/** The paths among them at which a guest expects its last writes, and which are on the disk of one host. */
+export function dataPathsIn(text: string): string[] {
+  const others: readonly DataPlace[] = [PLACES.nas, PLACES.overlay, PLACES.store];
+  return (declaredIn(text) ?? []).flatMap((place) => (others.includes(place) ? [] : place.path));
+}

@@ -1,0 +1,129 @@
+/**
+ * The images and shares of the guests on one host, with a counter in place of data. Like the real one, a runner creates
+ * a missing image empty. The real driver also refuses a start if an image has vanished from its host. This one does not, so
+ * that every wrong decision shows.
+ */
+import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
+import type { DataPlace } from '@n3x/core/model/data-place';
+import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { dataPathsIn, declaredIn } from './guest-places.ts';
+import type { MicroVm } from './micro-vm.ts';
+import type { PlaceEvent } from './observer.ts';
+
+/** What the places need of their machine. */
+export interface PlacesMachine {
+  onEvent(event: PlaceEvent): void;
+  /** The content of a volume, as a guest sees it. */
+  contentOf(uid: string): number;
+  /** Whether its n3xd reads places. Earlier versions only count them. */
+  readsPlaces(): boolean;
+}
+
+/** Whether the guest of this runner mounts a volume. */
+export function isMountedBy(runner: string, { declared }: AttachedVolume): boolean {
+  return declared === undefined || dataPathsIn(runner).includes(declared.path);
+}
+
+function volumeAt({ volumes }: Pick<MicroVm, 'volumes'>, path: string): string | undefined {
+  return volumes?.find(({ declared }) => declared?.path === path)?.uid;
+}
+
+/** The files of guests that are no volumes. */
+export class SimulatedPlaces {
+  readonly #machine: PlacesMachine;
+  /** Contents by the name of the VM, and by path. */
+  readonly #files = new Map<string, Map<string, number>>();
+
+  constructor(machine: PlacesMachine) {
+    this.#machine = machine;
+  }
+
+  #filesOf(name: string): Map<string, number> {
+    const files = this.#files.get(name) ?? new Map<string, number>();
+    this.#files.set(name, files);
+    return files;
+  }
+
+  /** What the evaluation of a runner adds to a build, or why it must not replace the `installed` one. */
+  evaluate(vm: DriverVm, runner: string, installed?: MicroVm): Partial<MicroVm> | string {
+    const declared = declaredIn(runner);
+    if (declared === undefined && declaredIn(installed?.runner ?? '') === undefined)
+      return droppedVolumeProblem(vm) ?? {};
+    if (installed?.managed === true && installed.runner === runner) return { evaluated: installed.evaluated };
+    const { vcpu, memoryMib } = vm.spec;
+    const counted = { vcpu, memoryMib, disks: declared?.filter(({ readOnly }) => !readOnly).length ?? 0 };
+    if (!this.#machine.readsPlaces()) return { evaluated: counted };
+    // A build that exists is not evaluated again.
+    const known = vm.restore ?? (vm.made?.runner === runner ? vm.made : undefined);
+    const listed = known === undefined || known.evaluated?.places !== undefined ? (declared ?? []) : undefined;
+    const files = this.#filesOf(vm.name);
+    const places = listed?.map((one): DataPlace => (files.has(one.path) ? { ...one, isOccupied: true } : one));
+    const problem = droppedVolumeProblem(vm, places) ?? this.#renameProblem(vm, installed?.evaluated?.places, places);
+    return problem ?? { evaluated: { ...counted, ...(places && { places }) } };
+  }
+
+  #renameProblem(vm: DriverVm, before: readonly DataPlace[] = [], next: readonly DataPlace[] = []): string | undefined {
+    if (vm.restore !== undefined || vm.spec.disposable === true) return undefined;
+    const files = this.#filesOf(vm.name);
+    const renamed = before
+      .filter(({ path }) => files.has(path) && volumeAt(vm, path) === undefined)
+      .find((old) => next.some(({ path, mountPoint }) => mountPoint === old.mountPoint && !files.has(path)));
+    return renamed && `the build has another path for ${renamed.mountPoint}`;
+  }
+
+  /** A guest starts. Files in the way of its volumes are set aside. Returns whether it has a place to write to. */
+  open(vm: MicroVm): boolean {
+    for (const { declared } of vm.volumes ?? []) if (declared) this.#filesOf(vm.name).delete(declared.path);
+    this.#tell('found', vm);
+    this.write(vm);
+    return dataPathsIn(vm.bootedRunner).length > 0;
+  }
+
+  /** A guest writes to its files. It has just written to its volumes. */
+  write(vm: MicroVm): void {
+    for (const path of dataPathsIn(vm.bootedRunner)) {
+      const files = this.#filesOf(vm.name);
+      if (volumeAt(vm, path) === undefined) files.set(path, (files.get(path) ?? 0) + 1);
+    }
+    this.#tell('written', vm);
+  }
+
+  /** n3x lets go of a VM. Its next start has only its files. */
+  handBack(vm: MicroVm): void {
+    if (declaredIn(vm.runner) === undefined) return;
+    vm.volumes = [];
+    this.#tell('found', vm);
+  }
+
+  #tell(type: 'found' | 'written', vm: MicroVm): void {
+    const { name, epoch, startedGeneration: generation } = vm;
+    const places = dataPathsIn(vm.bootedRunner).map((path) => {
+      const volume = volumeAt(vm, path);
+      const content = volume === undefined ? (this.#filesOf(name).get(path) ?? 0) : this.#machine.contentOf(volume);
+      return { path, volume, content, epoch, generation };
+    });
+    this.#machine.onEvent({ type, name, places });
+  }
+
+  /** Removes the directory of a VM. It deletes the paths in `discard`, and sets the others aside. */
+  remove(name: string, discard: readonly string[] = []): void {
+    const files = this.#files.get(name);
+    for (const path of files?.keys() ?? []) {
+      if (discard.includes(path)) this.#machine.onEvent({ type: 'deleted', name, path });
+      if (!path.startsWith('/')) files?.delete(path);
+    }
+  }
+
+  /** Reads a file for its adoption as `volume`. Undefined if it is missing. */
+  copyIn(name: string, path: string, volume: string): number | undefined {
+    this.#machine.onEvent({ type: 'adopting', name, path, volume });
+    return this.#filesOf(name).get(path);
+  }
+
+  /** Puts the content of a volume at its path. */
+  copyOut(name: string, path: string, volume: string): void {
+    this.#machine.onEvent({ type: 'releasing', name, path, volume });
+    this.#filesOf(name).set(path, this.#machine.contentOf(volume));
+  }
+}
