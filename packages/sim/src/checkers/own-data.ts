@@ -95,8 +95,11 @@ export class OwnDataRules implements WorldObserver {
       guest.paths = new Map(vmVolumes(vm).map(({ uid, declared }) => [uid, declared?.path ?? '']));
       if (applied !== undefined) this.#followCommand(vm, applied.proposal.command, before);
       followSpec(guest, vm);
-      if ((state.cluster?.commandFormat ?? 0) < PROTECTS_MODULES && vm.spec.source.kind === 'inline')
-        guest.firstEpoch = (isLeaving(vm) ? undefined : (vm.assignment ?? vm.takenFrom)?.epoch) ?? state.index;
+      if ((state.cluster?.commandFormat ?? 0) < PROTECTS_MODULES && vm.spec.source.kind === 'inline') {
+        const home = isLeaving(vm) ? undefined : (vm.assignment ?? vm.takenFrom);
+        // The cancellation of a move brings no files back.
+        guest.firstEpoch = Math.max(guest.firstEpoch, home?.epoch ?? state.index);
+      }
     }
   }
 
