@@ -13,6 +13,7 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import { builtInFigures } from '@n3x/core/model/link-profile';
 import { networkSpecSchema } from '@n3x/core/model/network';
 import t from 'tap';
+import { declaring } from '../world/guest-places.ts';
 import { processorOf } from '../world/processors.ts';
 import { answer } from './answer.ts';
 import { Original } from './twin.ts';
@@ -56,6 +57,21 @@ t.test('a death says which VMs must be built, and counts no build on a ready hos
   const got = moved(answer(slow, question, 1));
   t.match(got, { runner: 'ready', hosts: ['n3'] });
   t.ok((got?.downMs?.[1] ?? 600_000) < 600_000);
+});
+
+t.test('a guest from a flake fails over with the volume of its own image', async (t) => {
+  const source = { kind: 'flake', ref: `github:people/${declaring(['var'])}`, attribute: 'db' } as const;
+  const spec = sampleSpec({ source, failover: 'restart', maxLossSeconds: 30 });
+  const create = { type: 'vmCreate', name: 'db', uid: 'db', spec, power: 'running' } as const;
+  const grown = grownCluster(new SeededRandom(1), 3, 3, [create], 'instant');
+  const state = stateOf(grown);
+  const vm = state.vm('db');
+  assert(vm?.volumes?.length === 1, 'its image is a volume');
+  // The reference of a real flake says nothing about its images.
+  state.put({ ...vm, spec: { ...vm.spec, source: { ...source, ref: 'github:people/db' } } });
+  const host = state.host(vm.assignment?.hostId ?? 0)?.name ?? '';
+  const got = answer(new Original(state, 'n1', grown.leader?.clock.wallMs ?? 0), { type: 'dies', host }, 1);
+  t.same(outcomes(got), ['db moves']);
 });
 
 t.test('a VM with a fresh replica fails over with its data, as the quick forecast says', async (t) => {

@@ -157,6 +157,8 @@ export class Original {
       const host = world.resume(member, this.#snapshot);
       host.clock.jumpWall(this.atMs - host.clock.wallMs);
       host.volumes.isFlaky = false;
+      // A twin cannot evaluate the Nix code of real guests, so they keep the places that the state has.
+      host.volumes.places = undefined;
       host.networks.isFlaky = false;
       transfers.attach(host);
       if (secrets !== undefined) secrets.of(host).keys = member.sealKeys ?? [];

@@ -24,14 +24,15 @@ export function declaring(names: readonly PlaceName[]): string {
   return ['declares', 'store', ...names].join('-');
 }
 
-/** The places in the text of a source or a runner. Undefined for a guest without such Nix code. */
-export function declaredIn(text: string): DataPlace[] | undefined {
+/** The places in the text of a source or a runner. */
+export function declaredIn(text: string): DataPlace[] {
   const names = /declares-([a-z-]+)/.exec(text)?.[1]?.split('-');
-  return names && Object.entries(PLACES).flatMap(([name, place]) => (names.includes(name) ? place : []));
+  if (names === undefined) return [];
+  return Object.entries(PLACES).flatMap(([name, place]) => (names.includes(name) ? place : []));
 }
 
 /** The paths among them at which a guest expects its last writes, and which are on the disk of one host. */
 export function dataPathsIn(text: string): string[] {
   const others: readonly DataPlace[] = [PLACES.nas, PLACES.overlay, PLACES.store];
-  return (declaredIn(text) ?? []).flatMap((place) => (others.includes(place) ? [] : place.path));
+  return declaredIn(text).flatMap((place) => (others.includes(place) ? [] : place.path));
 }

@@ -5,6 +5,7 @@
  */
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
 import type { DataPlace } from '@n3x/core/model/data-place';
+import { hasOwnCode } from '@n3x/core/model/vm-data';
 import type { AttachedVolume } from '@n3x/core/model/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { dataPathsIn, declaredIn } from './guest-places.ts';
@@ -47,16 +48,15 @@ export class SimulatedPlaces {
 
   /** What the evaluation of a runner adds to a build, or why it must not replace the `installed` one. */
   evaluate(vm: DriverVm, runner: string, installed?: MicroVm): Partial<MicroVm> | string {
-    const declared = declaredIn(runner);
-    if (declared === undefined && declaredIn(installed?.runner ?? '') === undefined)
-      return droppedVolumeProblem(vm) ?? {};
-    if (installed?.managed === true && installed.runner === runner) return { evaluated: installed.evaluated };
+    if (!hasOwnCode(vm.spec) && installed?.evaluated?.disks === undefined) return droppedVolumeProblem(vm) ?? {};
     const { vcpu, memoryMib } = vm.spec;
-    const counted = { vcpu, memoryMib, disks: declared?.filter(({ readOnly }) => !readOnly).length ?? 0 };
+    if (installed?.runner === runner) return { evaluated: { ...installed.evaluated, vcpu, memoryMib } };
+    const declared = declaredIn(runner);
+    const counted = { vcpu, memoryMib, disks: declared.filter(({ readOnly }) => !readOnly).length };
     if (!this.#machine.readsPlaces()) return { evaluated: counted };
     // A build that exists is not evaluated again.
     const known = vm.restore ?? (vm.made?.runner === runner ? vm.made : undefined);
-    const listed = known === undefined || known.evaluated?.places !== undefined ? (declared ?? []) : undefined;
+    const listed = known === undefined || known.evaluated?.places !== undefined ? declared : undefined;
     const files = this.#filesOf(vm.name);
     const places = listed?.map((one): DataPlace => (files.has(one.path) ? { ...one, isOccupied: true } : one));
     const problem = droppedVolumeProblem(vm, places) ?? this.#renameProblem(vm, installed?.evaluated?.places, places);
@@ -91,7 +91,7 @@ export class SimulatedPlaces {
 
   /** n3x lets go of a VM. Its next start has only its files. */
   handBack(vm: MicroVm): void {
-    if (declaredIn(vm.runner) === undefined) return;
+    if (declaredIn(vm.runner).length === 0) return;
     vm.volumes = [];
     this.#tell('found', vm);
   }
