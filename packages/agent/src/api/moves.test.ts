@@ -1,5 +1,5 @@
 import t from 'tap';
-import { call, FLAKE_SPEC, serve, TestCluster } from './test-cluster.ts';
+import { call, FLAKE_SPEC, serve, TestCluster, USED_IMAGE } from './test-cluster.ts';
 
 const SPEC = { ...FLAKE_SPEC, disposable: true };
 
@@ -9,6 +9,7 @@ t.test('a drain is begun, looked at and ended', async (t) => {
   await call(socket, 'POST', '/v1/vms', { name: 'data', spec: FLAKE_SPEC });
   cluster.assign('web', 1);
   cluster.assign('data', 1);
+  cluster.reportPlaces('data', [USED_IMAGE]);
   t.match(await call(socket, 'GET', '/v1/hosts/n1/drain'), { json: { drain: null, moved: 0, stuck: 1, waiting: 1 } });
   t.match(await call(socket, 'POST', '/v1/hosts/n9/drain', {}), { status: 404 });
   t.match(await call(socket, 'POST', '/v1/hosts/n1/drain', { parallel: 0 }), { status: 400 });
@@ -27,7 +28,7 @@ t.test('a drain is begun, looked at and ended', async (t) => {
           name: 'data',
           state: 'stuck',
           to: null,
-          text: /^is from a flake of its own, which may keep data on its host/,
+          text: /^has data that only its host has, in the image var.img: run `n3xctl volume adopt data`/,
         },
         { name: 'web', state: 'waiting', text: 'waits for its turn' },
       ],
@@ -66,7 +67,10 @@ t.test('a VM is moved to the host that is named, or to the best one', async (t) 
   t.match(await call(socket, 'GET', '/v1/vms/web/placement'), { json: { summary: 'is on n1 and is moving to n2' } });
   await call(socket, 'POST', '/v1/vms', { name: 'data', spec: FLAKE_SPEC });
   cluster.assign('data', 1);
-  t.match(await migrate('data'), { status: 422, json: { error: { message: /^VM data is from a flake of its own/ } } });
+  t.match(await migrate('data'), {
+    status: 422,
+    json: { error: { message: /^VM data may have data that only its host has/ } },
+  });
   await call(socket, 'POST', '/v1/vms', { name: 'off', spec: { ...SPEC, memoryMib: 6000 } });
   cluster.assign('off', 1);
   await call(socket, 'POST', '/v1/vms/off/stop');

@@ -48,7 +48,7 @@ t.test('an explanation has every host, and leaves the VM itself out of account',
       summary: 'is on n1; no host would fit it now',
       hosts: [
         { rules: [{ rule: /^cordoned$/, text: 'is cordoned', remedy: 'uncordon n1' }], score: null },
-        { rules: [{ rule: 'data', text: 'does not have its data, which is on n1', remedy: 'migrate it to n2' }] },
+        { rules: [{ rule: 'data', text: 'does not have its data, which is on n1', remedy: /n3xctl volume adopt/ }] },
       ],
     },
   });

@@ -15,6 +15,7 @@ import { COMMAND_FORMATS, type Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { Stamp } from '@n3x/core/model/actor';
+import type { DataPlace } from '@n3x/core/model/data-place';
 import type { HostRole } from '@n3x/core/model/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
@@ -126,7 +127,20 @@ export class TestCluster {
     const result = this.apply({ type: 'vmAssign', name, uid: vm.uid, hostId, baseIndex: vm.modifiedIndex });
     if (!result.ok) throw new Error(result.error.message);
   }
+
+  /** Reports a build with these images and shares, like the host of a VM. */
+  reportPlaces(name: string, places: DataPlace[]): void {
+    const vm = this.state?.vm(name);
+    if (vm?.assignment == null) throw new Error(`VM ${name} has no host`);
+    const { hostId, epoch } = vm.assignment;
+    const status = { ...vm.status, evaluated: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib, places } };
+    const result = this.apply({ type: 'vmReport', hostId, reports: [{ name, uid: vm.uid, epoch, status }] });
+    if (!result.ok) throw new Error(result.error.message);
+  }
 }
+
+/** An image of a guest's own configuration that has data, and so is no volume. */
+export const USED_IMAGE: DataPlace = { type: 'image', path: 'var.img', mountPoint: '/var', isOccupied: true };
 
 /** One host of the test cluster. */
 export class TestHost implements ApiBackend {

@@ -62,7 +62,11 @@ interface Named {
 export function boundText(vm: VmData & Named): string | undefined {
   const places = bindingPlaces(vm);
   const [first] = places;
-  return first && `has data that only its host has, in ${dataPlacesText(places)}: ${placeAdvice(vm, first)}`;
+  if (first === undefined) return undefined;
+  const has = places.every(({ type }) => type === 'unknown')
+    ? 'may have data that only its host has, because n3x does not know its disks and shares'
+    : `has data that only its host has, in ${dataPlacesText(places)}`;
+  return `${has}: ${placeAdvice(vm, first)}`;
 }
 
 /** What no snapshot or backup of a VM has and the way out, as text to follow its name. */

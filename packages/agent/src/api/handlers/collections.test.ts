@@ -4,6 +4,7 @@ import { checkInvariants } from '@n3x/core/machine/invariants';
 import { vxlanOf } from '@n3x/core/model/network';
 import t, { type Test } from 'tap';
 import { guarded, PLAIN } from '../../access/test-access.ts';
+import { USED_IMAGE } from '../test-cluster.ts';
 
 const vm = (name: string, spec = {}, more = {}) => ({ kind: 'vm', name, spec: { ...PLAIN, ...spec }, ...more });
 const set = (replicas: number, template = {}) => ({
@@ -156,7 +157,7 @@ t.test('no apply deletes data', async (t) => {
   });
   t.match((await plan([vm('db'), set(0, DATA)], { prune: true })).objects, [
     { action: 'refuse', notes: [/volume/] },
-    { action: 'keep', notes: [/may have disks/] },
+    { action: 'keep', notes: [/keep data outside of volumes/] },
     { action: 'refuse', notes: [/data of api-0/] },
   ]);
   await apply([], { prune: true });
@@ -166,8 +167,9 @@ t.test('no apply deletes data', async (t) => {
 t.test('pruning spares the disks of modules, and the network of a new set', async (t) => {
   const { apply, plan, cluster } = await start(t);
   const source = { kind: 'inline', modules: [{ kind: 'text', name: 'a.nix', text: '{}' }] };
-  await apply([network('lan', 0), vm('a', { source, disposable: false }), vm('b', { source })]);
+  await apply([network('lan', 0), vm('a', { source }), vm('b', { source })]);
   for (const name of ['a', 'b']) cluster.assign(name, 1);
+  cluster.reportPlaces('a', [USED_IMAGE]);
   const onLan = set(1, { source: { kind: 'inline', interfaces: [{ type: 'tap', network: 'lan' }] } });
   const { objects } = await plan([onLan], { prune: true });
   t.strictSame(

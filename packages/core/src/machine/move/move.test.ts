@@ -185,7 +185,7 @@ t.test('why a VM does not move', (t) => {
     refusal(/^VM data stays on n1: it has volumes, and no data is copied to even/),
   );
   lab.put('flake', 1, { source: { kind: 'flake', ref: 'path:/vms', attribute: 'web' } });
-  t.match(lab.move('flake', 3), refusal(/^VM flake stays on n1: it has data that only its host has/));
+  t.match(lab.move('flake', 3), refusal(/^VM flake stays on n1: it may have data that only its host has/));
   lab.put('stays', 1, { failover: 'stay' });
   t.match(lab.move('stays', 3, 'rebalance'), refusal(/^VM stays stays on n1: it is to stay on its host/));
   t.match(lab.move('stays', 3), { ok: true }, 'a user may still say so');

@@ -64,7 +64,7 @@ for (const [kind, spec] of Object.entries({ flake: FLAKE, module: MODULE })) {
   t.test(`the data of a ${kind} keeps its VM on its host`, async (t) => {
     for (const places of [USED, [NAS], undefined, [{ type: 'other' as const, path: 'pci:0000:01:00.0' }]]) {
       const lab = new Lab({ ...spec, failover: 'restart' }).report(places);
-      t.match(lab.move(), /stays on n1: it has data that only its host has/);
+      t.match(lab.move(), /stays on n1: it (?:has|may have) data that only its host has/);
       t.notOk(isDisposable(lab.db), 'so it is not preempted or rebalanced');
       t.match(lab.update({ maxLossSeconds: 300 }), /--max-loss cannot work/);
       t.ok(vmWarnings(lab.state, lab.db, 0).some(({ code }) => code === 'DataUnprotected'));
