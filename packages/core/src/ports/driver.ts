@@ -230,6 +230,8 @@ export interface ObservedVm {
   readonly keys?: ObservedKeys;
   /** A device or folder that its process has lost, with the way out. One line. */
   readonly lacks?: string;
+  /** It has no process, but the volume of a share is still mounted. A stop unmounts it. */
+  readonly hasMounts?: true;
   /** Why its build has not begun, when that is for lack of memory. One line. */
   readonly buildWaits?: string;
   /** How the process last exited on its own since the last start. */

@@ -1,14 +1,14 @@
 /** Records the images and shares of a build, and keeps a guest from starting on an empty one where it had data. */
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { locatePlaces } from '@n3x/core/guest/data-places';
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
-import { type DataPlace, isInside, isOnDisk, isSamePlace } from '@n3x/core/model/data-place';
+import { type DataPlace, isBelow, isInside, isOnDisk, isSamePlace } from '@n3x/core/model/data-place';
 import { dataPlaceText } from '@n3x/core/model/data-place-text';
 import { isOnSharedStorage, serves } from '@n3x/core/model/vm-data';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { chmod, mkdir, stat } from '../../base/disk.ts';
+import { chmod, constants, mkdir, open, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists, namesIn, unlessMissing } from '../../base/files.ts';
+import { exists, namesIn, unlessCode, unlessMissing } from '../../base/files.ts';
 import { readStored } from '../../base/guarded-files.ts';
 import type { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
@@ -132,7 +132,27 @@ async function absence(
   return `is missing on this host: bring ${full} back, or create an empty one`;
 }
 
-async function createSource(layout: Layout, name: string, place: DataPlace): Promise<void> {
+/** The folders of the outer share are its guest's. So they keep their owners, and any of them may be a link. */
+async function createInShare(layout: Layout, outer: string, path: string): Promise<void> {
+  await using opened = new AsyncDisposableStack();
+  let parent = opened.use(await open(outer, 'r'));
+  for (const part of path.split('/')) {
+    const child = `/proc/self/fd/${parent.fd}/${part}`;
+    const isNew = await unlessCode(
+      mkdir(child).then(() => true),
+      'EEXIST',
+    );
+    parent = opened.use(await open(child, constants.O_DIRECTORY | constants.O_NOFOLLOW));
+    if (!isNew) continue;
+    await parent.chmod(SOURCE_MODE);
+    if (layout.owner !== undefined) await parent.chown(layout.owner.uid, layout.owner.gid);
+  }
+}
+
+async function createSource(layout: Layout, name: string, place: DataPlace, all: readonly DataPlace[]): Promise<void> {
+  const outer = all.find((one) => one !== place && one.type === 'share' && isBelow(place.path, one.path));
+  if (outer !== undefined)
+    return await createInShare(layout, await hostPath(layout, name, outer.path), relative(outer.path, place.path));
   const path = isInside(place) ? await guardedPath(layout, name, place.path) : place.path;
   if ((await mkdir(path, { recursive: true })) === undefined) return;
   await chmod(path, SOURCE_MODE);
@@ -153,14 +173,15 @@ export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker
   const { name } = vm;
   const { places, seen } = await readPlacesRecord(layout, name);
   if (places === undefined) return await refuseLostImages(layout, name, marker.volumes);
-  const plain = plainPlaces(vm, places);
+  // An outer share comes before those in it.
+  const plain = plainPlaces(vm, places).sort((a, b) => a.path.length - b.path.length);
   const isUsed = (image: string) => plain.some(({ path }) => path === image) || places.some((one) => !isOnDisk(one));
   await refuseLostImages(layout, name, marker.volumes.filter(isUsed));
   for (const place of plain) {
     const full = await hostPath(layout, name, place.path);
     const why = await absence(vm, place, full, seen.find(({ path }) => path === place.path)?.mount);
     if (why !== undefined) throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${name} ${why}`, true);
-    if (place.type === 'share' && !(await exists(full))) await createSource(layout, name, place);
+    if (place.type === 'share' && !(await exists(full))) await createSource(layout, name, place, plain);
   }
   await noteSeen(layout, vm, places);
 }

@@ -15,6 +15,7 @@ import type { Claim, Layout } from '../microvm/layout.ts';
 import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
 import { readForwards, readRunner } from '../microvm/runner.ts';
+import { hasMountedShare, shareProblem } from '../storage/declared/attach.ts';
 import type { VmProcess } from '../usage/counters.ts';
 import { CONSOLE_LOG, printsToJournal } from './console/console.ts';
 import type { FrozenVms } from './frozen-vms.ts';
@@ -191,6 +192,8 @@ export class Observer {
     // After the condition, so that the signs of a ready guest include all that it has printed before.
     if (process !== undefined) await this.#readSigns(name, process.pid, links.bootedRunner, condition);
     const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
+    const used = await this.#volumesOf(name, marker, process);
+    const hasDeclared = used.volumes?.some(({ declared }) => declared !== undefined) === true;
     return {
       name,
       managed: managedOf({ marker, mark: claim.mark }, layout),
@@ -200,7 +203,8 @@ export class Observer {
       ...(await readBuild(layout, name, marker, { links, isLinked })),
       ...(running && this.#processOf(marker, running)),
       ...(await readLastEnd(layout, name, marker, running)),
-      ...(await this.#volumesOf(name, marker, process)),
+      ...used,
+      ...(hasDeclared && (await this.#sharesOf(name, process))),
       ...(isFrozen ? { frozen: true } : {}),
       ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
     };
@@ -270,6 +274,16 @@ export class Observer {
     const { uid, startedGeneration, run } = marker;
     if (startedGeneration === undefined) return {};
     return { volumes: await this.#volumes.of(name, process?.pid, `${uid}/${startedGeneration}/${run?.readySeen}`) };
+  }
+
+  async #sharesOf(
+    name: string,
+    process?: RunningProcess,
+  ): Promise<Pick<ObservedVm, 'hasMounts' | 'unhealthy' | 'said'>> {
+    const { layout } = this.#options;
+    if (process === undefined) return (await hasMountedShare(layout, name)) ? { hasMounts: true } : {};
+    const said = await shareProblem(layout, name);
+    return said === undefined ? {} : { unhealthy: true, said };
   }
 
   #isSuspended(name: string, pid: number): boolean {

@@ -184,8 +184,9 @@ export function seenHeld({ name }: Vm): Seen {
 }
 
 function stepToStopped(vm: Vm, observed: ObservedVm | undefined, backoff: BackoffView, nowMs: number): Step {
-  // The last exit must not affect the next start. A stop clears it, even if nothing is running.
-  if (observed?.process === undefined && observed?.lastExit === undefined) return { seen: seen('stopped') };
+  // The last exit must not affect the next start. A stop clears it and the mounts, even if nothing is running.
+  if (observed === undefined || (observed.process ?? observed.lastExit ?? observed.hasMounts) === undefined)
+    return { seen: seen('stopped') };
   if (stopLimitOf(vm, observed) === 'held') return { seen: seenHeld(vm) };
   return step(stopOf(vm.name, vm.uid, stopSecondsOf(vm, observed), observed), vm.name, backoff, nowMs);
 }

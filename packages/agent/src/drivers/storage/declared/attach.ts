@@ -1,17 +1,18 @@
 /** Puts declared volumes where their guest's configuration expects them: a link for an image, a mount for a share. */
 import { basename, dirname } from 'node:path';
+import type { AttachedVolume } from '@n3x/core/model/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { lstat, mkdir, readlink, rm, rmdir, stat, unlink } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessCode, unlessMissing } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
-import { listMounts, mountPointsIn } from '../../../base/mounts.ts';
+import { type Mount, mountPointsIn } from '../../../base/mounts.ts';
 import { setEntryAside } from '../../../base/set-aside.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { guardedPath, hostPath } from '../../microvm/place-state.ts';
 import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
-import { isShareMount, mustGrow, runShare, type VmHost } from '../volumes/share-mounts.ts';
+import { hasFailed, mountPointOf, mustGrow, runShare, shareMountAt, type VmHost } from '../volumes/share-mounts.ts';
 import { placeOf } from '../volumes/volume-places.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
 
@@ -28,22 +29,47 @@ async function isVolumeLink(path: string): Promise<boolean> {
   return basename(target) === IMAGE_FILE && placeOf('', basename(dirname(target))) !== undefined;
 }
 
-/** Unmounts the shares of a VM whose guest has ended. Their folders go too, so that nothing starts on an empty one. */
-export async function unmountShares(host: VmHost, name: string): Promise<void> {
-  for (const { declared, isShare } of (await readPlacesRecord(host.layout, name)).attached) {
-    if (!isShare) continue;
-    const path = await hostPath(host.layout, name, declared.path);
-    const mount = (await listMounts()).findLast(({ point }) => point === path);
-    if (mount === undefined || !isShareMount(mount)) continue;
-    await runShare(host, 'unmount', [path]);
-    await unlessCode(rmdir(path), 'ENOTEMPTY', 'EBUSY');
+/** The shares of a VM's last start, each with its mount if it still has that. */
+async function attachedShares(layout: Layout, name: string): Promise<{ place: string; mount: Mount | undefined }[]> {
+  const shares = [];
+  for (const { declared, isShare } of (await readPlacesRecord(layout, name)).attached) {
+    if (isShare)
+      shares.push({ place: declared.path, mount: await shareMountAt(await hostPath(layout, name, declared.path)) });
+  }
+  return shares;
+}
+
+/** Whether the host has a volume of this VM mounted. */
+export async function hasMountedShare(layout: Layout, name: string): Promise<boolean> {
+  return (await attachedShares(layout, name)).some(({ mount }) => mount !== undefined);
+}
+
+/** Why the writes of a running guest do not reach the volume of a share, with the way out. */
+export async function shareProblem(layout: Layout, name: string): Promise<string | undefined> {
+  for (const { place, mount } of await attachedShares(layout, name)) {
+    if (mount === undefined) return `it runs without the volume of its share ${place}: restart the VM`;
+    if (await hasFailed(mount))
+      return `its share ${place} takes no more writes: check that its pool has free space, and restart the VM`;
+  }
+  return undefined;
+}
+
+/**
+ * Unmounts the shares of a VM whose guest has ended, but for those in `kept`. Their folders go too, so that nothing starts
+ * on an empty one.
+ */
+export async function unmountShares(host: VmHost, name: string, kept: readonly string[] = []): Promise<void> {
+  for (const { place, mount } of await attachedShares(host.layout, name)) {
+    if (mount === undefined || kept.includes(place)) continue;
+    await runShare(host, 'unmount', [mount.point]);
+    await unlessCode(rmdir(mount.point), 'ENOTEMPTY', 'EBUSY');
   }
 }
 
-/** Takes all declared volumes out of the directory of a VM whose guest has ended. */
-export async function detachDeclared(host: VmHost, name: string): Promise<void> {
+/** Takes the declared volumes out of the directory of a VM whose guest has ended, but for the shares in `kept`. */
+export async function detachDeclared(host: VmHost, name: string, kept: readonly string[] = []): Promise<void> {
   const { layout } = host;
-  await unmountShares(host, name);
+  await unmountShares(host, name, kept);
   await removeStaging(layout, name);
   for (const { declared } of (await readPlacesRecord(layout, name)).attached) {
     const path = layout.path(name, declared.path);
@@ -83,8 +109,22 @@ async function removeIfEmpty(directory: string): Promise<boolean> {
 async function mountShare(host: VmHost, volume: FoundVolume, path: string, epoch: number): Promise<void> {
   await mkdir(path, 0o700);
   // Data from another host or from a backup gets a whole check before the kernel reads it.
-  const isChecked = volume.epoch === epoch && !(await mustGrow(volume.image, volume.bytes));
-  await runShare(host, isChecked ? 'mount' : 'check-and-mount', [volume.image, path]);
+  const work = volume.epoch === epoch ? 'mount' : 'check-and-mount';
+  await runShare(host, (await mustGrow(volume.image, volume.bytes)) ? 'grow-and-mount' : work, [volume.image, path]);
+}
+
+/** Whether a share is still mounted as a start would leave it. A process of the host may be keeping it from an unmount. */
+async function isReady(volume: FoundVolume, path: string): Promise<boolean> {
+  const mount = await shareMountAt(path);
+  if (mount === undefined || (await mountPointOf(volume.image)) !== path) return false;
+  return !(await hasFailed(mount)) && !(await mustGrow(volume.image, volume.bytes));
+}
+
+async function findDeclared(store: VolumeStore, volume: AttachedVolume, vm: string): Promise<FoundVolume> {
+  const found = await store.find(volume);
+  // The stamp decides what the host mounts, and what a guest may write block by block.
+  if (found !== undefined && (found.stamp.fsType === 'share') === (volume.fsType === 'share')) return found;
+  throw new DriverFailure('VolumeMissing', `volume ${volume.name} of ${vm} is not in the pool ${volume.pool}`, true);
 }
 
 /**
@@ -94,26 +134,22 @@ async function mountShare(host: VmHost, volume: FoundVolume, path: string, epoch
 export async function attachDeclared(host: VmHost, store: VolumeStore, vm: DriverVm): Promise<void> {
   const { layout } = host;
   const { name, epoch } = vm;
-  const volumes = (vm.volumes ?? []).flatMap((one) => (one.declared ? { ...one, declared: one.declared } : []));
-  await detachDeclared(host, name);
-  const attached = volumes.map(({ uid, name, declared, fsType }) => ({
-    uid,
-    name,
-    declared,
-    isShare: fsType === 'share',
-  }));
-  await changePlacesRecord(layout, name, { attached });
-  for (const volume of volumes) {
-    const found = await store.find(volume);
-    // The stamp decides what the host mounts, and what a guest may write block by block.
-    if (found === undefined || (found.stamp.fsType === 'share') !== (volume.fsType === 'share'))
-      throw new DriverFailure(
-        'VolumeMissing',
-        `volume ${volume.name} of ${name} is not in the pool ${volume.pool}`,
-        true,
-      );
+  const volumes = [];
+  const kept: string[] = [];
+  for (const volume of vm.volumes ?? []) {
+    const { declared } = volume;
+    if (declared === undefined) continue;
+    const found = await findDeclared(store, volume, name);
+    const isShare = volume.fsType === 'share';
+    volumes.push({ uid: volume.uid, name: volume.name, declared, isShare, found });
+    if (isShare && (await isReady(found, await hostPath(layout, name, declared.path)))) kept.push(declared.path);
+  }
+  await detachDeclared(host, name, kept);
+  await changePlacesRecord(layout, name, { attached: volumes.map(({ found: _, ...attached }) => attached) });
+  for (const { declared, isShare, found } of volumes) {
+    if (kept.includes(declared.path)) continue;
     await store.openForRunner(found);
-    const path = await freePlace(layout, name, volume.declared.path, found);
-    await (volume.fsType === 'share' ? mountShare(host, found, path, epoch) : replaceLink(path, found.image));
+    const path = await freePlace(layout, name, declared.path, found);
+    await (isShare ? mountShare(host, found, path, epoch) : replaceLink(path, found.image));
   }
 }

@@ -12,6 +12,10 @@ import { SHARE_BYTES_PER_INODE } from '../pools/file-system.ts';
 
 const MIB = 1_048_576;
 const MEASURE_MS = 3_600_000;
+/** Unit of `st_blocks`: stat(2). */
+const BLOCK_BYTES = 512;
+/** The assumed maximum ratio of a file system's compression. If it is higher, the copy fails for lack of room. */
+const COMPRESSION_MAX = 20;
 
 type Place = Pick<DataPlace, 'type' | 'path'>;
 
@@ -49,9 +53,23 @@ async function sumOf(folder: string, unit: '--bytes' | '--inodes'): Promise<numb
   throw new DriverFailure('HostError', `cannot measure ${folder}: ${result.spawnError ?? result.stderr.trim()}`, true);
 }
 
+/** The bytes of large files that must be holes, because no compression would explain them. */
+async function holeBytes(folder: string): Promise<number> {
+  const argv = ['find', folder, '-type', 'f', '-size', '+64M', '-printf', '%i %s %b\\n'] as const;
+  const { stdout } = await exec(argv, { env: toolEnvironment(), timeoutMs: MEASURE_MS });
+  let sum = 0;
+  // du counts a file with several names once.
+  for (const line of new Set(stdout.match(/^\d+ \d+ \d+$/gm))) {
+    const [, bytes = 0, blocks = 0] = line.split(' ').map(Number);
+    sum += Math.max(0, bytes - blocks * BLOCK_BYTES * COMPRESSION_MAX);
+  }
+  return sum;
+}
+
 /** The bytes that a folder needs in a volume. Its own file system may compress, so the lengths of the files count. */
 export async function contentBytes(folder: string): Promise<number> {
-  return (await sumOf(folder, '--bytes')) + (await sumOf(folder, '--inodes')) * SHARE_BYTES_PER_INODE;
+  const bytes = Math.max(0, (await sumOf(folder, '--bytes')) - (await holeBytes(folder)));
+  return bytes + (await sumOf(folder, '--inodes')) * SHARE_BYTES_PER_INODE;
 }
 
 /** The size of each image and the content of each share, in MiB. Rejects with a `DriverFailure`. */

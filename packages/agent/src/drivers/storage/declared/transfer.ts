@@ -5,7 +5,7 @@ import { placeTypeOf } from '@n3x/core/model/vm-data';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE, closeToOthers } from '../../../base/close-file.ts';
-import { link, lstat, mkdir, open, rename, rmdir, statfs, writeFile } from '../../../base/disk.ts';
+import { link, lstat, mkdir, open, rename, rmdir, statfs, truncate, writeFile } from '../../../base/disk.ts';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure, FileRefused } from '../../../base/failure.ts';
 import { unlessCode } from '../../../base/files.ts';
@@ -41,10 +41,26 @@ function checkRoom(where: string, freeBytes: number, neededBytes: number): void 
   throw new DriverFailure('DiskFull', message, true);
 }
 
+function run(...argv: [string, ...string[]]): ReturnType<typeof exec> {
+  return exec(argv, { env: toolEnvironment(), timeoutMs: COPY_MS });
+}
+
+/**
+ * Tries a reflink. btrfs makes one only between files that agree on NOCOW, which can change while a file is empty. Without a
+ * reflink, the file keeps that flag, as under microvm.nix. Other file systems refuse or ignore it.
+ */
+async function cloned(from: string, to: string): Promise<boolean> {
+  for (const flag of ['-C', '+C']) {
+    await truncate(to);
+    await run('chattr', flag, to);
+    if ((await run('cp', '--reflink=always', '--', from, to)).code === 0) return true;
+  }
+  return false;
+}
+
 /** Copies into an existing image that reads as zeros. Between files it tries a reflink, and only otherwise needs room. */
 async function copyImage(from: string, to: string, isToDevice: boolean, needRoom: () => Promise<void>): Promise<void> {
-  const run = (...argv: [string, ...string[]]) => exec(argv, { env: toolEnvironment(), timeoutMs: COPY_MS });
-  if (isToDevice || (await run('cp', '--reflink=always', '--', from, to)).code !== 0) {
+  if (isToDevice || !(await cloned(from, to))) {
     await needRoom();
     const { code, stderr, spawnError } = isToDevice
       ? await run('dd', `if=${from}`, `of=${to}`, 'bs=64K', 'conv=sparse,notrunc,nocreat', 'status=none')

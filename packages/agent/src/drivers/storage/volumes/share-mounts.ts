@@ -24,17 +24,18 @@ export interface VmHost {
   readonly hasUnits: boolean;
 }
 
-type Work = 'mount' | 'check-and-mount' | 'unmount' | 'grow' | 'freeze' | 'copy-in' | 'copy-out';
-
-const VERBS: Readonly<Record<Work, string>> = {
+/** The parts of `share.sh`, each with its verb for messages. */
+const VERBS = {
   mount: 'mount',
   'check-and-mount': 'mount',
+  'grow-and-mount': 'grow',
   unmount: 'unmount',
   grow: 'grow',
   freeze: 'freeze',
   'copy-in': 'fill',
   'copy-out': 'copy',
-};
+} as const;
+type Work = keyof typeof VERBS;
 
 /** Whether this host can mount the volumes of shares. */
 export async function canMountShares(): Promise<boolean> {
@@ -57,7 +58,7 @@ export async function runShare(
   const result = hasUnits
     ? await exec([...IN_UNIT, ...inUnit, ...command.map((word) => word.replaceAll('$', '$$$$'))], options)
     : await exec(['env', ...command], options);
-  if (result.code === 0) return;
+  if (result.code === 0 && result.stdout.endsWith('done\n')) return;
   const said =
     result.spawnError ??
     result.stderr
@@ -65,7 +66,8 @@ export async function runShare(
       .split(/\s*\n\s*/)
       .slice(-2)
       .join(' ');
-  throw new DriverFailure('HostError', `cannot ${VERBS[work]} the volume of a share (${words[0]}): ${said}`, true);
+  const why = result.code === 0 || said === '' ? 'the work was interrupted' : said;
+  throw new DriverFailure('HostError', `cannot ${VERBS[work]} the volume of a share (${words[0]}): ${why}`, true);
 }
 
 /** The file behind the loop device of a mount. Undefined for other devices. */
@@ -86,8 +88,20 @@ export async function mountPointOf(image: string): Promise<string | undefined> {
 }
 
 /** Whether a mount has the type and the options that `share.sh` gives a volume. */
-export function isShareMount({ type, options }: Mount): boolean {
+function isShareMount({ type, options }: Mount): boolean {
   return type === 'ext4' && options.includes('nodev') && options.includes('nosuid');
+}
+
+/** The volume that is mounted at a path, if any. */
+export async function shareMountAt(path: string): Promise<Mount | undefined> {
+  const mount = (await listMounts()).findLast(({ point }) => point === path);
+  return mount !== undefined && isShareMount(mount) ? mount : undefined;
+}
+
+/** Whether a mounted volume has had an error, after which it takes no writes. The check before a mount resets that count. */
+export async function hasFailed({ source }: Mount): Promise<boolean> {
+  const device = basename((await unlessMissing(realpath(source))) ?? source);
+  return Number(await unlessGone(readFile(`/sys/fs/ext4/${device}/errors_count`, 'utf8'))) > 0;
 }
 
 /** Whether a mounted volume has little space or few inodes left. */
