@@ -22,6 +22,9 @@ let
     "microvm@${name}" = lib.mkMerge [
       keepsRunning
       {
+        wantedBy = mkForce [ ];
+        requiredBy = mkForce [ ];
+        upheldBy = mkForce [ ];
         # Without this reference, the host's system no longer contains the guest's.
         restartTriggers = mkForce [ ];
         # This drop-in overrides n3xd's. With `notify`, systemd would kill a later build that sends no notification.
@@ -32,6 +35,26 @@ let
     "microvm-pci-devices@${name}" = keepsRunning;
     "microvm-virtiofsd@${name}" = keepsRunning;
   };
+
+  # The host's units that would start the guest, even after it has moved to another host.
+  startersOf =
+    name:
+    lib.attrNames (
+      lib.filterAttrs (
+        _: unit:
+        unit.enable
+        && lib.elem "microvm@${name}.service" (unit.wants ++ unit.requires ++ unit.bindsTo ++ unit.upholds)
+      ) (config.systemd.services // removeAttrs config.systemd.targets [ "microvms" ])
+    );
+
+  # The host's system no longer keeps the guest from the garbage collector, and n3x does so only from its adoption on.
+  rootsOf =
+    name:
+    map (link: "L+ /nix/var/nix/gcroots/n3x-adopted/${link}-${name} - - - - ${config.microvm.stateDir}/${name}/${link}")
+      [
+        "current"
+        "booted"
+      ];
 in
 {
   options.services.n3x.adoptedVms = lib.mkOption {
@@ -46,6 +69,11 @@ in
 
   # Also while n3x is disabled here, because the VMs may run on other hosts.
   config = lib.mkIf (names != [ ] && config.microvm.host.enable or false) {
+    assertions = map (name: {
+      assertion = startersOf name == [ ];
+      message = "${lib.concatStringsSep ", " (startersOf name)} would start microvm@${name}.service, which is in services.n3x.adoptedVms. Remove that dependency. `n3xctl vm update VM --after ${name}` orders the VMs of n3x.";
+    }) names;
+    systemd.tmpfiles.rules = lib.concatMap rootsOf names;
     systemd.services = lib.mkMerge (map servicesOf names);
     systemd.targets.microvms.unitConfig.Wants = mkForce (
       toString (lib.subtractLists (map (name: "microvm@${name}.service") names) config.systemd.targets.microvms.wants)

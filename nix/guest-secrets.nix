@@ -4,6 +4,15 @@
 let
   keys = builtins.filter (key: key.type == "ed25519") (config.services.openssh.hostKeys or [ ]);
   hostKey = if keys == [ ] then "/etc/ssh/ssh_host_ed25519_key" else (builtins.head keys).path;
+  mountHostKey = ''
+    for suffix in "" .pub; do
+      target=${lib.escapeShellArg hostKey}$suffix
+      [ ! "$target" -ef "/run/n3x/secrets/.host-key$suffix" ] || continue
+      mkdir -p "$(dirname "$target")"
+      [ -e "$target" ] || touch "$target"
+      mount --bind "/run/n3x/secrets/.host-key$suffix" "$target"
+    done
+  '';
 in
 {
   # A tar archive in the host's memory. n3xd writes it before each start.
@@ -71,21 +80,30 @@ in
         [ $# = 1 ] || { echo "several secrets are named like the ssh host key: keep one of $*" >&2; exit 1; }
         # ssh-keygen cannot run before the users exist. The key's header names its cipher and type, and has its public half.
         header() { tail -n +2 "$1" | tr -d '\n' | head -c 128 | base64 -d; }
-        if [ "$(header "$1" | head -c 58 | tr -cd a-z)" != opensshkeyvnonenonesshed ]; then
+        if [ "$(header "$1" | head -c 58 | tr -cd '[:lower:]')" != opensshkeyvnonenonesshed ]; then
           echo "$1 must be a private key without a passphrase: make one with ssh-keygen -t ed25519" >&2
           exit 1
         fi
         # sshd refuses a key that has lost its final newline.
         (umask 077; printf '%s\n' "$(cat "$1")" >/run/n3x/secrets/.host-key)
         echo "ssh-ed25519 $(header "$1" | tail -c +44 | head -c 51 | base64)" >/run/n3x/secrets/.host-key.pub
-        for suffix in "" .pub; do
-          target=${lib.escapeShellArg hostKey}$suffix
-          mkdir -p "$(dirname "$target")"
-          [ -e "$target" ] || touch "$target"
-          mount --bind "/run/n3x/secrets/.host-key$suffix" "$target"
-        done
+        ${mountHostKey}
       fi
       touch /run/n3x/secrets.done
     '';
+  };
+
+  # A volume or share that is mounted after the activation would hide the key from sshd.
+  systemd.services.n3x-host-key = {
+    description = "n3x: ssh host key of this VM";
+    wantedBy = [ "sysinit.target" ];
+    after = [ "local-fs.target" "n3x-secrets.service" ];
+    before = [ "sysinit.target" ];
+    path = [ pkgs.util-linux ];
+    unitConfig.DefaultDependencies = false;
+    unitConfig.ConditionPathExists = "/run/n3x/secrets/.host-key";
+    serviceConfig.Type = "oneshot";
+    serviceConfig.RemainAfterExit = true;
+    script = mountHostKey;
   };
 }

@@ -127,6 +127,7 @@ const FLAKE = `{
           microvm.nixosModules.host n3x.nixosModules.default ./machine.nix ./blocks.nix
           {
             microvm.autostart = [ "by-hand" "other" ];
+            systemd.services."microvm@wiki".wantedBy = [ "multi-user.target" ];
             services.n3x.enable = true;
             services.n3x.adoptedVms = [ "wiki" "sandbox" "router" "evaluated" "output" "by-hand" ];
           }

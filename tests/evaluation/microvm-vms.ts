@@ -1,6 +1,7 @@
 /** Guests that were written for microvm.nix alone, as n3xd evaluates them, and a host that hands them over. */
 import { deepEqual, doesNotMatch, equal, match, partialDeepStrictEqual, rejects } from 'node:assert/strict';
 import { guestReader } from '@n3x/agent/nix/nix-build';
+import { LIST_PLACES } from '@n3x/core/guest/data-places';
 import { configurationPath } from '@n3x/core/guest/flake-guest';
 import { z } from 'zod';
 import { declaredBy } from './collections.ts';
@@ -96,6 +97,52 @@ async function handOver(nix: Nix): Promise<void> {
   }
 }
 
+/** Nothing on the host may start an adopted guest, and its runner stays in the store. */
+async function otherStarters(nix: Nix): Promise<void> {
+  const expression = `let inherit ((callFlake ./.).nixosConfigurations.n1.extendModules {
+    modules = [ { systemd.services."microvm@mail".requires = [ "microvm@wiki.service" ]; } ];
+  }) config; in {
+    refusals = map (one: one.message) (lib.filter (one: !one.assertion) config.assertions);
+    inherit (config.systemd.services."microvm@wiki") wantedBy;
+    roots = lib.filter (lib.hasSuffix "/wiki/booted") config.systemd.tmpfiles.rules;
+  }`;
+  const texts = z.array(z.string());
+  const found = z
+    .object({ refusals: texts, wantedBy: texts, roots: texts })
+    .parse(await nix.evaluate(expression, REPOSITORY));
+  match(found.refusals.join('\n'), /^microvm@mail would start microvm@wiki.service[^\n]*$/);
+  deepEqual(found.wantedBy, []);
+  deepEqual(found.roots, ['L+ /nix/var/nix/gcroots/n3x-adopted/booted-wiki - - - - /var/lib/microvms/wiki/booted']);
+}
+
+/** Options that give a guest a file or a device without `microvm.volumes`, and what n3x calls them. */
+const UNLISTED: readonly (readonly [options: string, place?: string])[] = [
+  ['qemu.extraArgs = [ "-drive" "file=data.img" ];', 'qemu.extraArgs'],
+  ['qemu.extraArgs = [ "-device" "vfio-pci,host=01:00.0" ];', 'qemu.extraArgs'],
+  ['qemu.extraArgs = [ "-pflash" "vars.fd" ];', 'qemu.extraArgs'],
+  ['qemu.extraArgs = [ "-device" "virtio-rng-pci" "-boot" "c" ];'],
+  ['extraArgsScript = "echo -drive file=data.img";', 'extraArgsScript'],
+  [
+    'hypervisor = "cloud-hypervisor"; cloud-hypervisor.extraArgs = [ "--tpm" "socket=tpm" ];',
+    'cloud-hypervisor.extraArgs',
+  ],
+  [
+    'hypervisor = "firecracker"; firecracker.extraConfig.drives = [ { path_on_host = "a"; } ];',
+    'firecracker.extraConfig',
+  ],
+  ['hypervisor = "crosvm"; crosvm.extraArgs = [ "-b" "data.img" ];', 'crosvm.extraArgs'],
+];
+
+async function unlistedDisks(nix: Nix): Promise<void> {
+  const expression = `map (module: ((${LIST_PLACES}) (lib.nixosSystem {
+    modules = [ microvm.nixosModules.microvm n3x.nixosModules.guest-live { nixpkgs.hostPlatform = "x86_64-linux"; } module ];
+  }).config.microvm).others) [ ${UNLISTED.map(([options]) => `{ microvm = { ${options} }; }`).join(' ')} ]`;
+  deepEqual(
+    await nix.evaluate(expression),
+    UNLISTED.map(([, place]) => (place === undefined ? [] : [`microvm.${place}`])),
+  );
+}
+
 /** The items. */
 export function microvmVmsItems(): Item[] {
   const shapes = Object.entries(SHAPES).flatMap(([name, shape]) =>
@@ -106,5 +153,7 @@ export function microvmVmsItems(): Item[] {
     { name: 'microvm-vms/other-blocks', sources: SOURCES, text: reading('n1', 'renamed'), run: otherBlocks },
     { name: 'microvm-vms/declarations', sources: SOURCES, run: declarations },
     { name: 'microvm-vms/hand-over', sources: [...SOURCES, ...MODULE_SOURCES], run: handOver },
+    { name: 'microvm-vms/other-starters', sources: [...SOURCES, ...MODULE_SOURCES], run: otherStarters },
+    { name: 'microvm-vms/unlisted-disks', sources: SOURCES, text: LIST_PLACES, run: unlistedDisks },
   ];
 }

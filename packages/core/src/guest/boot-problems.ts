@@ -17,27 +17,36 @@ in
 }
 `;
 
+/** The journal's id of the message that a unit has ended with an error: SD_MESSAGE_UNIT_FAILURE_RESULT in sd-messages.h. */
+const FAILURE_MESSAGE = 'd9b373ed55a64feb8242e02dbe79a49c';
+
 /**
- * Prints the failed units after the boot, and then at each change. A service that waits for its restart after an error
- * counts too, because it may never reach the state `failed`. After the boot, it has 30 seconds to recover.
- * The script opens the console for each line, because getty hangs up on all who have it open.
+ * Prints the failed units after the boot, and then at each change. A service that waits for its restart after an error, or
+ * fails again and again, counts too, because it may never reach the state `failed`. After the boot, it has 30 seconds to
+ * recover. The script opens the console for each line, because getty hangs up on all who have it open.
  */
 export const UNITS_SCRIPT = `units_in() {
   systemctl list-units --state="$1" --plain --full --no-legend | while read -r unit _; do
     [ "$(systemctl show --property=Result --value -- "$unit")" = success ] || printf '%s\\n' "$unit"
-  done | head -n ${FAILED_UNITS_MAX} | paste -sd ' '
+  done
+}
+failures_since() {
+  journalctl --quiet --boot --since="@$1" --output=cat --output-fields=UNIT _PID=1 MESSAGE_ID=${FAILURE_MESSAGE} || true
 }
 timeout 100 systemctl is-system-running --wait >/dev/null || true
 for _ in $(seq 6); do
   sleep 5
-  [ -n "$(units_in auto-restart)" ] || break
+  since=$(($(date +%s) - 10))
+  [ -n "$(units_in auto-restart; failures_since "$since")" ] || break
 done
 last=unknown
 while true; do
-  now=$(units_in failed,auto-restart)
+  now=$({ units_in failed,auto-restart; failures_since "$since" | sort | uniq -d; } | sort -u | sed -n 1,${FAILED_UNITS_MAX}p | paste -sd ' ')
   [ "$now" = "$last" ] || printf '${UNITS_MARK} [%s]\\n' "$now" >/dev/console
   last=$now
   sleep 15
+  minute_ago=$(($(date +%s) - 60))
+  since=$((minute_ago > since ? minute_ago : since))
 done`;
 
 /** The console is the only channel to the host that all hypervisors have. */

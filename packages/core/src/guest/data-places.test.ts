@@ -49,6 +49,8 @@ t.test('an image that preStart deletes is scratch only as the overlay of the sto
   const listed = { images: [image('o.img')], script: ['  rm -f o.img'] };
   t.equal(places({ ...listed, overlay: '/m' })[0]?.obstacle, 'scratch');
   t.equal(places(listed)[0]?.obstacle, 'script');
+  t.equal(places({ ...listed, script: ['rm -f ./*.img'] })[0]?.obstacle, 'script');
+  t.equal(places({ ...listed, script: ['rm -f *.sock', 'ls *'] })[0]?.obstacle, undefined);
   t.equal(places({ ...listed, overlay: '/m', script: [] })[0]?.obstacle, undefined);
 });
 

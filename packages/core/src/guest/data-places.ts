@@ -2,8 +2,17 @@
 
 import { z } from 'zod';
 import { type DataPlace, dataPlacesSchema, isOnDisk, UNKNOWN_PLACE } from '../model/data-place.ts';
+import { START_ARGUMENTS_SCRIPT } from '../model/live.ts';
 import type { VmSpec } from '../model/vm.ts';
+import { nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
+
+/** Flags of the hypervisors, and parts of their values, that give a guest a file or a device of its host. */
+const DISK_FLAGS =
+  'drive blockdev hd[a-d] virtfs fsdev pflash tpmdev disk rwdisk block b pmem (rw-)?pmem-device fs shared-dir tpm vfio'.split(
+    ' ',
+  );
+const DISK_VALUES = ['nvdimm', 'virtio-pmem', 'vfio-', 'usb-host', 'vhost-user-(blk|scsi)', 'vhost-scsi'];
 
 /**
  * A Nix function of `config.microvm`. The size of an image and its mount point have no default, so they may be undefined.
@@ -14,7 +23,15 @@ export const LIST_PLACES = `microvm:
       tried = value: let result = builtins.tryEval value; in if result.success then result.value else null;
       text = value: if value == null then null else builtins.unsafeDiscardStringContext (toString value);
       isStored = path: builtins.substring 0 11 (toString path) == "/nix/store/";
-      hasDisk = word: builtins.match "--?(drive|blockdev|hd[a-d]|virtfs|fsdev|disk|rwdisk|block|pmem|fs|shared-dir)([= ].*)?" (text word) != null;
+      matches = pattern: word: builtins.match pattern (text word) != null;
+      hypervisor = microvm.hypervisor or "qemu";
+      hasDisk = word: matches "--?(${DISK_FLAGS.join('|')})([= ].*)?" word || matches ".*(${DISK_VALUES.join('|')}).*" word
+        || (hypervisor == "cloud-hypervisor" && matches "--(user-)?device([= ].*)?" word);
+      unlisted = {
+        "\${hypervisor}.extraArgs" = builtins.any hasDisk (microvm.\${hypervisor}.extraArgs or [ ]);
+        "firecracker.extraConfig" = hypervisor == "firecracker" && (microvm.firecracker.extraConfig or { }) ? drives;
+        extraArgsScript = microvm.extraArgsScript or null != null && text microvm.extraArgsScript != ${nixString(START_ARGUMENTS_SCRIPT)};
+      };
       script = builtins.filter builtins.isString (builtins.split "\\n" (text (microvm.preStart or "")));
     in
     {
@@ -33,7 +50,7 @@ export const LIST_PLACES = `microvm:
         readOnly = one.readOnly or false;
       }) microvm.shares;
       others = map (one: "\${one.bus}:\${one.path}") (microvm.devices or [ ])
-        ++ map (name: "microvm.\${name}.extraArgs") (builtins.filter (name: builtins.any hasDisk (microvm.\${name}.extraArgs or [ ])) [ (microvm.hypervisor or "qemu") ]);
+        ++ map (name: "microvm.\${name}") (builtins.filter (name: unlisted.\${name}) (builtins.attrNames unlisted));
       overlay = text (microvm.writableStoreOverlay or null);
       script = builtins.filter (line: builtins.match "[[:space:]]*(#.*)?" line == null) script;
     }`;
@@ -76,11 +93,21 @@ function placeOf(type: 'image' | 'share', { path, mountPoint, readOnly }: z.infe
   return { type, path, ...(mountPoint && { mountPoint }), ...(isReadOnly && { readOnly: true }) };
 }
 
+/** Whether a line of a script has a word with `*` that may match a file's name. */
+function hasGlobFor(line: string, name: string): boolean {
+  return line.split(/[\s/;]+/).some((word) => {
+    const parts = word.split('*');
+    return parts.length > 1 && name.startsWith(parts[0] ?? '') && name.endsWith(parts.at(-1) ?? '');
+  });
+}
+
 /** A script that deletes or replaces an image would do that to the link to its volume. */
 function imageObstacle(image: z.infer<typeof imageSchema>, { script, overlay }: Listed): DataPlace['obstacle'] {
-  const lines = script.filter((line) => line.includes(image.path.split('/').at(-1) ?? ''));
+  const name = image.path.split('/').at(-1) ?? '';
+  const isRemoval = (line: string) => /^\s*(?:\S*\/)?rm\s/.test(line);
+  const lines = script.filter((line) => line.includes(name) || (isRemoval(line) && hasGlobFor(line, name)));
   if (lines.length === 0) return image.format === 'raw' ? undefined : 'format';
-  const isDeleted = lines.some((line) => /^\s*(?:\S*\/)?rm\s/.test(line));
+  const isDeleted = lines.some(isRemoval);
   return isDeleted && overlay !== null && image.mountPoint === overlay ? 'scratch' : 'script';
 }
 

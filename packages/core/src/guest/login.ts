@@ -54,11 +54,9 @@ in
     users.users.root.openssh.authorizedKeys.keys = [ mark ];
 
     # The keys are in memory, so a key that is taken away is gone at the next start.
-    systemd.services.n3x-settings.postStart = lib.optionalString config.services.openssh.enable ''
-      for user in \${lib.escapeShellArgs (map (user: user.name) users)}; do
-        ln -sfn ssh-keys "${KEYS_PREFIX}$user"
-      done
-    '';
+    systemd.services.n3x-settings.postStart = lib.optionalString config.services.openssh.enable (
+      lib.concatMapStrings (user: "ln -sfn ssh-keys \${lib.escapeShellArg "${KEYS_PREFIX}\${user.name}"}\\n") users
+    );
   };
 }
 `;

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { stateVersionSchema } from '../model/built.ts';
-import { START_ARGUMENTS } from '../model/live.ts';
+import { START_ARGUMENTS_SCRIPT } from '../model/live.ts';
 import { LIST_PLACES } from './data-places.ts';
 import { expression, type NixExpression, nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
@@ -100,7 +100,7 @@ export const LIVE_MODULE = `# Lets n3x move this guest while it runs. n3xd write
 { config, lib, ... }:
 {
   microvm.extraArgsScript = lib.mkIf (config.microvm.hypervisor == "qemu") (
-    lib.mkDefault "if [ -e ${START_ARGUMENTS} ]; then read -r words <${START_ARGUMENTS}; echo $words; fi"
+    lib.mkDefault "${START_ARGUMENTS_SCRIPT}"
   );
 }
 `;

@@ -6,6 +6,8 @@ import { since } from './since.ts';
 
 /** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can move live. */
 export const START_ARGUMENTS = 'n3x.args';
+/** The `microvm.extraArgsScript` that prints that file. */
+export const START_ARGUMENTS_SCRIPT = `if [ -e ${START_ARGUMENTS} ]; then read -r words <${START_ARGUMENTS}; echo $words; fi`;
 /** The processor of a host without KVM. */
 export const EMULATED = 'emulated';
 
