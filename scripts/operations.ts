@@ -1,6 +1,6 @@
 /**
  * Writes `packages/cli/src/sdk/operations/operation-paths.ts` from the routes of the API, so that n3xctl finds a path without loading
- * their schemas. To be run after a route was added, moved or removed.
+ * their schemas. It is a part of `npm run generate`.
  */
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';

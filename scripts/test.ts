@@ -7,17 +7,19 @@ import { relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { CHECKS } from './reporting/checks.ts';
 import { Inputs } from './reporting/inputs.ts';
-import { shardOf } from './reporting/order.ts';
+import { leaveNetwork } from './reporting/network.ts';
+import { isLong, shardOf } from './reporting/order.ts';
 import { type Keys, Passes } from './reporting/passes.ts';
 import { readResults } from './reporting/results.ts';
 import { Round, withSeed } from './reporting/round.ts';
 import { Misuse, placeOf, ROOT, SUITES, type Suite, select, takesSeed } from './reporting/suites.ts';
 
 const USAGE =
-  'name test files or folders, and add --resume, --minutes N, --shard K/N or --verify. The nightly suite also takes --rounds N';
+  'name test files or folders, and add --short, --resume, --minutes N, --shard K/N or --verify. The nightly suite also takes --rounds N';
 const OPTIONS = {
   suite: { type: 'string' },
   unit: { type: 'boolean' },
+  short: { type: 'boolean' },
   rounds: { type: 'string' },
   resume: { type: 'boolean' },
   minutes: { type: 'string' },
@@ -66,7 +68,7 @@ function parse(): Request {
   if (values.rounds !== undefined && suite !== 'nightly') throw new Misuse(`this suite has no rounds: ${USAGE}`);
   const given = process.env['N3X_SEED'];
   const seed = given === undefined ? undefined : wholeNumber('N3X_SEED', given, 0);
-  const valued = ['resume', 'verify'].find((name) => typeof values[name] === 'string');
+  const valued = ['short', 'resume', 'verify'].find((name) => typeof values[name] === 'string');
   if (valued !== undefined) throw new Misuse(`--${valued} takes no value`);
   const resume = values.resume === true;
   const verify = values.verify === true;
@@ -82,7 +84,8 @@ function parse(): Request {
   const rounds = values.rounds === undefined ? usual : wholeNumber('--rounds', String(values.rounds), 1);
   const isWanted = (file: string) => values.unit !== true || selected.includes(file) || placeOf(file).weight === 'unit';
   const { number, count } = parseShard(String(values.shard ?? '1/1'));
-  const files = shardOf(select(suite, selected).filter(isWanted), number, count);
+  const isShortEnough = (file: string) => values.short !== true || !isLong(file);
+  const files = shardOf(select(suite, selected).filter(isWanted).filter(isShortEnough), number, count);
   if (files.length === 0) throw new Misuse('no test file is selected: name more files, or use fewer shards');
   const checks = suite === 'gate' && selected.length === 0 && number === 1 ? Object.keys(CHECKS) : [];
   return { suite, selected, files, checks, resume, verify, budgetMs, rounds, seed };
@@ -114,7 +117,11 @@ if (verify) {
   process.exit(problems.length > 0 ? 1 : 0);
 }
 
+leaveNetwork();
+
 const total = { passed: 0, failed: 0 };
+/** The files that this machine cannot run. */
+const leftOut = new Set<string>();
 /** The files for which `--minutes` left no time. */
 const postponed = new Set<string>();
 /** For each failure: its name, or the command that repeats it. */
@@ -164,7 +171,8 @@ async function runRound(number: number): Promise<boolean> {
   if (number === 1 && chosen.length > 0 && !hasRun) round.fail('no test has run');
   const results = await round.end(early !== undefined);
   const again = `${seed === FIXED_SEED && suite !== 'nightly' ? '' : `N3X_SEED=${seed} `}${SUITES[suite]} --`;
-  for (const { name, passed, failed } of round.records) {
+  for (const { name, result, passed, failed } of round.records) {
+    if (result === 'left out') leftOut.add(name);
     total.passed += passed;
     total.failed += failed;
     if (failed > 0) failures.push(chosen.includes(name) ? `${again} ${name}` : name);
@@ -179,7 +187,13 @@ async function runRound(number: number): Promise<boolean> {
 }
 
 for (let number = 1; number <= rounds; number++) if (!(await runRound(number))) break;
+// Nobody reads the lines of a green job.
+if (process.env['CI'] === 'true' && leftOut.size > 0) {
+  total.failed += leftOut.size;
+  failures.push(...[...leftOut].map((name) => `left out, which CI=true forbids: ${name}`));
+}
 if (failures.length > 0) console.log(`\nfailed:\n${failures.map((line) => `  ${line}`).join('\n')}`);
 const rest = postponed.size > 0 ? `, ${postponed.size} files left for --resume` : '';
-console.log(`\n${total.passed} passed, ${total.failed} failed${rest}`);
+const gap = leftOut.size > 0 ? `, ${leftOut.size} files left out` : '';
+console.log(`\n${total.passed} passed, ${total.failed} failed${gap}${rest}`);
 process.exit(total.failed > 0 ? 1 : 0);

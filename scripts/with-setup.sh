@@ -3,7 +3,7 @@
 #
 # Needs a POSIX shell, Node 20 or newer and npm. Installs the system's tools (Nix, QEMU, a Linux kernel, a
 # static busybox), the npm packages of the lockfile, and tap's build, unless they exist already,
-# so a second run needs no network. Prints a line for each step on standard error.
+# so a second run needs no network. With N3X_SETUP=npm, it leaves the system's tools alone. Prints a line for each step on standard error.
 set -eu
 
 pnpm_version=12
@@ -61,7 +61,7 @@ have_static_busybox() {
 }
 
 missing='' packages=''
-need() { missing="$missing${missing:+, }$1" packages="$packages $2"; }
+need() { [ "${N3X_SETUP:-}" = npm ] || missing="$missing${missing:+, }$1" packages="$packages $2"; }
 have nix || need 'Nix' nix-bin
 have "$qemu" || need "QEMU ($qemu)" "$qemu_package"
 have_kernel || need 'a Linux kernel in /boot' "$kernel_package"
@@ -92,6 +92,7 @@ case " $* " in *' --suite nightly '*) have qemu-system-aarch64 || need 'QEMU for
 # Only tests and benchmarks need hosts of their own, which only root can run.
 if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have systemd-nspawn || need 'systemd-nspawn' systemd-container
+  have ip || [ -x /usr/sbin/ip ] || need 'ip' iproute2
   have nft || need 'nftables' nftables
   have dnsmasq || need 'dnsmasq' dnsmasq-base
   have qemu-ga || need 'qemu-ga' qemu-guest-agent

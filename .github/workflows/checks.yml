@@ -36,6 +36,12 @@ jobs:
       # Too slow for the gate where guests are emulated.
       - run: npm test -- tests/e2e/microvm.test.ts
 
+  drivers:
+    name: Short tests of the drivers
+    uses: ./.github/workflows/system.yml
+    with:
+      arguments: --short packages tests/compliance
+
   list:
     name: List the checks of the flake
     runs-on: ubuntu-24.04

@@ -11,6 +11,16 @@ jobs:
   checks:
     uses: ./.github/workflows/checks.yml
 
+  # The suite also fails unless the Nix code has been evaluated with a whole nixpkgs.
+  system:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    uses: ./.github/workflows/system.yml
+    with:
+      arguments: --shard ${{ matrix.shard }}/4
+
   package:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
@@ -54,7 +64,7 @@ jobs:
 
   # The only job that may write. It runs no code of the repository or its dependencies.
   publish:
-    needs: [checks, package]
+    needs: [checks, system, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

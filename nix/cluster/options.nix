@@ -1,4 +1,4 @@
-# Generated from the flags of n3xctl: N3X_REWRITE=1 node packages/cli/src/commands/collection/flake/options.test.ts
+# Generated from the flags of n3xctl: npm run generate
 {
   networks = {
     ipv4 = { type = "string"; description = "IPv4 subnet, for example 10.0.0.0/24"; };

@@ -12,7 +12,7 @@ const GENERATED = /(^|\/)(node_modules|dist|\.tap|\.n3x|\.together-[^/]*)$|\.log
 /** Tests that read the whole manual, or pack or evaluate the whole repository. */
 const BROAD = /^tests\/(packaging|evaluation)\/|manual|documentation|hosted|web-page|install-from-git/;
 /** Variables that change what a test does. The exceptions only describe the machine or the run. */
-const SETTING = /^TAP_(GREP|INVERT|ONLY)$|^N3X_(?!(KVM|SETUP|TEST_RUN|PICTURES|CHROMIUM|GUEST_\w+)$)/;
+const SETTING = /^TAP_(GREP|INVERT|ONLY)$|^N3X_(?!(KVM|SETUP|OUTSIDE_NETWORK|TEST_RUN|PICTURES|CHROMIUM|GUEST_\w+)$)/;
 const COMMENT_LINE = /^\s*(\/\/|\/?\*|# ).*$/gm;
 /** A word that ends like the name of a source or a page, or that has a slash. */
 const PATH = /(?<![\w.-])(?:[\w.-]+(?:\/[\w.-]+)+|[\w.-]+\.(?:ts|md)\b)/g;

@@ -15,6 +15,11 @@ function stored(): string[] {
   return JSON.parse(readFileSync(ORDER, 'utf8')) as string[];
 }
 
+/** Whether a file is one of the long ones. */
+export function isLong(file: string): boolean {
+  return stored().includes(file);
+}
+
 /** Puts the long files first, and keeps the order of the others. */
 export function longestFirst(files: readonly string[], order: readonly string[] = stored()): string[] {
   return [...order.filter((file) => files.includes(file)), ...files.filter((file) => !order.includes(file))];

@@ -3,11 +3,13 @@
  * raw disk of 1 GiB for virtio, boots with BIOS and UEFI, and grows its root. Making it needs root on Debian, with
  * debootstrap and a mirror. `node tests/debian/image.ts` prints its path.
  */
+
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { cpus, userInfo } from 'node:os';
 import { join } from 'node:path';
+import { withOutsideNetwork } from '../../scripts/reporting/network.ts';
 import { must } from '../hosts/run-command.ts';
 
 const SCRIPT = join(import.meta.dirname, 'image.sh');
@@ -30,7 +32,9 @@ export async function debianImage(): Promise<string> {
   await mkdir(directory, { recursive: true });
   // No mount and no process outlives these namespaces.
   const apart = ['unshare', '--mount-proc', '--pid', '--uts', '--kill-child'];
-  await must(['flock', '--no-fork', directory, ...apart, 'sh', SCRIPT, directory], { timeoutMs: 3_600_000 });
+  await must(withOutsideNetwork(['flock', '--no-fork', directory, ...apart, 'sh', SCRIPT, directory]), {
+    timeoutMs: 3_600_000,
+  });
   return disk;
 }
 

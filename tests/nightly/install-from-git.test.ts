@@ -1,4 +1,5 @@
 /** `npm install -g` of a Git URL builds the package. It needs npm's registry, for the packages of the lockfile. */
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -6,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import t from 'tap';
+import { withOutsideNetwork } from '../../scripts/reporting/network.ts';
 import { copySources, usersEnvironment } from '../packaging/npm-package.ts';
 
 const run = promisify(execFile);
@@ -19,7 +21,8 @@ t.test('the programs work after npm has deleted its clone', async (t) => {
   const commit = 'git init -q && git add -A && git -c user.name=test -c user.email=test@localhost commit -qm sources';
   await run('sh', ['-c', commit], { cwd: sources });
   const url = `git+file://${sources}`;
-  const { stderr } = await run('npm', ['install', '-g', '--prefix', prefix, `--allow-scripts=${url}`, url], { env });
+  const install = ['npm', 'install', '-g', '--prefix', prefix, `--allow-scripts=${url}`, url];
+  const { stderr } = await run('env', withOutsideNetwork(install), { env });
   t.equal(stderr, '', 'without a warning');
   for (const name of ['n3xctl', 'n3xd']) {
     t.match(await run(join(prefix, 'bin', name), ['--version'], { env }), { stdout: /^\d+\.\d+\.\d+$/m }, name);

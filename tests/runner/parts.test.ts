@@ -1,7 +1,16 @@
 /** A suite passes in parts: the real runner, in a checkout with a few made-up tests. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -68,7 +77,8 @@ t.test('the shards of two checkouts add up, even beside a damaged file', async (
 
 t.test('a left-out file is no pass', async (t) => {
   const { run } = checkout(t, { 'tests/e2e/tofu/c.test.ts': PASSES, 'tests/e2e/tofu/program.ts': 'process.exit(1);' });
-  run([]);
+  t.match(run([], { CI: '' }), { status: 0, text: /\n2 passed, 0 failed, 1 files left out\n$/ });
+  t.match(run([], { CI: 'true' }), { status: 1, text: /\n2 passed, 1 failed, 1 files left out\n$/ });
   t.match(run(['--verify']), { status: 1, text: /^left out: tests\/e2e\/tofu\/c.test.ts\n2 of 3 / });
 });
 
@@ -81,6 +91,24 @@ t.test('a file that would end too late does not start', async (t) => {
   const { passed, text } = run(['--minutes', '10']);
   t.same(passed, ['b']);
   t.match(text, /a.test.ts needs more than --minutes 11\n.*1 files left for --resume\n$/s);
+});
+
+t.test('--short leaves out the long files', async (t) => {
+  const { run } = checkout(t, { 'scripts/reporting/order.json': '["tests/a.test.ts"]' });
+  t.same(run(['--short']).passed, ['b']);
+});
+
+t.test('a test has only loopback, unless it asks for the network of the runner', async (t) => {
+  const looks = `import { execFileSync } from 'node:child_process';
+    import { readlinkSync } from 'node:fs';
+    import { networkInterfaces } from 'node:os';
+    import { withOutsideNetwork } from '../scripts/reporting/network.ts';
+    const outside = String(execFileSync('env', withOutsideNetwork(['readlink', '/proc/self/ns/net']))).trim();
+    const isApart = outside === process.env.NETWORK && readlinkSync('/proc/self/ns/net') !== outside;
+    if (isApart && Object.keys(networkInterfaces()).join() === 'lo') ${PASSES}`;
+  const { run } = checkout(t, { 'tests/c.test.ts': looks });
+  const env = { NETWORK: readlinkSync('/proc/self/ns/net'), N3X_OUTSIDE_NETWORK: undefined };
+  t.same(run(['tests/c.test.ts'], env).passed, ['c']);
 });
 
 t.test('a wrong option gets one line', async (t) => {

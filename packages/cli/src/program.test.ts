@@ -160,7 +160,7 @@ t.test('the documentation has every verb, every flag and every exit code', async
   const [guide = ''] = readFileSync(file, 'utf8').split(/(?<=\n<!-- Generated .* -->\n)/);
   const whole = `${guide}\n${reference()}\n`;
   if (process.env['N3X_REWRITE'] === '1') writeFileSync(file, whole);
-  t.equal(readFileSync(file, 'utf8'), whole, 'N3X_REWRITE=1 writes the reference again');
+  t.equal(readFileSync(file, 'utf8'), whole, '`npm run generate` writes the reference again');
   for (const { long } of program.options) t.ok(guide.includes(`\`${long}`), `${long} is in the guide`);
   for (const [code, meaning] of EXIT_CODE_MEANINGS)
     t.ok(guide.includes(`| ${code} | ${meaning} |`), `exit code ${code}`);

@@ -1,4 +1,5 @@
 /** Runs `devices/trial.ts` in a small machine with an emulated IOMMU and USB. It has no systemd and no network. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -8,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import { build } from 'esbuild';
 import t from 'tap';
+import { withOutsideNetwork } from '../../../scripts/reporting/network.ts';
 import { must } from '../run-command.ts';
 
 const LIMIT_MS = 1_800_000;
@@ -23,7 +25,7 @@ await build({
   platform: 'node',
   format: 'esm',
 });
-await must(['sh', join(sources, 'make.sh'), cwd, process.execPath], { timeoutMs: LIMIT_MS });
+await must(withOutsideNetwork(['sh', join(sources, 'make.sh'), cwd, process.execPath]), { timeoutMs: LIMIT_MS });
 
 const MACHINE = `-M q35,sata=off -accel tcg,tb-size=512 -cpu Nehalem -m 1G -nodefaults -no-reboot -display none -serial stdio
   -qmp unix:qmp.sock,server=on,wait=off -kernel vmlinux -initrd host.cpio -device intel-iommu,intremap=on,caching-mode=on

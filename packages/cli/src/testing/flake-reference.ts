@@ -49,7 +49,7 @@ function nixTable(options: readonly FlakeOption[]): object {
 /** The text of `nix/cluster/options.nix`. */
 export function nixOptions(): string {
   const groups = Object.fromEntries(GROUPS.map(({ name, options }) => [name, nixTable(options)]));
-  const rewrite = 'N3X_REWRITE=1 node packages/cli/src/commands/collection/flake/options.test.ts';
+  const rewrite = 'npm run generate';
   return `# Generated from the flags of n3xctl: ${rewrite}\n${nixData(groups)}\n`;
 }
 

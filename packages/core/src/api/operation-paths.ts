@@ -6,7 +6,7 @@ export function operationPaths(): string {
   const lines = Object.entries(ROUTES).map(
     ([id, { method, path }]) => `  ${id}: { method: '${method}', path: '${path}' },\n`,
   );
-  return `/** Method and path of every operation of the API; parameters are written \`:name\`. Written by \`node scripts/operations.ts\`. */
+  return `/** Method and path of every operation of the API; parameters are written \`:name\`. Written by \`npm run generate\`. */
 export const OPERATIONS = {
 ${lines.join('')}} as const;
 `;

@@ -1,8 +1,10 @@
 /** What a machine needs for pools on LVM or ZFS. LVM comes with its /usr, and ZFS is built for its kernel. */
+
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
+import { withOutsideNetwork } from '../../../../scripts/reporting/network.ts';
 import { CHECKOUT, type Files, unitFiles } from '../../host-root.ts';
 import type { Place } from '../../made-of.ts';
 import { n3xdUnits } from '../../n3xd-unit.ts';
@@ -50,7 +52,9 @@ async function builtZfs(): Promise<string> {
   const recipe = createHash('sha256').update(await readFile(SCRIPT));
   const directory = join(CACHE, `zfs-${version}-${recipe.digest('hex').slice(0, 12)}`);
   await mkdir(directory, { recursive: true });
-  await must(['flock', '--no-fork', directory, 'sh', SCRIPT, directory, version], { timeoutMs: BUILD_MS });
+  await must(withOutsideNetwork(['flock', '--no-fork', directory, 'sh', SCRIPT, directory, version]), {
+    timeoutMs: BUILD_MS,
+  });
   return join(directory, 'zfs');
 }
 

@@ -1,4 +1,4 @@
-/** Method and path of every operation of the API; parameters are written `:name`. Written by `node scripts/operations.ts`. */
+/** Method and path of every operation of the API; parameters are written `:name`. Written by `npm run generate`. */
 export const OPERATIONS = {
   getVersion: { method: 'GET', path: '/v1/version' },
   getHealth: { method: 'GET', path: '/v1/health' },

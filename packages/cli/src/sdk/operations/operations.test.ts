@@ -15,7 +15,7 @@ import {
 
 t.test('operations and headers are those of the API', async (t) => {
   const routes = Object.entries(ROUTES).map(([id, { method, path }]) => [id, { method, path }]);
-  t.same(OPERATIONS, Object.fromEntries(routes), 'if not: node scripts/operations.ts');
+  t.same(OPERATIONS, Object.fromEntries(routes), 'if not: npm run generate');
   t.equal(REQUEST_ID_HEADER, schemas.REQUEST_ID_HEADER);
   t.equal(TIMEOUT_HEADER, schemas.TIMEOUT_HEADER);
   t.equal(CONSOLE_UPGRADE, schemas.CONSOLE_UPGRADE);

@@ -42,7 +42,7 @@ t.test('the Nix options and their reference are up to date', async (t) => {
   ]);
   for (const [file, text] of files) {
     if (process.env['N3X_REWRITE'] === '1') writeFileSync(file, text);
-    t.equal(readFileSync(file, 'utf8'), text, 'N3X_REWRITE=1 writes the file again');
+    t.equal(readFileSync(file, 'utf8'), text, '`npm run generate` writes the file again');
   }
 });
 

@@ -1,7 +1,7 @@
 /** Every item has passed `npm run nix:eval` with its current sources. Needs no nixpkgs. */
 import t from 'tap';
-import { allItems } from './items.ts';
-import { changed, fingerprints } from './record.ts';
+import { allItems } from '../items.ts';
+import { changed, fingerprints } from '../record.ts';
 
 t.test('what has changed was evaluated with a whole nixpkgs', async (t) => {
   t.same(

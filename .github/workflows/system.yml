@@ -1,0 +1,35 @@
+name: System tests
+
+on:
+  workflow_call:
+    inputs:
+      arguments:
+        description: The part of the suite, as arguments of `npm run test:system`
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  system:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    # The setup needs root on Debian. The tests mount file systems, and start containers with systemd.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --volume /dev:/dev
+    env:
+      ARGUMENTS: ${{ inputs.arguments }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Let root use the checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      # Without it, the tests of k3s and OpenTofu would be left out, which fails the job.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: echo "$ARGUMENTS" | xargs npm run test:system --
