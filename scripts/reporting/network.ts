@@ -17,7 +17,7 @@ export function leaveNetwork(): void {
 }
 
 /** A command that downloads packages, so that it has the machine's network. `tests/architecture/network.test.ts` lists its users. */
-export function withOutsideNetwork(command: readonly string[]): string[] {
+export function withOutsideNetwork(command: readonly [string, ...string[]]): [string, ...string[]] {
   const outside = process.env[OUTSIDE];
   return outside === undefined ? [...command] : ['nsenter', `--net=${outside}`, ...command];
 }

@@ -21,7 +21,7 @@ t.test('the programs work after npm has deleted its clone', async (t) => {
   const commit = 'git init -q && git add -A && git -c user.name=test -c user.email=test@localhost commit -qm sources';
   await run('sh', ['-c', commit], { cwd: sources });
   const url = `git+file://${sources}`;
-  const install = ['npm', 'install', '-g', '--prefix', prefix, `--allow-scripts=${url}`, url];
+  const install = ['npm', 'install', '-g', '--prefix', prefix, `--allow-scripts=${url}`, url] as const;
   const { stderr } = await run('env', withOutsideNetwork(install), { env });
   t.equal(stderr, '', 'without a warning');
   for (const name of ['n3xctl', 'n3xd']) {

@@ -13,6 +13,7 @@ t.test('through transfers, moves and failovers', async (t) => {
     startsAfterAdoption: 5,
     startsAfterRelease: 3,
     placesFromReplicas: 1,
+    placesRenamed: 2,
     placesDiscarded: 1,
     failedTransfers: 3,
   };

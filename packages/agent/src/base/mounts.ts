@@ -1,6 +1,7 @@
 /** The mount points that n3xd sees. The kernel lists them without asking their file systems, so a dead server holds up nothing. */
 
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
+import { isBelow } from '@n3x/core/model/data-place';
 import { openTree, readFile, realpath } from './disk.ts';
 import { DriverFailure } from './failure.ts';
 import { readIfThere, unlessMissing } from './files.ts';
@@ -11,6 +12,9 @@ export interface Mount {
   readonly options: readonly string[];
   readonly type: string;
   readonly source: string;
+  /** The number of the file system, and the folder in it that is mounted. */
+  readonly device: string;
+  readonly root: string;
 }
 
 /** Both lists of mounts escape white space and backslashes. */
@@ -24,7 +28,15 @@ export async function listMounts(): Promise<Mount[]> {
   return lines.map((line) => {
     const fields = line.split(' ');
     const [type = '', source] = fields.slice(fields.indexOf('-') + 1);
-    return { point: unescaped(fields[4]), options: fields[5]?.split(',') ?? [], type, source: unescaped(source) };
+    const [, , device = '', root, point, options = ''] = fields;
+    return {
+      point: unescaped(point),
+      options: options.split(','),
+      type,
+      source: unescaped(source),
+      device,
+      root: unescaped(root),
+    };
   });
 }
 
@@ -47,15 +59,34 @@ export async function mountPointsIn(path: string): Promise<string[]> {
   return [...new Set(found)].sort().map((point) => join(path, point.slice(real.length)));
 }
 
-/** Rejects with a `DriverFailure` if something is mounted at or below a path that a user wants to delete. */
+/** A bind mount elsewhere that shows `path`, or a part of it. It would keep showing these files after they have been replaced. */
+export async function bindMountOf(path: string): Promise<string | undefined> {
+  const real = await unlessMissing(realpath(path));
+  if (real === undefined) return undefined;
+  const mounts = await listMounts();
+  const own = mounts
+    .filter(({ point }) => isBelow(real, point))
+    .sort((a, b) => a.point.length - b.point.length)
+    .at(-1);
+  if (own === undefined) return undefined;
+  const folder = join(own.root, relative(own.point, real));
+  return mounts.find(
+    ({ device, root, point }) => device === own.device && isBelow(root, folder) && !isBelow(point, real),
+  )?.point;
+}
+
+/** Rejects with a `DriverFailure` if a path that a user wants to delete has a mount point, or is mounted elsewhere. */
 export async function refuseMounts(path: string): Promise<void> {
   await using parent = await openTree(dirname(path));
   await using entry = await parent.child(basename(path));
   const mount = entry?.kind === 'file' ? undefined : (await mountPointsIn(path)).at(-1);
-  if (mount === undefined) return;
-  throw new DriverFailure(
-    'Collision',
-    `${mount} is a mount point, and n3x deletes nothing in it: unmount it first`,
-    false,
-  );
+  if (mount !== undefined)
+    throw new DriverFailure(
+      'Collision',
+      `${mount} is a mount point, and n3x deletes nothing in it: unmount it first`,
+      false,
+    );
+  const bound = entry?.kind === 'directory' ? await bindMountOf(path) : undefined;
+  if (bound !== undefined)
+    throw new DriverFailure('Collision', `files in ${path} are still mounted at ${bound}: unmount that first`, false);
 }

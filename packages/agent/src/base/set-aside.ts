@@ -123,15 +123,19 @@ export async function setEntryAside(directory: string, entry: string, owner: str
   const isMount = (await mountPointsIn(directory)).includes(directory);
   const isSeparate = isMount || (await lstat(`${directory}/.`)).dev !== (await lstat(`${dirname(directory)}/.`)).dev;
   const kept = await unusedPath(isSeparate ? directory : dirname(directory), owner);
-  await mkdir(kept, 0o700);
-  await syncDirectory(dirname(kept));
+  const parts = entry.split('/');
+  const folders = parts.map((_, count) => join(kept, ...parts.slice(0, count)));
+  for (const folder of folders) {
+    await mkdir(folder, 0o700);
+    await syncDirectory(dirname(folder));
+  }
   try {
-    await rename(join(directory, entry), join(kept, basename(entry)));
+    await rename(join(directory, entry), join(kept, entry));
   } catch (error) {
-    await rmdir(kept);
+    for (const folder of folders.toReversed()) await rmdir(folder);
     throw error;
   }
-  await syncDirectory(kept);
+  await syncDirectory(dirname(join(kept, entry)));
 }
 
 async function deleteRecords(path: string, { records }: Clearing): Promise<void> {

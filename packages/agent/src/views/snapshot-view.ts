@@ -91,8 +91,18 @@ export function replicasView(state: ClusterState, vm: Vm, nowMs: number): Replic
 }
 
 /** A volume that a failover or a restore has replaced; undefined for any other. */
-export function replacedView({ uid, name, formerVm, place, replaced }: StoredVolume): ReplacedView | undefined {
-  return replaced && { uid, name, vm: formerVm, host: place?.host ?? null, by: replaced.by, afterMs: replaced.afterMs };
+export function replacedView({ uid, name, formerVm, place, replaced, fsType }: StoredVolume): ReplacedView | undefined {
+  if (replaced === undefined) return undefined;
+  const { by, afterMs } = replaced;
+  return {
+    uid,
+    name,
+    vm: formerVm,
+    host: place?.host ?? null,
+    by,
+    afterMs,
+    ...(fsType === 'share' && { isShare: true }),
+  };
 }
 
 /** The replaced volumes that `fits` accepts, the oldest first. */

@@ -85,10 +85,17 @@ export function replacedText({ name, vm, afterMs }: ReplacedView, nowMs: number)
 }
 
 /** The ways to use a replaced volume, or to delete it. */
-export function replacedWays({ uid, vm }: Pick<ReplacedView, 'uid' | 'vm'>): Field[] {
-  const project = vm.slice(0, vm.indexOf('.') + 1);
+export function replacedWays(uid: string, volumes: readonly ReplacedView[]): Field[] {
+  const disk = volumes.find(({ isShare }) => !isShare);
+  const project = disk?.vm.slice(0, disk.vm.indexOf('.') + 1);
+  const ofDisk: Field = [
+    '  to read it',
+    `n3xctl vm create ${project}rescue --volume name=old,from=${uid},mount=/old,keep`,
+  ];
+  const ofShare: Field = ['  to read a share', `on its host: mount -o loop,ro,norecovery POOL/${uid}/volume.img /mnt`];
   return [
-    ['  to read it', `n3xctl vm create ${project}rescue --volume name=old,from=${uid},mount=/old,keep`],
+    ...(disk === undefined ? [] : [ofDisk]),
+    ...(volumes.some(({ isShare }) => isShare) ? [ofShare] : []),
     ['  to delete it', `n3xctl volume delete ${uid}`],
   ];
 }
@@ -107,7 +114,7 @@ function replacedFields(replaced: readonly ReplacedView[] | undefined, nowMs: nu
   if (replaced === undefined || newest === undefined) return [];
   return [
     ...replaced.map((one): Field => [`Replaced ${one.uid}`, keptText(one, nowMs)]),
-    ...replacedWays(replaced.length === 1 ? newest : { uid: 'UID', vm: newest.vm }),
+    ...replacedWays(replaced.length === 1 ? newest.uid : 'UID', replaced),
   ];
 }
 

@@ -96,7 +96,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['VM', volume.vm ?? undefined],
     ['Former VM', volume.standalone ? undefined : (volume.formerVm ?? undefined)],
     ['Replaced', replaced && `by a ${replaced.by}: ${replacedText(replaced, nowMs)}`],
-    ...(replaced === undefined ? [] : replacedWays(replaced)),
+    ...(replaced === undefined ? [] : replacedWays(replaced.uid, [replaced])),
     fillingField(volume),
     ['Host', volume.host ?? 'none'],
     ['There since', volume.since === null ? undefined : `index ${volume.since}`],

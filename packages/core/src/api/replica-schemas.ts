@@ -41,6 +41,8 @@ export const replacedViewSchema = z.object({
   host: z.string().nullable(),
   by: z.enum(['failover', 'restore']),
   afterMs: z.number(),
+  /** Set if it holds a share, which cannot be the disk of a guest. */
+  isShare: z.literal(true).optional(),
 });
 /** A volume that a failover or a restore has replaced. */
 export type ReplacedView = z.infer<typeof replacedViewSchema>;

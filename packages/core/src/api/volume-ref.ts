@@ -6,6 +6,8 @@ export interface VolumeNames {
   readonly name: string;
   /** Its VM, or its last VM. */
   readonly owner: string;
+  /** Its VM now. */
+  readonly vm: string | null;
   /** Whether a restore or a failover has put another volume in its place. */
   readonly isReplaced: boolean;
 }
@@ -29,7 +31,9 @@ export function volumesCalled<T extends VolumeNames>(ref: string, volumes: reado
   for (const isReplaced of [false, true]) {
     for (const fits of ways) {
       const found = volumes.filter((volume) => volume.isReplaced === isReplaced && fits(volume));
-      if (found.length > 0) return found;
+      // A kept volume may have the names of the one that its last VM has now.
+      const attached = found.filter(({ vm, name }) => vm !== null && ref !== name);
+      if (found.length > 0) return attached.length === 1 ? attached : found;
     }
   }
   return [];

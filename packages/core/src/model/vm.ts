@@ -304,6 +304,8 @@ export const vmSchema = z.strictObject({
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
   /** Where its own Nix code keeps data; see `vm-data.ts`. Absent if it never had such code, and before command format 8. */
   dataPlaces: z.array(dataPlaceSchema).optional(),
+  /** The places whose volumes were detached since its guest last ran. It does not start with an empty one there. */
+  detachedPaths: z.array(placePathSchema).optional(),
   /** Set while its host turns places into volumes, or back. */
   volumeTransfer: volumeTransferSchema.optional(),
   /** Why the last transfer has failed, and the Raft index of its request. */

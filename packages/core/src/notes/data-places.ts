@@ -1,9 +1,10 @@
 /** Notes about the images and shares of a guest's own configuration. */
+import { firstFew } from '../base/first-few.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { dataPlacesText, dataPlaceText, placeAdvice, volumeObstacle } from '../model/data-place-text.ts';
 import type { Note } from '../model/note.ts';
 import type { Vm } from '../model/vm.ts';
-import { bindingPlaces, placesOf, unsavedPlaces } from '../model/vm-data.ts';
+import { bindingPlaces, declaredVolumes, placesOf, unsavedPlaces } from '../model/vm-data.ts';
 
 /** For a VM that is deleted: the data that n3x did not make, and therefore leaves. */
 export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
@@ -11,6 +12,15 @@ export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   if (vm === undefined || host === undefined || unsavedPlaces(vm).length === 0) return [];
   const message = `n3x does not delete ${dataPlacesText(unsavedPlaces(vm))}. It sets aside what is in the directory of ${vm.name}: see \`n3xctl host orphans ${host}\``;
   return [{ code: 'DataStays', message }];
+}
+
+/** For a VM that was released with volumes. */
+export function givenBackNotes(vm: Vm): Note[] {
+  const paths = declaredVolumes(vm).flatMap(({ declared }) => declared?.path ?? []);
+  if (paths.length === 0) return [];
+  const restart = vm.power === 'running' ? ', for which the guest has restarted' : '';
+  const message = `${vm.name} has plain files again for ${firstFew(paths, 3)}${restart}. Its snapshots and replicas are deleted`;
+  return [{ code: 'SnapshotsEnd', message }];
 }
 
 /** For `volume adopt`: what still keeps the VM on its host. */

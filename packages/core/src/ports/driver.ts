@@ -72,6 +72,10 @@ export interface DriverVm {
   readonly restoredVolumes?: readonly string[];
   /** Names of the declared volumes that a new build must still use; see `droppedVolumeProblem`. */
   readonly neededVolumes?: readonly string[];
+  /** Those of their paths that it must keep. The other volumes follow their mount points. */
+  readonly neededPaths?: readonly string[];
+  /** Paths that have lost their volumes. The guest does not start with an empty image or share there. */
+  readonly detachedPaths?: readonly string[];
   /** The hardware revision that it was created with; see `hardwareOf`. */
   readonly hardware?: number;
   /** For the runner and the seed that n3x writes. */

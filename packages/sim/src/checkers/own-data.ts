@@ -7,7 +7,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isLeaving } from '@n3x/core/model/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { dataPathsIn } from '../world/guest-places.ts';
+import { dataPathsIn, mountPointOf } from '../world/guest-places.ts';
 import {
   type ObservedHost,
   type PlaceContent,
@@ -63,6 +63,7 @@ export class OwnDataRules implements WorldObserver {
     startsAfterAdoption: 0,
     startsAfterRelease: 0,
     placesFromReplicas: 0,
+    placesRenamed: 0,
     placesDiscarded: 0,
     failedTransfers: 0,
   };
@@ -94,12 +95,26 @@ export class OwnDataRules implements WorldObserver {
       const before = guest.paths;
       guest.paths = new Map(vmVolumes(vm).map(({ uid, declared }) => [uid, declared?.path ?? '']));
       if (applied !== undefined) this.#followCommand(vm, applied.proposal.command, before);
+      this.#followRenames(guest, before);
       followSpec(guest, vm);
       if ((state.cluster?.commandFormat ?? 0) < PROTECTS_MODULES && vm.spec.source.kind === 'inline') {
         const home = isLeaving(vm) ? undefined : (vm.assignment ?? vm.takenFrom);
         // The cancellation of a move brings no files back.
         guest.firstEpoch = Math.max(guest.firstEpoch, home?.epoch ?? state.index);
       }
+    }
+  }
+
+  /** A volume keeps its data under another path. */
+  #followRenames({ data, paths }: Guest, before: Guest['paths']): void {
+    for (const [uid, path] of paths) {
+      const former = before.get(uid) ?? path;
+      if (former === path) continue;
+      const last = data.get(former);
+      data.delete(former);
+      data.delete(path);
+      if (last !== undefined) data.set(path, { ...last, path });
+      this.counts.placesRenamed++;
     }
   }
 
@@ -131,15 +146,17 @@ export class OwnDataRules implements WorldObserver {
 
   place(host: ObservedHost, event: PlaceEvent): void {
     const { name } = event;
-    const { data, isDisposable } = this.#guest(name);
+    const { data, paths, isDisposable } = this.#guest(name);
     switch (event.type) {
       case 'found':
         this.#found(host, name, event.places);
         return;
       case 'written':
         for (const one of event.places) {
+          // The previous build runs on for a moment after its volume has got another path.
+          const path = paths.get(one.volume ?? '') ?? one.path;
           // If clocks are too wrong for leases, a guest may write after its failover.
-          if (one.epoch >= (data.get(one.path)?.epoch ?? 0)) data.set(one.path, { ...one, host: host.name });
+          if (one.epoch >= (data.get(path)?.epoch ?? 0)) data.set(path, { ...one, path, host: host.name });
         }
         return;
       case 'deleted':
@@ -168,8 +185,12 @@ export class OwnDataRules implements WorldObserver {
     if (guest.isDisposable) return;
     for (const last of guest.data.values()) {
       if (last.epoch < guest.firstEpoch) continue;
-      const found = places.find(({ path }) => path === last.path);
-      const mayLack = !guest.paths.has(last.volume ?? '') || guest.rolledBackAt > last.generation;
+      const hasVolume = guest.paths.has(last.volume ?? '');
+      // The guest looks for the data of a volume at its mount point, whatever its build calls that place.
+      const isThere = (path: string) =>
+        hasVolume ? mountPointOf(path) === mountPointOf(last.path) : path === last.path;
+      const found = places.find(({ path }) => isThere(path));
+      const mayLack = !hasVolume || guest.rolledBackAt > last.generation;
       if (found === undefined && mayLack) continue;
       if (found?.content !== last.content) {
         const what = found === undefined ? `no ${last.path}` : `${last.path} at ${found.content}`;

@@ -39,6 +39,15 @@ export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
     find: '...neededVolumes(vm),',
     replace: '',
   }),
+  bug(
+    'rollback-renames-to-empty',
+    'a volume does not follow its mount point into a rollback',
+    { ...OWN, profile: 'calm', budget: 100 },
+    {
+      find: 'if (mountPoint === undefined || places.some(',
+      replace: "if (mountPoint === undefined || volume.declared?.path === 'state.img' || places.some(",
+    },
+  ),
   bug('adoption-of-first-place', 'an adoption copies only its first place', OWN, {
     find: "begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added)",
     replace: "begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added.slice(0, 1))",

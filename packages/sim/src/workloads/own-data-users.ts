@@ -117,6 +117,28 @@ const rewire: Wish = ({ state, vm, pick, random }) => {
   return volume && { type: 'volumeDetach', uid: volume.uid };
 };
 
+/** The next step of giving the volume at /var another path, or of taking that back. */
+const rename: Wish = ({ state }) => {
+  const text = ({ spec }: Vm) => JSON.stringify(spec);
+  const vm = [...state.vms()].find((one) => /-(var|renamed)\b/.test(text(one)) && one.spec.disposable !== true);
+  if (vm === undefined) return undefined;
+  const { name, revision, detachedPaths = [] } = vm;
+  const volume = vmVolumes(vm).find(({ declared }) => declared?.mountPoint === '/var');
+  const isRenamed = text(vm).includes('-renamed');
+  if (volume !== undefined && detachedPaths.length > 0) return { type: 'vmSetPower', name, power: 'running' };
+  if (volume !== undefined && isRenamed && revision?.state === 'ready') return { type: 'vmRollback', name };
+  if (vm.power === 'running') return volume && !isRenamed ? { type: 'vmSetPower', name, power: 'stopped' } : undefined;
+  if (volume !== undefined) return { type: 'volumeDetach', uid: volume.uid };
+  if (!isRenamed) {
+    const spec = vmSpecSchema.parse(JSON.parse(text(vm).replace(/-var\b/, '-renamed')));
+    return { type: 'vmUpdate', name, spec, rebuild: false };
+  }
+  const stored = [...state.table('volume').all()].findLast(
+    (one) => one.formerVm === name && one.declared?.mountPoint === '/var',
+  );
+  return stored && { type: 'volumeAttach', name, uid: stored.uid, mountPoint: '/var' };
+};
+
 const protect: Wish = ({ vm, random }) => ({ type: 'vmProtect', name: vm.name, isOn: random.below(3) === 0 });
 
 const remove: Wish = ({ vm, random }) => ({ type: 'vmDelete', name: vm.name, keepVolumes: random.below(2) === 0 });
@@ -137,6 +159,7 @@ const WEIGHTS: readonly (readonly [Wish, number])[] = [
   [migrate, 8],
   [replicate, 5],
   [rewire, 4],
+  [rename, 10],
   [protect, 1],
   [remove, 1],
   [preempt, 1],

@@ -31,6 +31,12 @@ export function declaredIn(text: string): DataPlace[] {
   return Object.entries(PLACES).flatMap(([name, place]) => (names.includes(name) ? place : []));
 }
 
+/** The mount point of the place with this path. */
+export function mountPointOf(path: string): string | undefined {
+  const places: readonly DataPlace[] = Object.values(PLACES);
+  return places.find((place) => place.path === path)?.mountPoint;
+}
+
 /** The paths among them at which a guest expects its last writes, and which are on the disk of one host. */
 export function dataPathsIn(text: string): string[] {
   const others: readonly DataPlace[] = [PLACES.nas, PLACES.overlay, PLACES.store];

@@ -10,6 +10,7 @@ import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Host } from '@n3x/core/model/host';
 import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
+import { givenBackNotes } from '@n3x/core/notes/data-places';
 import { fixedFlakeNotes, releaseNotes } from '@n3x/core/notes/own-flake';
 import { z } from 'zod';
 import { handOverText } from '../../drivers/microvm/host-units.ts';
@@ -195,7 +196,7 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   const vm = knownVm(before, name);
   await giveVolumesBack(call, vm);
   const host = vm.assignment === null ? undefined : before.host(vm.assignment.hostId);
-  const notes = host === undefined ? [] : releaseNotes(vm, host.name);
+  const notes = [...givenBackNotes(vm), ...(host === undefined ? [] : releaseNotes(vm, host.name))];
   if (host !== undefined && host.id !== call.backend.local().hostId) {
     return { ...noteFields(notes), ...(await releaseThere(call, host)) };
   }

@@ -6,7 +6,8 @@ import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from '@n3x/core/machine/command';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
-import { covers, newestReplica } from '@n3x/core/machine/snapshot/replicas';
+import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
+import { restoresWhole } from '@n3x/core/machine/snapshot/restore';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
@@ -140,7 +141,9 @@ async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'
 
 /** The newest snapshot that a user took of all volumes that the VM has now. */
 function newestOfAll(snapshots: readonly Snapshot[], vm: Vm): Snapshot {
-  const found = snapshots.findLast((one) => one.purpose === 'user' && one.moment !== undefined && covers(one, vm));
+  const found = snapshots.findLast(
+    (one) => one.purpose === 'user' && one.moment !== undefined && restoresWhole(one, vm),
+  );
   if (found !== undefined) return found;
   if (vmVolumes(vm).length === 0)
     throw new N3xError('N3X_REFUSED', `VM ${vm.name} has no volumes, so it has no data to restore`);

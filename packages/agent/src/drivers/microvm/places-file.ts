@@ -16,8 +16,11 @@ const fileSchema = z.object({
   runner: z.string().optional(),
   /** The declared volumes of the last start. */
   attached: z.array(z.object({ uid: z.string(), name: z.string(), declared: declarationSchema, isShare: z.boolean() })),
-  /** The other places that have existed, each with the mount point of its file system on the host. */
-  seen: z.array(z.object({ path: z.string(), mount: z.string() })),
+  /**
+   * The other places that have existed, each with the mount point of its file system on the host. `isNew`: an image that
+   * the runner of the last start was about to create.
+   */
+  seen: z.array(z.object({ path: z.string(), mount: z.string(), isNew: z.literal(true).optional() })),
 });
 /** The content of the file. */
 export type PlacesRecord = z.infer<typeof fileSchema>;

@@ -81,11 +81,20 @@ export async function stopVirtiofs(runId: string): Promise<void> {
 }
 
 /** The sockets of a runner's shares, relative to the directory of its VM. */
-export async function readSockets(runner: string): Promise<string[]> {
+export function readSockets(runner: string): Promise<string[]> {
+  return readShares(runner, 'socket');
+}
+
+/** The sources of a runner's shares, as its configuration spells them. */
+export function readSources(runner: string): Promise<string[]> {
+  return readShares(runner, 'source');
+}
+
+async function readShares(runner: string, file: 'socket' | 'source'): Promise<string[]> {
   const directory = join(runner, 'share/microvm/virtiofs');
   try {
     const tags = await readdir(directory);
-    const texts = await Promise.all(tags.map((tag) => readStored(join(directory, tag, 'socket'))));
+    const texts = await Promise.all(tags.map((tag) => readStored(join(directory, tag, file))));
     return texts.map((text) => text.trim()).filter((text) => text !== '');
   } catch (error) {
     if (isMissing(error)) return [];

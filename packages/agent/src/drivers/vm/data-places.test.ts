@@ -1,8 +1,8 @@
 /** No guest starts on an empty image or share in the place of its data. Needs root, for mounts. */
 import type { DataPlace } from '@n3x/core/model/data-place';
 import t, { type Test } from 'tap';
-import { DataHost, IMAGE, MARKER, wiki } from '../storage/declared/test-host.ts';
-import { installPlaces, preparePlaces } from './data-places.ts';
+import { DataHost, IMAGE, MARKER, SHARE, wiki } from '../storage/declared/test-host.ts';
+import { installPlaces, noteCreatedImages, preparePlaces } from './data-places.ts';
 
 const VAR: DataPlace = { type: 'image', path: 'var.img', mountPoint: '/var' };
 const share = (path: string): DataPlace => ({ type: 'share', path, mountPoint: `/${path}` });
@@ -76,11 +76,64 @@ await t.test('a build that renames data, or drops a volume, is not installed', a
   const renamed = [{ ...VAR, path: 'data.img' }];
   await t.rejects(install(renamed), {
     reason: 'DataDropped',
-    message: /so \/var would be empty: .* stop the VM and move/,
+    message: /so \/var would be empty: .* move \S+\/var.img to \S+\/data.img$/,
   });
   await t.rejects(install([], wiki([IMAGE], { neededVolumes: ['var'] })), {
     message: /no longer has the image var.img/,
   });
   host.sh('mv var.img data.img');
   await t.resolves(install(renamed), 'the way out works');
+});
+
+await t.test('an image that the first run has created is not made again', async (t) => {
+  const { host, install, start } = await setUp(t);
+  const image = { ...VAR, path: `${host.root}/vms/outside.raw` };
+  await install([image]);
+  await start();
+  await t.resolves(start(), 'the runner has not got that far');
+  host.sh(`touch ${image.path}`);
+  await noteCreatedImages(host.host.layout, 'wiki');
+  host.sh(`rm ${image.path}`);
+  await t.rejects(start(), { message: /is missing on this host/ });
+});
+
+await t.test('a place that has lost its volume does not start empty', async (t) => {
+  const { host, install, start } = await setUp(t);
+  const vm = wiki([], { detachedPaths: ['data'] });
+  await install([share('data')], vm);
+  host.sh('mkdir -p data/empty');
+  await t.rejects(start(vm), { message: /share data of wiki has lost its volume, and would be empty/ });
+  host.sh('touch data/mine');
+  await t.resolves(start(vm));
+});
+
+await t.test('a VM comes to no host that lacks its read-only share or its shared storage', async (t) => {
+  const { host, install, start } = await setUp(t);
+  const keys = { ...share(`${host.root}/keys`), readOnly: true, isOccupied: true } as const;
+  const nas = share(`${host.root}/nas`);
+  const made = { runner: '/nix/store/runner', pins: [] };
+  const vm = wiki([], { made, spec: { ...wiki().spec, sharedStorage: [nas.path] } });
+  await t.rejects(install([nas], vm), { message: /nas of wiki is missing on this host/ });
+  for (const prepare of ['true', `mkdir ${keys.path}`]) {
+    host.sh(prepare);
+    await t.rejects(install([keys], vm), { message: /keys of wiki is missing or empty on this host/ });
+  }
+  host.sh(`touch ${keys.path}/age.txt`);
+  await install([keys], vm);
+  host.sh(`rm -r ${keys.path}`);
+  await t.rejects(start(vm), { message: /keys of wiki is missing on this host/ });
+});
+
+await t.test("no VM gets another one's image, and no folder that another one uses becomes a volume", async (t) => {
+  const { host, install } = await setUp(t);
+  const { layout } = host.host;
+  await install([VAR, share('persist')]);
+  await layout.create('twin', MARKER);
+  const ofTwin = (place: DataPlace) =>
+    installPlaces(layout, wiki([], { name: 'twin' }), '/nix/store/runner', [
+      { ...place, path: layout.path('wiki', place.path) },
+    ]);
+  await t.rejects(ofTwin(VAR), { message: /var.img belongs to VM wiki: give twin a relative path/ });
+  await ofTwin(share('persist/db'));
+  await t.rejects(host.adopt(SHARE), { message: /is also used by the microVM twin/ });
 });

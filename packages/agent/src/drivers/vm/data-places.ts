@@ -10,14 +10,26 @@ import { chmod, constants, mkdir, open, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, namesIn, unlessCode, unlessMissing } from '../../base/files.ts';
 import { readStored } from '../../base/guarded-files.ts';
+import { bindMountOf } from '../../base/mounts.ts';
 import type { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
-import { guardedPath, hostPath, isVacant, missingMount, mountOf, separateMount } from '../microvm/place-state.ts';
+import {
+  guardedPath,
+  hostPath,
+  isVacant,
+  missingMount,
+  mountOf,
+  otherUser,
+  separateMount,
+} from '../microvm/place-state.ts';
 import { changePlacesRecord, type PlacesRecord, readPlacesRecord } from '../microvm/places-file.ts';
+import { readSources } from '../microvm/virtiofs.ts';
 import { canMountShares } from '../storage/volumes/share-mounts.ts';
 
 /** The mode that microvm.nix's host module gives the source of a share. */
 const SOURCE_MODE = 0o775;
+
+const EMPTY = { share: 'an empty folder there', image: 'an empty image there with truncate and mkfs' };
 
 async function isThere(path: string): Promise<boolean> {
   return (await unlessMissing(stat(path))) !== undefined;
@@ -34,14 +46,24 @@ function plainPlaces({ volumes = [] }: DriverVm, places: readonly DataPlace[]): 
   );
 }
 
+/** Whether a place holds files that only a host can give the guest, such as its keys. */
+function isInput(place: DataPlace): boolean {
+  return place.readOnly === true && !isInside(place) && place.path !== '/nix/store';
+}
+
 /** A place with the facts of this host, instead of those of the host that evaluated it. */
 async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): Promise<DataPlace> {
-  if (!isInside(evaluated)) return evaluated;
   const { isOccupied: _, obstacle: known, ...place } = evaluated;
+  if (isInput(place)) return { ...place, ...(!(await isVacant(place.path)) && { isOccupied: true }) };
+  if (!isInside(place)) return evaluated;
   const cannotMount = place.type === 'share' && !(await canMountShares());
   const obstacle = cannotMount ? 'mounts' : place.type === 'image' && known;
-  const isOccupied =
-    (await separateMount(layout, name, place.path)) !== undefined || !(await isVacant(layout.path(name, place.path)));
+  const path = layout.path(name, place.path);
+  const isUsed =
+    (await separateMount(layout, name, place.path)) ??
+    (await bindMountOf(path)) ??
+    (await otherUser(layout, name, place.path));
+  const isOccupied = isUsed !== undefined || !(await isVacant(path));
   return { ...place, ...(obstacle && { obstacle }), ...(isOccupied && { isOccupied }) };
 }
 
@@ -49,28 +71,73 @@ async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): P
 async function renameProblem(layout: Layout, vm: DriverVm, next: readonly DataPlace[]): Promise<string | undefined> {
   const { places = [], attached } = await readPlacesRecord(layout, vm.name);
   if (vm.restore !== undefined || vm.spec.disposable === true) return undefined;
+  const emptied: string[] = [];
+  const moves: string[] = [];
   for (const old of plainPlaces(vm, places)) {
     const successor = next.find(({ mountPoint }) => mountPoint !== undefined && mountPoint === old.mountPoint);
     const isDetached = attached.some(({ declared }) => declared.path === old.path);
     if (successor === undefined || old.readOnly || isDetached || next.some((one) => isSamePlace(one, old))) continue;
     const from = await hostPath(layout, vm.name, old.path);
-    if ((await isVacant(from)) || !(await isVacant(await hostPath(layout, vm.name, successor.path)))) continue;
-    return `the build has ${successor.path} instead of ${dataPlaceText(old)}, so ${old.mountPoint} would be empty: declare that path again, or stop the VM and move ${from}`;
+    const to = await hostPath(layout, vm.name, successor.path);
+    if ((await isVacant(from)) || !(await isVacant(to))) continue;
+    emptied.push(old.mountPoint ?? '');
+    moves.push(`${from} to ${to}`);
+  }
+  if (moves.length === 0) return undefined;
+  return `the build has other paths for its data, so ${emptied.join(' and ')} would be empty: declare the old ones again, or stop the VM and move ${moves.join(' and ')}`;
+}
+
+/** Why a build would give its guest the data of another VM. A flake with absolute paths does that under a second name. */
+async function foreignProblem(layout: Layout, name: string, places: readonly DataPlace[]): Promise<string | undefined> {
+  for (const other of (await layout.names()).filter((one) => one !== name)) {
+    const near = places.filter(({ path }) => isBelow(path, layout.directory(other)));
+    if (near.length === 0) continue;
+    const { places: theirs = [], attached } = await readPlacesRecord(layout, other);
+    const owned = [
+      ...theirs.filter(({ type, readOnly }) => type === 'image' && !readOnly),
+      ...attached.map(({ declared }) => declared),
+    ];
+    const taken = near.find(({ path }) => owned.some((one) => isBelow(path, layout.path(other, one.path))));
+    if (taken !== undefined)
+      return `${dataPlaceText(taken)} belongs to VM ${other}: give ${name} a relative path in its configuration`;
   }
   return undefined;
 }
 
-/** Records the places of a build that is about to be installed. Rejects with `DataDropped` if it must not be. */
+/**
+ * Refuses a host that lacks what the guest needs from it. A move builds first, so the guest then keeps running where it is.
+ * The host module of microvm.nix creates the sources of shares, so an empty one counts as missing if the VM's former host had files there.
+ */
+async function refuseMissingInputs(layout: Layout, vm: DriverVm, places: readonly DataPlace[]): Promise<void> {
+  const { places: installed } = await readPlacesRecord(layout, vm.name);
+  if (installed !== undefined || vm.made === undefined) return;
+  for (const place of plainPlaces(vm, places).filter((one) => isInput(one) || isOnSharedStorage(vm.spec, one))) {
+    const full = await hostPath(layout, vm.name, place.path);
+    const isEmptied = isInput(place) && place.isOccupied === true && (await isVacant(full));
+    const why = isEmptied
+      ? `is missing or empty on this host: put its files at ${full}`
+      : await absence(vm, place, full);
+    if (why !== undefined)
+      throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${vm.name} ${why}`, true);
+  }
+}
+
+/** Records the places of a build that is about to be installed. Rejects with `DataDropped` or `VolumeMissing` if it must not be. */
 export async function installPlaces(
   layout: Layout,
   vm: DriverVm,
   runner: string,
   evaluated?: readonly DataPlace[],
 ): Promise<void> {
+  const located = locatePlaces(evaluated ?? [], layout.directory(vm.name), vm.spec);
+  await refuseMissingInputs(layout, vm, located);
+  await noteCreatedImages(layout, vm.name);
   const places: DataPlace[] = [];
-  for (const place of locatePlaces(evaluated ?? [], layout.directory(vm.name), vm.spec))
-    places.push(await onThisHost(layout, vm.name, place));
-  const problem = droppedVolumeProblem(vm, places) ?? (await renameProblem(layout, vm, places));
+  for (const place of located) places.push(await onThisHost(layout, vm.name, place));
+  const problem =
+    droppedVolumeProblem(vm, places) ??
+    (await renameProblem(layout, vm, places)) ??
+    (await foreignProblem(layout, vm.name, places));
   if (problem !== undefined) throw new DriverFailure('DataDropped', problem, false);
   await changePlacesRecord(layout, vm.name, { places: evaluated && places, runner: evaluated && runner });
 }
@@ -84,11 +151,8 @@ async function placesIn(layout: Layout, name: string, runner: string): Promise<D
   const places = images.map(
     (path): DataPlace => ({ type: 'image', path, ...(path.endsWith('.qcow2') && { obstacle: 'format' }) }),
   );
-  const shares = join(runner, 'share/microvm/virtiofs');
-  for (const tag of await namesIn(shares)) {
-    const path = (await readStored(join(shares, tag, 'source'))).trim();
-    if (path !== '' && !path.startsWith('/nix/store')) places.push({ type: 'share', path });
-  }
+  for (const path of await readSources(runner))
+    if (!path.startsWith('/nix/store')) places.push({ type: 'share', path });
   return places;
 }
 
@@ -109,27 +173,40 @@ export async function adoptPlaces(layout: Layout, vm: DriverVm, evaluated?: read
 
 async function noteSeen(layout: Layout, vm: DriverVm, places: readonly DataPlace[]): Promise<void> {
   const seen: PlacesRecord['seen'] = [];
-  for (const { path } of plainPlaces(vm, places)) {
+  for (const { path, type } of plainPlaces(vm, places)) {
     const full = await hostPath(layout, vm.name, path);
-    if (await isThere(full)) seen.push({ path, mount: await mountOf(full) });
+    const isNew = !(await isThere(full));
+    if (!isNew || type === 'image') seen.push({ path, mount: await mountOf(full), ...(isNew && { isNew }) });
   }
   await changePlacesRecord(layout, vm.name, { seen });
 }
 
-/** Why the guest would not find its data at a place, as text to follow it. `seenOn` is the file system that had it. */
+/** Records the images that the runner has created since its start. From now on they hold data. */
+export async function noteCreatedImages(layout: Layout, name: string): Promise<void> {
+  const seen: PlacesRecord['seen'] = [];
+  for (const one of (await readPlacesRecord(layout, name)).seen) {
+    const { isNew, ...created } = one;
+    seen.push(isNew && (await isThere(await hostPath(layout, name, one.path))) ? created : one);
+  }
+  await changePlacesRecord(layout, name, { seen });
+}
+
+/** Why the guest would not find its data at a place, as text to follow it. `seen` is its record of the last start. */
 async function absence(
-  { spec }: DriverVm,
+  { name, spec, detachedPaths }: DriverVm,
   place: DataPlace,
   full: string,
-  seenOn?: string,
+  seen?: PlacesRecord['seen'][number],
 ): Promise<string | undefined> {
   const unmounted = await missingMount(full);
   if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
-  if (seenOn !== undefined && seenOn.length > (await mountOf(full)).length && (await isVacant(full)))
-    return `was on ${seenOn}, which is not mounted: mount it, or copy the data to ${full}`;
-  const isExpected = seenOn !== undefined || isOnSharedStorage(spec, place);
+  if (seen !== undefined && seen.mount.length > (await mountOf(full)).length && (await isVacant(full)))
+    return `was on ${seen.mount}, which is not mounted: mount it, or copy the data to ${full}`;
+  if (detachedPaths?.includes(place.path) && (await isVacant(full)))
+    return `has lost its volume, and would be empty: stop the VM, and run \`n3xctl volume attach UID ${name}\`, or take that path out of its configuration`;
+  const isExpected = (seen !== undefined && !seen.isNew) || isOnSharedStorage(spec, place) || isInput(place);
   if (!isExpected || (await isThere(full))) return undefined;
-  return `is missing on this host: bring ${full} back, or create an empty one`;
+  return `is missing on this host: bring ${full} back, or create ${EMPTY[place.type === 'share' ? 'share' : 'image']}`;
 }
 
 /** The folders of the outer share are its guest's. So they keep their owners, and any of them may be a link. */
@@ -163,7 +240,7 @@ async function createSource(layout: Layout, name: string, place: DataPlace, all:
 async function refuseLostImages(layout: Layout, name: string, images: readonly string[]): Promise<void> {
   for (const image of images) {
     if (await exists(layout.path(name, image))) continue;
-    const message = `the volume image ${image} of ${name} is missing on this host, and a start would create an empty one`;
+    const message = `the volume image ${image} of ${name} is missing on this host, and a start would create an empty one: bring it back, or create ${EMPTY.image}`;
     throw new DriverFailure('VolumeMissing', message, false);
   }
 }
@@ -179,7 +256,12 @@ export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker
   await refuseLostImages(layout, name, marker.volumes.filter(isUsed));
   for (const place of plain) {
     const full = await hostPath(layout, name, place.path);
-    const why = await absence(vm, place, full, seen.find(({ path }) => path === place.path)?.mount);
+    const why = await absence(
+      vm,
+      place,
+      full,
+      seen.find(({ path }) => path === place.path),
+    );
     if (why !== undefined) throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${name} ${why}`, true);
     if (place.type === 'share' && !(await exists(full))) await createSource(layout, name, place, plain);
   }

@@ -27,7 +27,7 @@ import { attachDeclared, detachDeclared, unmountShares } from '../storage/declar
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { MachineHost } from './boot/machines.ts';
 import { asBuilt, type MadeRunner, type VmBuilder } from './build/vm-builder.ts';
-import { installPlaces, preparePlaces } from './data-places.ts';
+import { installPlaces, noteCreatedImages, preparePlaces } from './data-places.ts';
 import type { FrozenVms } from './frozen-vms.ts';
 import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
@@ -361,6 +361,7 @@ export class VmActions {
     await detachSecrets(this.#context, name);
     await this.#context.devices?.stopped(name);
     await unmountShares(this.#context, name);
+    await noteCreatedImages(layout, name);
   }
 
   async #remove({ name, uid, discard }: Extract<DriverAction, { type: 'remove' }>): Promise<void> {

@@ -136,6 +136,6 @@ export async function release(context: Context, [name = '']: readonly string[]):
   context.showNotes(answer);
   await context.show(
     { name, ...answer },
-    { names: [name], text: () => `vm ${name}: released; its process keeps running\n` },
+    { names: [name], text: () => `vm ${name}: released; n3x leaves its guest as it is now\n` },
   );
 }

@@ -445,7 +445,7 @@ For a guest of microvm.vms, first add its name to services.n3x.adoptedVms of its
     );
   add({
     name: 'release',
-    description: 'stop managing a VM; its process keeps running',
+    description: 'stop managing a VM, and leave it on its host',
     destructive: true,
     examples: ['n3xctl vm release web'],
     notes:

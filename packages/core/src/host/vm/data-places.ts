@@ -1,36 +1,56 @@
 /** What a host does about the places with data of its VMs. Pure. */
+
+import { pastedWord } from '../../base/shell-word.ts';
 import { type DataPlace, isInside, isSamePlace } from '../../model/data-place.ts';
 import { dataPlaceText } from '../../model/data-place-text.ts';
-import type { Vm } from '../../model/vm.ts';
+import { canServe, nextPlaceOf, successorOf } from '../../model/renamed-places.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { declaredVolumes, keepingOf, placeTypeOf, serves } from '../../model/vm-data.ts';
+import type { AttachedVolume } from '../../model/volume.ts';
 import type { DriverVm, ObservedVm } from '../../ports/driver.ts';
 
 /** Whether the log has all places of the installed build. Until then, it could move the VM away from new data. */
-export function placesAreKnown({ dataPlaces }: Vm, { evaluated }: ObservedVm): boolean {
-  if (dataPlaces === undefined || evaluated?.places === undefined) return true;
-  return evaluated.places.every((place) => dataPlaces.some((known) => isSamePlace(known, place)));
+export function placesAreKnown(vm: Vm, { evaluated }: ObservedVm): boolean {
+  const { dataPlaces } = vm;
+  const places = evaluated?.places;
+  if (dataPlaces === undefined || places === undefined) return true;
+  if (vmVolumes(vm).some((volume) => nextPlaceOf(volume, vmVolumes(vm), places) !== undefined)) return false;
+  return places.every((place) => dataPlaces.some((known) => isSamePlace(known, place)));
 }
 
-/** The declared volumes that the next build must use. A rollback may return to a build from before a volume. */
-export function neededVolumes(vm: Vm): Pick<DriverVm, 'neededVolumes'> {
-  const { dataPlaces, revision } = vm;
-  if (dataPlaces === undefined || revision?.restores !== undefined) return {};
-  const used = declaredVolumes(vm).filter((volume) => dataPlaces.some((place) => serves(volume, place)));
-  return used.length === 0 ? {} : { neededVolumes: used.map(({ name }) => name) };
+/**
+ * What the next build must do with the declared volumes. A rollback may return to a build from before a volume. Only an
+ * update must keep their paths, because a new path may be meant to give an empty disk.
+ */
+export function neededVolumes(vm: Vm): Pick<DriverVm, 'neededVolumes' | 'neededPaths' | 'detachedPaths'> {
+  const { dataPlaces, revision, detachedPaths } = vm;
+  const detached = detachedPaths && { detachedPaths };
+  const used = declaredVolumes(vm).filter((volume) => dataPlaces?.some((place) => serves(volume, place)));
+  if (used.length === 0 || revision?.restores !== undefined) return { ...detached };
+  const paths = used.flatMap(({ declared }) => declared?.path ?? []);
+  const neededPaths = revision === undefined ? [] : paths.filter((path) => !detachedPaths?.includes(path));
+  return { ...detached, neededVolumes: used.map(({ name }) => name), neededPaths };
+}
+
+function volumeProblem(vm: DriverVm, volume: AttachedVolume, places: readonly DataPlace[]): string | undefined {
+  const { name, declared, fsType, uid } = volume;
+  if (declared === undefined || places.some((place) => serves(volume, place))) return undefined;
+  const what = `${dataPlaceText({ type: placeTypeOf(fsType), path: declared.path })}, whose data is in volume ${name}`;
+  const detach = `stop the VM and run \`n3xctl volume detach ${vm.name}/${name}\``;
+  const successor = successorOf(volume, vm.volumes ?? [], places);
+  if (successor === undefined)
+    return vm.neededVolumes?.includes(name)
+      ? `the build no longer has ${what}: declare that path again, or ${detach}`
+      : undefined;
+  const renamed = `the build has ${successor.path} instead of ${what}: write ${declared.path} in its configuration`;
+  if (!canServe(volume, successor, places)) return `${renamed}. To go on without that data, ${detach}`;
+  if (!vm.neededPaths?.includes(declared.path)) return undefined;
+  return `${renamed}. Or ${detach}, update the VM, and run \`n3xctl volume attach ${uid} ${vm.name} --mount ${pastedWord(successor.mountPoint ?? '')}\``;
 }
 
 /** Why a build with these places must not be installed: its guest would start without the data of a volume. */
 export function droppedVolumeProblem(vm: DriverVm, places: readonly DataPlace[] = []): string | undefined {
-  const lost = vm.volumes?.find(
-    (volume) => vm.neededVolumes?.includes(volume.name) && !places.some((place) => serves(volume, place)),
-  );
-  if (lost?.declared === undefined) return undefined;
-  const what = dataPlaceText({ type: placeTypeOf(lost.fsType), path: lost.declared.path });
-  const successor = places.find(
-    ({ mountPoint }) => mountPoint !== undefined && mountPoint === lost.declared?.mountPoint,
-  );
-  const change = successor === undefined ? 'no longer has' : `has ${successor.path} instead of`;
-  return `the build ${change} ${what}, whose data is in volume ${lost.name}: declare that path again, or stop the VM and run \`n3xctl volume detach ${vm.name}/${lost.name}\``;
+  return vm.volumes?.flatMap((volume) => volumeProblem(vm, volume, places) ?? [])[0];
 }
 
 /** The paths in a VM's directory that its removal deletes. The driver sets all other data aside. */

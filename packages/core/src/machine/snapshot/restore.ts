@@ -259,13 +259,29 @@ export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'vo
   return done({ uid, kept: kept.join(',') });
 }
 
+/** The volumes that a restore of a whole VM replaces: all but those for places that the snapshot's build did not have. */
+function volumesToRestore(vm: Vm, snapshot: Snapshot): VmVolume[] {
+  const build = snapshot.of?.uid === vm.uid ? snapshot.of.build : undefined;
+  const places = vm.revisions?.find(({ generation }) => generation === build)?.evaluated?.places;
+  const isNewer = ({ declared }: VmVolume) =>
+    declared !== undefined &&
+    places?.every(({ path, mountPoint }) => path !== declared.path && (mountPoint ?? '') !== declared.mountPoint) ===
+      true;
+  return vmVolumes(vm).filter((volume) => partOf(snapshot, volume) !== undefined || !isNewer(volume));
+}
+
+/** Whether a snapshot can restore a whole VM. */
+export function restoresWhole(snapshot: Snapshot, vm: Vm): boolean {
+  return volumesToRestore(vm, snapshot).every((volume) => partOf(snapshot, volume) !== undefined);
+}
+
 /** `vmRestore`. */
 export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRestore'>): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return unknownVm(command.name);
   const snapshot = tx.state.table('snapshot').get(command.snapshot);
   if (snapshot === undefined) return unknownSnapshot(command.snapshot);
-  const volumes = vmVolumes(vm);
+  const volumes = volumesToRestore(vm, snapshot);
   const lacking = volumes.find((volume) => partOf(snapshot, volume) === undefined);
   if (lacking !== undefined || volumes.length === 0) {
     const has = volumes.filter((one) => partOf(snapshot, one) !== undefined).map(({ name }) => `${vm.name}/${name}`);
@@ -284,7 +300,7 @@ export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRest
   if (command.withBuild !== true || hasBuild) return restoreVm(tx, vm, snapshot, volumes);
   const past = vm.memberOf === undefined ? vm.revisions?.find((one) => one.generation === build) : undefined;
   if (past === undefined) {
-    const wayOut = 'restore only the data with `n3xctl volume snapshot restore`';
+    const wayOut = 'restore only the data with --keep-build, or with `n3xctl volume snapshot restore`';
     return refuse(snapshot, `VM ${vm.name} cannot go back to the build that it had then: ${wayOut}`);
   }
   if (differsOnlyInVolumes(tx.state, vm, past)) return restoreVm(tx, vm, snapshot, volumes);

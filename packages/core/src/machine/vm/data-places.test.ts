@@ -46,6 +46,19 @@ class Lab extends DataCluster {
     return said(this.apply({ type: 'vmUpdate', name: 'db', spec: { ...this.db.spec, ...changes }, rebuild: false }));
   }
 
+  rebuild(): this {
+    this.run({ type: 'vmUpdate', name: 'db', spec: this.db.spec, rebuild: true });
+    return this;
+  }
+
+  attach(uid: string, mountPoint: string): string {
+    return said(this.apply({ type: 'volumeAttach', name: 'db', uid, mountPoint }));
+  }
+
+  get paths(): (string | undefined)[] {
+    return vmVolumes(this.db).map(({ declared }) => declared?.path);
+  }
+
   adopt(mib = 64): string {
     return said(this.apply({ type: 'vmAdoptVolumes', name: 'db', places: USED.map(({ path }) => ({ path, mib })) }));
   }
@@ -150,7 +163,7 @@ t.test('a release gives the data back first, and keeps the volumes if that fails
 });
 
 t.test('a build must keep the paths of its volumes, until they are detached', async (t) => {
-  const lab = new Lab(FLAKE).report([IMAGE]);
+  const lab = new Lab(FLAKE).report([IMAGE]).rebuild();
   const problem = (places: DataPlace[]) => droppedVolumeProblem(driverVm(lab.db, 1), places);
   t.equal(problem([IMAGE, SHARE]), undefined);
   t.match(problem([]), /no longer has the image var.img.*volume detach db\/var/);
@@ -161,14 +174,52 @@ t.test('a build must keep the paths of its volumes, until they are detached', as
   t.equal(problem([]), undefined);
 });
 
+t.test('a volume that was attached again follows its mount point, also into a rollback', async (t) => {
+  const renamed = [{ ...IMAGE, path: 'state.img' }];
+  const lab = new Lab(FLAKE).report([IMAGE]);
+  const problem = (places: DataPlace[]) => droppedVolumeProblem(driverVm(lab.db, 1), places);
+  const uid = lab.uid();
+  lab.stop();
+  lab.run({ type: 'volumeDetach', uid });
+  t.same(driverVm(lab.db, 1).detachedPaths, ['var.img']);
+  lab.rebuild().stop();
+  t.match(lab.attach(uid, '/vra'), /give --mount one of \/var,/);
+  t.equal(lab.attach(uid, '/var'), 'ok');
+  t.match(lab.attach(uid, '/other'), /is var of VM db already, mounted at \/var: detach it/);
+  t.equal(problem(renamed), undefined);
+  t.match(problem([{ ...IMAGE, path: '/srv/var.img' }]), /has \/srv\/var.img instead of .* write var.img in its/);
+  lab.report(renamed, { pid: 7 });
+  t.same([lab.uid(), lab.paths, lab.db.detachedPaths, lab.db.home], [uid, ['state.img'], undefined, undefined]);
+  t.match(problem([IMAGE]), /volume attach/, 'the next update must keep the path again');
+
+  lab.run({ type: 'vmRollback', name: 'db' });
+  t.equal(problem([IMAGE]), undefined);
+  t.same([lab.report([IMAGE]).uid(), lab.paths], [uid, ['var.img']]);
+});
+
+t.test('a new VM gets kept volumes before its first boot', async (t) => {
+  const lab = new Lab(FLAKE).report([IMAGE, SHARE]);
+  const uids = [lab.uid(0), lab.uid(1)] as const;
+  lab.stop();
+  for (const uid of uids) lab.run({ type: 'volumeDetach', uid });
+  lab.run({ type: 'vmCreate', name: 'new', uid: 'new', spec: lab.db.spec, power: 'stopped' });
+  for (const uid of uids) lab.run({ type: 'volumeAttach', name: 'new', uid });
+  const vm = lab.state.vm('new') ?? lab.db;
+  t.same(
+    vmVolumes(vm).map(({ uid }) => uid),
+    uids,
+  );
+  t.equal(droppedVolumeProblem(driverVm(vm, 1), [IMAGE, SHARE]), undefined);
+  t.match(droppedVolumeProblem(driverVm(vm, 1), [IMAGE]), /no longer has the share persist/);
+});
+
 t.test('no disk becomes a share, and no share a disk', async (t) => {
   const lab = new Lab(MODULE).report([IMAGE, SHARE]);
   const image = lab.uid(0);
   const share = lab.uid(1);
   lab.stop();
   for (const uid of [image, share]) lab.run({ type: 'volumeDetach', uid });
-  const attach = (uid: string, mountPoint: string) =>
-    said(lab.apply({ type: 'volumeAttach', name: 'db', uid, mountPoint }));
+  const attach = lab.attach.bind(lab);
   t.match(attach(image, '/persist'), /file system is ext4, not share/);
   t.match(attach(share, '/var'), /file system is share, not ext4/);
   t.match(attach(share, '/other'), /cannot be the disk of a guest/);

@@ -21,6 +21,7 @@ import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { declareNewPlaces } from '../volume/declared.ts';
+import { followMountPoints, forgetDetached } from '../volume/renamed.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { tellDroppedPlaces, withReportedPlaces } from './data-places.ts';
@@ -176,9 +177,10 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
 
 /** Follows a report that may have changed the places of a VM. */
 function settlePlaces(tx: Transaction, name: string): void {
-  const vm = tx.state.vm(name);
+  const reported = tx.state.vm(name);
   // A VM that leaves does not start its new build here.
-  if (vm?.dataPlaces === undefined || vm.deleting || isLeaving(vm)) return;
+  if (reported?.dataPlaces === undefined || reported.deleting || isLeaving(reported)) return;
+  const vm = followMountPoints(tx, forgetDetached(tx, reported));
   const next = withReportedPlaces(tx.state, vm);
   if (same(next.dataPlaces, vm.dataPlaces) && same(next.home, vm.home)) return;
   tellDroppedPlaces(tx, vm, next);

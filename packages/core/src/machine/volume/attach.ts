@@ -19,7 +19,7 @@ import {
   vmResources,
   vmVolumes,
 } from '../../model/vm.ts';
-import { placesOf, serves } from '../../model/vm-data.ts';
+import { placesOf, placeTypeOf, serves } from '../../model/vm-data.ts';
 import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
 import { volumeNameFor } from '../../model/volume-name.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -190,8 +190,9 @@ function tell(tx: Transaction, vm: Vm, volume: VmVolume, reason: string, what: s
 /** The answer when the volume already belongs to this VM: unchanged, or refused if it is attached in another way. */
 function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Verdict | undefined {
   const position = vmVolumes(vm).findIndex((one) => one.uid === uid);
-  const asked = volumeSpecs(vm.spec)[position];
-  if (asked === undefined) return position < 0 ? undefined : unchanged();
+  const own = vmVolumes(vm)[position];
+  const asked = own?.declared ? { ...own.declared, name: own.name } : volumeSpecs(vm.spec)[position];
+  if (asked === undefined) return undefined;
   const { as = asked.name, mountPoint = asked.mountPoint } = command;
   if (as === asked.name && mountPoint === asked.mountPoint) return unchanged();
   const where = asked.mountPoint === undefined ? 'not mounted' : `mounted at ${asked.mountPoint}`;
@@ -286,6 +287,29 @@ function placeFor(vm: Vm, name: string, mountPoint: string | undefined): DataPla
     .find((place) => (mountPoint === undefined ? nameOf(place) === name : place.mountPoint === mountPoint));
 }
 
+/** Before the first build of a VM, its place is taken to be the one that the volume had. That build must then have it. */
+function formerPlace(
+  vm: Vm,
+  { declared, fsType }: StoredVolume,
+  mountPoint: string | undefined,
+): DataPlace | undefined {
+  const isUnbuilt = vm.dataPlaces !== undefined && vm.status.evaluated === undefined;
+  // A generated guest takes any other volume as a further disk.
+  const needsPlace = vm.spec.source.kind === 'flake' || fsType === 'share';
+  if (declared === undefined || !isUnbuilt || !needsPlace || vm.adoptedAt !== undefined) return undefined;
+  return { ...declared, ...(mountPoint !== undefined && { mountPoint }), type: placeTypeOf(fsType), fsType };
+}
+
+/** The way out for a volume that fits no place of a guest's own configuration. */
+function placesText(vm: Vm): string {
+  const { name, dataPlaces = [] } = vm;
+  const usable = dataPlaces.filter((place) => volumeObstacle(place, dataPlaces) === undefined);
+  const mountPoints = usable.flatMap(({ mountPoint }) => mountPoint ?? []);
+  return mountPoints.length === 0
+    ? `declare an image or a share in the directory of VM ${name}, and start it once`
+    : `give --mount one of ${mountPoints.join(', ')}, which VM ${name} declares`;
+}
+
 /** Lets an existing volume serve a place. A volume that has served it so far is kept. */
 function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: DataPlace): Verdict {
   const { state } = tx;
@@ -312,7 +336,11 @@ function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: Dat
   if (refusal !== undefined) return refusal;
   const settings = old?.protection && { protection: old.protection };
   const volume = { ...settings, ...ownVolume(stored, { name }), declared: declarationOf(place) };
-  return putExchanged(tx, vm, withDeclared(tx, vm, [...others, volume]), { stored, volume, old });
+  const { dataPlaces = [] } = vm;
+  const listed = dataPlaces.some(({ path }) => path === place.path)
+    ? vm
+    : { ...vm, dataPlaces: [...dataPlaces, place] };
+  return putExchanged(tx, vm, withDeclared(tx, listed, [...others, volume]), { stored, volume, old });
 }
 
 /** `volumeAttach`. */
@@ -327,12 +355,17 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
   const known = volumeOf(tx.state, uid)?.volume;
   const { sizeMib = 1, fsType = 'ext4', pool = DEFAULT_POOL } = known ?? {};
   const stored = tx.state.table('volume').get(uid);
-  const place = stored && placeFor(found.vm, command.as ?? stored.name, command.mountPoint);
+  const place =
+    stored &&
+    (placeFor(found.vm, command.as ?? stored.name, command.mountPoint) ??
+      formerPlace(found.vm, stored, command.mountPoint));
   if (stored !== undefined && place !== undefined) return attachToPlace(tx, found.vm, stored, place);
   if (fsType === 'share') {
-    const wayOut = stored === undefined ? 'detach it first' : `name a share of VM ${found.vm.name} with --mount`;
+    const wayOut = stored === undefined ? 'detach it first' : placesText(found.vm);
     return refused(found.vm, `volume ${uid} holds a share, and cannot be the disk of a guest: ${wayOut}`);
   }
+  if (stored !== undefined && found.vm.spec.source.kind === 'flake' && found.vm.dataPlaces !== undefined)
+    return refused(found.vm, `only its flake can give VM ${found.vm.name} a further disk: ${placesText(found.vm)}`);
   // After a restore, the spec still names the replaced volume. A spec that names it twice could not be read again.
   const isNamed = volumeSpecs(found.vm.spec).some(({ from }) => from === uid) && inForce(tx.state, 7);
   const asked: Volume = {
@@ -450,7 +483,10 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   if (volume === undefined) return unchanged();
   const without = <T>(list: readonly T[]): T[] => list.filter((_, at) => at !== position);
   const volumes = without(vmVolumes(vm));
-  const next = isDeclared ? withDeclared(tx, vm, volumes) : withList(tx, vm, without(volumeSpecs(vm.spec)), volumes);
+  const next =
+    volume.declared === undefined
+      ? withList(tx, vm, without(volumeSpecs(vm.spec)), volumes)
+      : withDeclared(tx, { ...vm, detachedPaths: [...new Set(vm.detachedPaths).add(volume.declared.path)] }, volumes);
   const against =
     bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId ?? 0), vm, next);
   if (against !== undefined) return against;

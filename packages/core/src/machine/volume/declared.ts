@@ -89,10 +89,12 @@ export function declaredProblem(
   added: readonly VmVolume[],
 ): string | undefined {
   const volumes = [...vmVolumes(vm), ...added];
-  if (volumes.length > VOLUMES_MAX) return `a VM can have at most ${VOLUMES_MAX} volumes`;
+  if (volumes.length > VOLUMES_MAX) return `a VM can have at most ${VOLUMES_MAX} volumes: name fewer paths`;
   const mirrored = added.find(({ pool }) => poolEngine(host, pool) !== undefined);
   if (mirrored !== undefined) return `the pool ${mirrored.pool} is mirrored: choose another --pool`;
   const full = roomProblem(state, host, added);
+  if (added.some(({ pool }) => freeMib(state, host, pool) === undefined))
+    return `${host.name} ${full}: choose another --pool`;
   if (full !== undefined) return `${host.name} ${full}: choose another --pool, ${moreRoomText(host)}`;
   const over = quotaRefusal(state, vm, { ...vm, volumes }, 'get them');
   return over?.ok === false ? over.error.message : undefined;

@@ -10,7 +10,7 @@ import type { Host } from '../../model/host.ts';
 import { isArriving } from '../../model/live.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
-import { bindingPlaces, declaredVolumes, placesOf } from '../../model/vm-data.ts';
+import { bindingPlaces, declaredVolumes, isHostBound, placesOf } from '../../model/vm-data.ts';
 import type { VmVolume, VolumeTransfer } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
@@ -121,7 +121,10 @@ function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
     return keepsVolumes ? { ...one, created: true } : [];
   });
   const failed = failure !== undefined && { transferFailure: { index: transfer.index, message: failure } };
-  tx.put(withHome(tx.state, withVolumes({ ...rest, ...failed, generation: vm.generation + 1 }, volumes)));
+  const next = withHome(tx.state, withVolumes({ ...rest, ...failed, generation: vm.generation + 1 }, volumes));
+  // Once nothing depends on the adopted directory, its host may build the VM like any other.
+  const { adoptedAt: _, ...ordinary } = next;
+  tx.put(isHostBound(next) ? next : ordinary);
   if (!keepsVolumes) for (const volume of own) letGo(tx, vm, volume, false);
   const about = aboutVm(vm.name);
   const names = own.map((one) => one.name).join(', ');

@@ -2,12 +2,12 @@
 import { basename, dirname } from 'node:path';
 import type { AttachedVolume } from '@n3x/core/model/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { lstat, mkdir, readlink, rm, rmdir, stat, unlink } from '../../../base/disk.ts';
+import { lstat, mkdir, openTree, readlink, rm, rmdir, stat, unlink } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessCode, unlessMissing } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
 import { type Mount, mountPointsIn } from '../../../base/mounts.ts';
-import { setEntryAside } from '../../../base/set-aside.ts';
+import { hasOnly, setEntryAside } from '../../../base/set-aside.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { guardedPath, hostPath } from '../../microvm/place-state.ts';
 import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
@@ -96,14 +96,13 @@ export async function freePlace(layout: Layout, name: string, place: string, vol
   return path;
 }
 
+/** The tmpfiles rules of a host make such folders at each boot. */
 async function removeIfEmpty(directory: string): Promise<boolean> {
-  return (
-    (await unlessCode(
-      rmdir(directory).then(() => true),
-      'ENOTEMPTY',
-      'EPERM',
-    )) ?? false
-  );
+  await using parent = await openTree(dirname(directory));
+  await using tree = await parent.child(basename(directory));
+  if (tree === undefined || !(await hasOnly(tree, () => false))) return false;
+  await tree.remove();
+  return true;
 }
 
 async function mountShare(host: VmHost, volume: FoundVolume, path: string, epoch: number): Promise<void> {

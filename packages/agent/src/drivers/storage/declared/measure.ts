@@ -5,8 +5,9 @@ import { lstat } from '../../../base/disk.ts';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessMissing } from '../../../base/files.ts';
+import { bindMountOf } from '../../../base/mounts.ts';
 import type { Layout } from '../../microvm/layout.ts';
-import { hostPath, missingMount, mountOf, separateMount } from '../../microvm/place-state.ts';
+import { hostPath, missingMount, mountOf, otherUser, separateMount } from '../../microvm/place-state.ts';
 import { readPlacesRecord } from '../../microvm/places-file.ts';
 import { SHARE_BYTES_PER_INODE } from '../pools/file-system.ts';
 
@@ -28,6 +29,11 @@ async function problemOf(layout: Layout, name: string, { type, path }: Place): P
   const mount = await separateMount(layout, name, path);
   if (mount !== undefined)
     return `has the separate file system ${mount}: replace that by a plain folder with its files, or ${others}`;
+  const bound = await bindMountOf(full);
+  if (bound !== undefined)
+    return `is also mounted at ${bound}, which would keep the old files: unmount that, or ${others}`;
+  const user = await otherUser(layout, name, path);
+  if (user !== undefined) return `is also used by the microVM ${user}: change its configuration, or ${others}`;
   const found = await unlessMissing(lstat(full));
   if (found === undefined) return `does not exist: start the VM once, or ${others}`;
   if (type === 'share' ? found.isDirectory() : found.isFile()) return undefined;

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import t from 'tap';
+import { refuseMounts } from '../../../base/mounts.ts';
 import { hasMountedShare, shareProblem } from './attach.ts';
 import { contentBytes, measurePlaces } from './measure.ts';
 import { DataHost, IMAGE, SHARE } from './test-host.ts';
@@ -79,7 +80,7 @@ await t.test('without room for the copy, the data keeps its form, and nothing is
   for (const volume of [IMAGE, SHARE]) await host.adopt(volume);
   await host.start([IMAGE, SHARE]);
   host.sh(`${fill('../..')}; truncate -s -256K ../../filler`);
-  for (const volume of [IMAGE, SHARE]) await t.rejects(host.release(volume), { reason: 'DiskFull' });
+  for (const volume of [IMAGE, SHARE]) await t.rejects(host.release(volume), { message: /^the copy needs/ });
   await host.start([IMAGE, SHARE]);
   t.equal(host.data(), data);
 });
@@ -150,4 +151,25 @@ await t.test('a process of the host in a share does not keep the guest from star
   await host.stop();
   t.notOk(await hasMountedShare(host.host.layout, 'wiki'));
   t.match(await shareProblem(host.host.layout, 'wiki'), /runs without the volume of its share persist/);
+});
+
+await t.test('files that the host has mounted elsewhere are neither taken over nor deleted', async (t) => {
+  const host = await DataHost.create(t, { vms: 'ext4' });
+  host.sh(`mkdir ${host.root}/sync; mount --bind persist/db ${host.root}/sync`);
+  await t.rejects(host.adopt(SHARE), { message: /is also mounted at \S+\/sync, which would keep the old files/ });
+  await t.rejects(refuseMounts(host.directory), { message: /still mounted at \S+\/sync: unmount that first/ });
+  host.sh(`umount ${host.root}/sync`);
+  await t.resolves(host.adopt(SHARE));
+});
+
+await t.test('an original is set aside with its path, and empty folders are not', async (t) => {
+  const host = await DataHost.create(t, { vms: 'ext4' });
+  const nested = { ...SHARE, declared: { path: 'storage/var/lib' } };
+  host.sh('mkdir -p storage/var; mv persist storage/var/lib');
+  await host.adopt(nested);
+  await host.start([nested]);
+  await host.stop();
+  host.sh('mkdir -p storage/var/lib/ssh');
+  await host.start([nested]);
+  t.match(host.sh('ls -d ../.wiki@*/* ../.wiki@*/storage/var/lib/tool'), /^\S+\/storage\n\S+\/tool$/);
 });
