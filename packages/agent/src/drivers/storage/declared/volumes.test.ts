@@ -4,6 +4,8 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import t from 'tap';
 import { refuseMounts } from '../../../base/mounts.ts';
+import { LoopStore } from '../pools/blocks/test-loop-store.ts';
+import { mountPointOf } from '../volumes/share-mounts.ts';
 import { hasMountedShare, shareProblem } from './attach.ts';
 import { contentBytes, measurePlaces } from './measure.ts';
 import { DataHost, IMAGE, SHARE } from './test-host.ts';
@@ -44,6 +46,20 @@ for (const flag of ['+C', '-C']) {
     t.equal(host.sh(blocks), before);
   });
 }
+
+await t.test('in a pool of block devices, both forms have the same data', async (t) => {
+  const host = await DataHost.create(t, { vms: 'ext4' });
+  const { pool } = await LoopStore.pool(t, host.pool);
+  host.store.driver = () => pool;
+  const data = host.data();
+  for (const volume of [IMAGE, SHARE]) await host.adopt(volume);
+  await host.start([IMAGE, SHARE]);
+  t.same([host.sh('stat -L -c %F var.img'), host.data()], ['block special file', data]);
+  t.equal(await mountPointOf((await host.store.find(SHARE))?.image ?? ''), join(host.directory, 'persist'));
+  for (const volume of [IMAGE, SHARE]) await host.release(volume);
+  for (const volume of [IMAGE, SHARE]) await host.store.remove(volume);
+  t.same([host.sh('stat -c %F var.img'), host.data()], ['regular file', data]);
+});
 
 await t.test('a share with compressed and huge sparse files is taken over', async (t) => {
   const host = await DataHost.create(t, { vms: 'btrfs' });

@@ -99,9 +99,9 @@ export async function shareMountAt(path: string): Promise<Mount | undefined> {
 }
 
 /** Whether a mounted volume has had an error, after which it takes no writes. The check before a mount resets that count. */
-export async function hasFailed({ source }: Mount): Promise<boolean> {
-  const device = basename((await unlessMissing(realpath(source))) ?? source);
-  return Number(await unlessGone(readFile(`/sys/fs/ext4/${device}/errors_count`, 'utf8'))) > 0;
+export async function hasFailed({ device }: Mount): Promise<boolean> {
+  const name = basename((await unlessMissing(realpath(`/sys/dev/block/${device}`))) ?? device);
+  return Number(await unlessGone(readFile(`/sys/fs/ext4/${name}/errors_count`, 'utf8'))) > 0;
 }
 
 /** Whether a mounted volume has little space or few inodes left. */
