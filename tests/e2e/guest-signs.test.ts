@@ -1,4 +1,4 @@
-/** Guests that panic, halt, reboot, or have failed units. All but the last have a real kernel. */
+/** Guests that panic, halt, reboot, or have failed units. All but the last have a real kernel. Needs root. */
 import { appendFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -13,6 +13,12 @@ const PANIC = 'echo c >/proc/sysrq-trigger';
 const cluster = await Cluster.formed(1);
 t.teardown(() => cluster.destroy());
 const n1 = cluster.host(0);
+// n3xd starts other hypervisors only on a host with KVM. Their mocks do not open it.
+const WITH_KVM = `mkdir "$0"; mount -t tmpfs none "$0"; cp -ax /dev/. "$0"; [ -e "$0/kvm" ] || touch "$0/kvm"
+  for folder in pts shm; do mount --rbind /dev/$folder "$0/$folder"; done; mount --move "$0" /dev; exec "$@"`;
+await n1.kill('SIGTERM');
+n1.prefix = ['unshare', '--mount', 'sh', '-ec', WITH_KVM, join(cluster.directory, 'dev')];
+await n1.start();
 
 async function ctl(line: string): Promise<string> {
   const { code, stdout, stderr } = await n1.ctl(line.split(' '), { timeoutMs: WAIT_MS });
@@ -47,6 +53,7 @@ await t.test('a panic is a crash, with the device and without it', async (t) => 
     `vm create image --image ${disk} --disk 256M --memory 256M --no-ssh --net none --restart on-failure --wait`,
   );
   for (const name of ['device', 'older', 'image']) {
+    await until(`${name} has a shell`, WAIT_MS, async () => (await ctl(`vm logs ${name}`)).includes('built-in shell'));
     await type(name, PANIC);
     await when(name, 'is restarted', isRestarted);
     t.match(await events(name), /Crashed: .*kernel has panicked/);
