@@ -1,4 +1,5 @@
 /** The guests that n3x writes: each hypervisor, the templates of QEMU, and the system that VMs share. */
+
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { readForwards, readNotes, readRunner, refuseWithoutKvm, releaseOf } from
 import { readTemplate } from '@n3x/agent/drivers/vm/build/templates';
 import { helperCommand } from '@n3x/agent/drivers/vm/supervise/helper-script';
 import { NotifyingRunners } from '@n3x/agent/drivers/vm/supervise/notifying-runners';
+import { locatePlaces, readPlaces } from '@n3x/core/guest/data-places';
 import { filledFiles } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, writeFlake } from '@n3x/core/guest/flake-writer';
 import { BALLOON } from '@n3x/core/guest/hardware';
@@ -95,9 +97,10 @@ async function checkRunner(runner: string, input: FlakeInput, guest: Guest): Pro
       guestPort,
     })),
   );
-  const { shell: _shell, path: _path, ...notes } = (await readNotes(runner)) ?? {};
+  const { shell: _shell, path: _path, places, ...notes } = (await readNotes(runner)) ?? {};
   const { stateVersion } = guest;
   deepEqual(notes, { vcpu: spec.vcpu, mem: spec.memoryMib, disks: source.volumes.length, stateVersion });
+  deepEqual(locatePlaces(readPlaces(places), '/vms/web', spec), [], 'all its data is in the volumes of its spec');
   equal(stateVersion, input.stateVersion ?? guest.release);
   deepEqual(
     guest.withoutUuid,
@@ -306,7 +309,7 @@ const modulesItem: Item = {
     }`;
     const found = (await nix.evaluate(expression, writeFlake(input).files)) as Record<string, unknown>;
     deepEqual([found['early'], found['hasOwnId']], [[false, true], true]);
-    match(String(found['script']), /for user in '?deploy'? '?root'?;/);
+    match(String(found['script']), /ssh-keys\.deploy'?\n.*ssh-keys\.root'?\n$/);
     doesNotMatch(String(found['script']), /dport/);
   },
 };

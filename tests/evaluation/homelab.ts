@@ -117,7 +117,7 @@ export function templateItem(): Item {
       const printed = (await nix.shell(script, { 'installed/configuration.nix': INSTALLED })).split(`${END}\n`);
       match(printed.pop() ?? '', /-nixos-system-n2-.*\.drv$/);
       for (const [index, { command, shown }] of steps.entries()) {
-        const text = printed[index] ?? '';
+        const text = (printed[index] ?? '').replace(/^warning: you don't have Internet access.*\n/gm, '');
         ok(fits(shown, text), `${command} prints:\n${text}`);
       }
     },

@@ -27,9 +27,10 @@ export const LIST_PLACES = `microvm:
       hypervisor = microvm.hypervisor or "qemu";
       hasDisk = word: matches "--?(${DISK_FLAGS.join('|')})([= ].*)?" word || matches ".*(${DISK_VALUES.join('|')}).*" word
         || (hypervisor == "cloud-hypervisor" && matches "--(user-)?device([= ].*)?" word);
+      isListed = drive: let path = drive.path_on_host or ""; in isStored path || builtins.any (one: one.image == path) microvm.volumes;
       unlisted = {
         "\${hypervisor}.extraArgs" = builtins.any hasDisk (microvm.\${hypervisor}.extraArgs or [ ]);
-        "firecracker.extraConfig" = hypervisor == "firecracker" && (microvm.firecracker.extraConfig or { }) ? drives;
+        "firecracker.extraConfig" = hypervisor == "firecracker" && !builtins.all isListed (microvm.firecracker.extraConfig.drives or [ ]);
         extraArgsScript = microvm.extraArgsScript or null != null && text microvm.extraArgsScript != ${nixString(START_ARGUMENTS_SCRIPT)};
       };
       script = builtins.filter builtins.isString (builtins.split "\\n" (text (microvm.preStart or "")));
