@@ -264,7 +264,9 @@ t.test('sets, flakes of users and disposable VMs have their volumes otherwise', 
   lab.create('flaky', { source: { kind: 'flake', ref: 'github:me/vms', attribute: 'flaky' } });
   t.match(
     lab.attach(uid, 'flaky'),
-    refusal('VM flaky is made from a flake of yours, which says what disks it has: change it there'),
+    refusal(
+      'only its flake can give VM flaky a further disk: declare an image or a share in the directory of VM flaky, and start it once',
+    ),
   );
   lab.create('cheap', { ...inline(DATA), disposable: true });
   t.match(
