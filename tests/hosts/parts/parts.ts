@@ -1,0 +1,201 @@
+/** The optional parts of a VM: how a VM gets each, and how to tell that its guest still has it. */
+import { PACKAGE } from '../host-root.ts';
+import { NAS, type Site } from './site.ts';
+
+/** One part. */
+export interface Part {
+  /** The fields of the spec that it stands for. */
+  readonly fields: readonly string[];
+  /** Runs before the VM exists, and returns its flags for `vm create`. */
+  readonly prepare?: (site: Site) => Promise<string>;
+  /** Runs once the guest is up. */
+  readonly add?: (site: Site, vm: string) => Promise<unknown>;
+  /** A directory in the guest that must keep what was written to it. `isSaved`: snapshots and backups have it. */
+  readonly data?: { readonly directory: string; readonly isSaved: boolean };
+  /** Shows the part in one line, and what that must match. */
+  readonly look?: (site: Site, vm: string) => Promise<string>;
+  readonly shows?: RegExp;
+  /** Set if a clone, an import or a restored copy goes without it. */
+  readonly staysWithOriginal?: true;
+}
+
+const inGuest = (script: string) => (site: Site, vm: string) => site.ask(vm, script);
+const ofRecord = (site: Site, vm: string) => site.ctl(`vm show ${vm} -o json`).then((text) => text.replace(/\s/g, ''));
+
+/** Sends a command to the TPM, and prints its result code. The TPM 2.0 library, part 3, has the commands. */
+const tpm = (hex: string) =>
+  `exec 3<>/dev/tpm0; echo ${hex} | xxd -r -p >&3; dd bs=4096 count=1 <&3 2>/dev/null | xxd -p -s 6 -l 4`;
+const NV_DEFINE_SPACE = '80020000002d0000012a40000001000000094000000900000000000000000e01500001000b0002000200000008';
+const NV_READ_PUBLIC = '80010000000e0000016901500001';
+
+const OWN_DISK = '{ microvm.volumes = [ { image = "own.img"; mountPoint = "/own"; size = 32; } ]; }';
+
+/** By name. */
+export const PARTS = {
+  volume: {
+    fields: ['source.volumes'],
+    prepare: async () => '--volume data:32M:/data',
+    data: { directory: '/data', isSaved: true },
+  },
+  'own disk': {
+    fields: ['source.modules'],
+    prepare: (site) => site.sh(`echo '${OWN_DISK}' >${NAS}/own.nix; echo --module ${NAS}/own.nix`),
+    data: { directory: '/own', isSaved: true },
+  },
+  'boot disk': {
+    fields: ['source.boot.firmware', 'source.boot.order', 'source.boot.cloudInit'],
+    prepare: (site) =>
+      site.sh(`sh ${PACKAGE}/lib/n3x/examples/tiny-image/make.sh ${NAS}/tiny >&2
+        echo --image ${NAS}/tiny/disk.raw --disk 256M`),
+    data: { directory: '/data', isSaved: true },
+  },
+  share: {
+    fields: ['source.shares'],
+    prepare: async (site) => {
+      await site.sh(`mkdir ${NAS}/films`);
+      for (const { name } of site.lab.hosts) await site.ctl(`device add films --host ${name} --folder ${NAS}/films`);
+      return '--share films:/films';
+    },
+    data: { directory: '/films', isSaved: false },
+  },
+  secret: {
+    fields: ['secrets'],
+    prepare: (site) => site.sh('echo sesame | n3xctl secret set word >&2; echo --secret word'),
+    // Past the guest's cache, so that the disk itself must be there.
+    look: inGuest('echo 3 >/proc/sys/vm/drop_caches; for d in /dev/vd?; do tar -xOf $d word 2>/dev/null; done'),
+    shows: /^sesame$/,
+  },
+  'two networks': {
+    fields: ['source.interfaces'],
+    prepare: async (site) => {
+      await site.ctl('network create front --ipv4 10.7.0.0/24 --vxlan auto --wait');
+      await site.ctl('network create back --ipv4 10.8.0.0/24 --vxlan auto --wait');
+      return '--net network=front --net network=back';
+    },
+    look: inGuest('for n in 7 8; do ping -c 1 -w 60 10.$n.0.1 >/dev/null && echo $n; done'),
+    shows: /^7 8$/,
+  },
+  'forwarded port': {
+    fields: ['source.forwards'],
+    prepare: async () => '--forward 80',
+    look: async (site, vm) => {
+      const host = await site.hostOf(vm);
+      const url = `http://${await host.address()}:${(await site.vm(vm)).allocation.hostPorts[0]}/metadata.json`;
+      const get = `for try in $(seq 30); do ! timeout 3 busybox wget -Y off -qO- ${url} || break; sleep 1; done`;
+      return String((await site.sh(get, await site.otherHost(vm))).includes(`"name":"${vm}"`));
+    },
+    shows: /^true$/,
+    staysWithOriginal: true,
+  },
+  TPM: {
+    fields: ['source.boot.tpm'],
+    prepare: async () => '--tpm',
+    add: inGuest(tpm(NV_DEFINE_SPACE)),
+    look: inGuest(tpm(NV_READ_PUBLIC)),
+    shows: /^00000000$/,
+  },
+  'CD-ROM': {
+    fields: ['source.boot.cdroms'],
+    prepare: async () => `--iso ${NAS}/tiny/installer.iso`,
+    // The guest's kernel has no driver for the drive, so its QEMU is asked.
+    look: async (site, vm) =>
+      site.sh(`ls -l /proc/${(await site.vm(vm)).status.pid}/fd | grep -c /images/`, await site.hostOf(vm)),
+    shows: /^1$/m,
+  },
+  replica: {
+    fields: ['maxLossSeconds', 'failover'],
+    prepare: async () => '--max-loss 10m',
+    look: ofRecord,
+    shows: /"maxLossSeconds":600/,
+    staysWithOriginal: true,
+  },
+  'start order': {
+    fields: ['after', 'afterTimeoutSeconds'],
+    prepare: async (site) => {
+      await site.ctl('vm create base --memory 128M --no-ssh --stop-timeout 1s --wait');
+      return '--after base';
+    },
+    look: ofRecord,
+    shows: /"after":\["base"\]/,
+    staysWithOriginal: true,
+  },
+  notes: {
+    fields: [],
+    add: (site, vm) => site.ctl(`vm annotate ${vm} owner=ops`),
+    look: ofRecord,
+    shows: /"owner":"ops"/,
+    staysWithOriginal: true,
+  },
+  protection: {
+    fields: [],
+    add: (site, vm) => site.ctl(`vm protect ${vm}`),
+    look: ofRecord,
+    shows: /"protected":true/,
+    staysWithOriginal: true,
+  },
+  set: {
+    fields: ['labels'],
+    prepare: async () => '--count 1',
+    look: ofRecord,
+    shows: /"memberOf":/,
+    staysWithOriginal: true,
+  },
+} as const satisfies Record<string, Part>;
+
+/** The name of a part. */
+export type PartName = keyof typeof PARTS;
+
+/** The other fields of a spec, by the reason why they are no part. A new field belongs here or to a part. */
+export const OTHER_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  'every VM has it': ['source.kind', 'vcpu', 'memoryMib', 'source.hardware', 'source.nixpkgs', 'source.microvm'],
+  'tests/hosts/own-data takes a flake through its verbs': [
+    'source.ref',
+    'source.attribute',
+    'source.networks',
+    'sharedStorage',
+    'disposable',
+  ],
+  'the lab has no other hypervisor, no device and no KVM': [
+    'source.hypervisor',
+    'source.devices',
+    'cpu',
+    'placement.emulate',
+  ],
+  'it is a word on the command line of QEMU, with no file or state of its own': [
+    'source.diskCache',
+    'source.diskMibPerSecond',
+    'source.diskIops',
+    'source.boot.os',
+    'source.boot.machine',
+    'source.boot.diskBus',
+    'source.boot.nic',
+    'source.boot.netQueues',
+    'source.boot.uuid',
+  ],
+  'it is a text in the seed or the settings, which each start writes anew': [
+    'source.sshKeys',
+    'source.boot.userData',
+    'source.boot.passwordHash',
+  ],
+  'only the cluster reads it, and the simulator checks that': [
+    'readiness',
+    'readyTimeoutSeconds',
+    'health',
+    'restart',
+    'stopTimeoutSeconds',
+    'priority',
+    'hostLossGraceSeconds',
+    'placement.host',
+    'placement.requireLabels',
+    'placement.system',
+    'placement.features',
+    'placement.near',
+    'placement.apart',
+    'placement.limits',
+    'placement.strategy',
+    'placement.prefer',
+    'placement.spread',
+    'placement.pack',
+    'placement.costWeight',
+  ],
+};

@@ -1,0 +1,26 @@
+/** The VMs of the table. Together they have every part. */
+import type { Row } from './table.ts';
+
+/** By the name of their test file. */
+export const ROWS = {
+  generated: {
+    parts: ['volume', 'secret', 'two networks', 'forwarded port', 'replica', 'start order', 'notes'],
+    memory: '160M',
+    refusals: {},
+  },
+  module: {
+    parts: ['own disk', 'volume', 'share', 'secret', 'protection'],
+    memory: '160M',
+    refusals: { 'live migration': /folder|user network/, rename: /protected/ },
+  },
+  image: {
+    parts: ['boot disk', 'TPM', 'CD-ROM', 'secret', 'two networks', 'replica'],
+    memory: '256M',
+    refusals: {},
+  },
+  member: {
+    parts: ['set', 'own disk', 'secret', 'two networks', 'replica'],
+    memory: '160M',
+    refusals: { 'live migration': /the image own.img/, rename: /the set app names its VMs/ },
+  },
+} as const satisfies Record<string, Row>;

@@ -1,0 +1,101 @@
+/** The verbs that change the place, the data or the build of a VM. */
+import { until } from '../../e2e/until.ts';
+import { NAS, type Site, STEP_MS } from './site.ts';
+
+/** A cell of the table. */
+export interface Cell {
+  readonly site: Site;
+  /** The VM, and the name by which it is updated: its own or its set's. */
+  readonly vm: string;
+  readonly owner: string;
+  readonly isRunning: boolean;
+  /** A word that no other cell has. */
+  readonly id: string;
+}
+
+/** One verb. Its texts are arguments of n3xctl. */
+export interface Verb {
+  /** Saves the data that the verb brings back. The guest writes again after that. */
+  readonly save?: (cell: Cell) => string;
+  readonly before?: (cell: Cell) => Promise<unknown>;
+  readonly command: (cell: Cell) => string | Promise<string>;
+  readonly after?: (cell: Cell) => Promise<unknown>;
+  /** What it makes of the VM: one on another host, one with the name `id`, or a further one with that name. */
+  readonly result?: 'moved' | 'renamed' | 'copy';
+  /** Set if only one power state has this verb. */
+  readonly only?: 'running' | 'stopped';
+  /** Set if the guest must not boot again. */
+  readonly keepsRunning?: true;
+}
+
+const migrate =
+  (flag: string) =>
+  async ({ site, vm }: Cell) =>
+    `vm migrate ${vm} --to ${(await site.otherHost(vm)).name} ${flag}--wait`;
+
+async function withMoreMemory({ site, vm, owner }: Cell): Promise<string> {
+  return `vm update ${owner} --memory ${(await site.vm(vm)).spec.memoryMib + 8}M --wait`;
+}
+
+/** Waits for a replica with all that the guest has written, and cuts the power of its host. */
+async function loseHost({ site, vm }: Cell): Promise<void> {
+  const sinceMs = Date.now();
+  const { volumes = [], replication } = await site.vm(vm);
+  if (replication === undefined) return;
+  await site.ctl(`volume set ${volumes[0]?.uid} replicate=10s`);
+  await until('a new replica', STEP_MS, async () => {
+    const { newest } = (await site.vm(vm)).replicas ?? {};
+    return newest !== undefined && newest !== null && (newest.atMs > sinceMs || newest.lossMs === 0);
+  });
+  const lost = await site.hostOf(vm);
+  site.desk = await site.otherHost(vm);
+  await lost.crash();
+  await until(
+    'the cluster has noticed',
+    STEP_MS,
+    async () =>
+      (await site.vm(vm)).hostName !== lost.name || (await site.tries(`vm failover ${vm} --accept-loss`)).code === 0,
+  );
+  await lost.boot();
+}
+
+/** By name, in the order in which a VM goes through them. */
+export const VERBS = {
+  restart: { command: ({ owner }) => `vm restart ${owner} --wait`, only: 'running' },
+  reset: { command: ({ vm }) => `vm reset ${vm} --wait`, only: 'running' },
+  update: { command: withMoreMemory },
+  rollback: { command: ({ owner }) => `vm rollback ${owner} --wait` },
+  grow: { command: async ({ site, vm }) => `volume grow ${(await site.vm(vm)).volumes?.[0]?.uid} +16M` },
+  'live migration': { command: migrate('--live '), result: 'moved', only: 'running', keepsRunning: true },
+  'offline migration': { command: migrate('--cold '), result: 'moved' },
+  drain: {
+    command: async ({ site, vm }) => `host drain ${(await site.hostOf(vm)).name}`,
+    after: ({ site }) => Promise.all(site.lab.hosts.map(({ name }) => site.ctl(`host uncordon ${name}`))),
+    result: 'moved',
+  },
+  'snapshot and restore': {
+    save: ({ vm, id }) => `vm snapshot ${vm} ${id} --wait`,
+    before: ({ site, vm }) => site.ctl(`vm stop ${vm} --wait`),
+    command: ({ vm, id }) => `vm rollback ${vm} ${id} --wait`,
+  },
+  'restore in place': {
+    save: ({ vm }) => `backup create ${vm}`,
+    command: ({ vm }) => `backup restore ${vm} --in-place --yes`,
+  },
+  'restore as a copy': {
+    save: ({ vm }) => `backup create ${vm}`,
+    command: ({ vm, id }) => `backup restore ${vm} --as ${id}`,
+    result: 'copy',
+  },
+  'export and import': {
+    save: ({ vm, id }) => `vm export ${vm} ${NAS}/${id}.tar`,
+    command: ({ id }) => `vm import ${NAS}/${id}.tar --as ${id}`,
+    result: 'copy',
+  },
+  clone: { command: ({ vm, id }) => `vm clone ${vm} ${id}`, result: 'copy' },
+  rename: { command: ({ vm, id }) => `vm rename ${vm} ${id} --wait`, result: 'renamed' },
+  failover: { before: loseHost, command: ({ vm }) => `vm show ${vm}`, result: 'moved' },
+} as const satisfies Record<string, Verb>;
+
+/** The name of a verb. */
+export type VerbName = keyof typeof VERBS;
