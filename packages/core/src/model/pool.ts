@@ -66,6 +66,8 @@ export const poolHealthSchema = z.strictObject({
   degraded: z.string().max(POOL_TEXT_MAX).optional(),
   /** It has data that n3x has deleted, or has no record of. */
   keptSpace: z.string().max(POOL_TEXT_MAX).optional(),
+  /** Why it makes no new volumes. */
+  refusal: z.string().max(POOL_TEXT_MAX).optional(),
 });
 /** What is wrong with a pool that works. */
 export type PoolHealth = z.infer<typeof poolHealthSchema>;

@@ -115,6 +115,15 @@ await t.test('a comparison that does not end is a warning', async (t) => {
   t.same(codes(), ['MirrorNotCompared']);
 });
 
+await t.test('so is one that does not begin', async (t) => {
+  const { lab, whole, codes } = opened();
+  whole();
+  lab.wallMs = there(lab.mirror().comparedAtMs) + 2 * COMPARE_MS.usual - 1;
+  t.same(codes(), []);
+  lab.wallMs += 1;
+  t.same(codes(), ['MirrorNotCompared']);
+});
+
 await t.test('a connected peer without a good image is behind, also while no VM uses the volume', async (t) => {
   const { lab, step } = opened();
   const which = lab.which();

@@ -11,7 +11,7 @@ import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS
 import { canTakeOver, type MirrorGap, mirrorGap } from '../../model/mirror.ts';
 import type { Labels } from '../../model/names.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
-import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
+import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolHealth, poolNames } from '../../model/pool.ts';
 import { type QemuProblem, qemuProblem } from '../../model/qemu.ts';
 import { type LinkProblem, trunkProblem } from '../../model/trunk.ts';
 import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
@@ -259,7 +259,7 @@ function replicaMisfits(vm: Vm, host: Host, found: Found): Found {
 function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, before: Found): Found {
   let found = before;
   for (const [pool, { mib, copies }] of needed) {
-    const failure = poolFailure(host, pool)?.message;
+    const failure = poolFailure(host, pool)?.message ?? (mib > 0 ? poolHealth(host, pool)?.refusal : undefined);
     const capacity = poolCapacity(host, pool);
     if (capacity === undefined || failure !== undefined) {
       found = and(found, { rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });

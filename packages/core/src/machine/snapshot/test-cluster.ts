@@ -80,12 +80,13 @@ export class DataCluster extends JudgedCluster {
   /** Changes the default pool of a host. With `failure`, it fails now. */
   pool(
     hostId: number,
-    changes: { can?: PoolAbilities; sizeMib?: number; failure?: string } & Partial<PoolSettings>,
+    changes: { can?: PoolAbilities; sizeMib?: number; failure?: string; refusal?: string } & Partial<PoolSettings>,
   ): void {
-    const { can = XFS, sizeMib = 1000, failure: message, ...rest } = changes;
+    const { can = XFS, sizeMib = 1000, failure: message, refusal, ...rest } = changes;
     const failure = message === undefined ? {} : { failure: { message, sinceMs: this.wallMs } };
     const settings = sampleSettings({ pools: [{ name: 'default', path: '/pool', reserveMib: 0, ...rest }] });
-    const facts = sampleFacts({ pools: [{ name: 'default', sizeMib, can, ...failure }] });
+    const health = refusal === undefined ? {} : { health: { refusal } };
+    const facts = sampleFacts({ pools: [{ name: 'default', sizeMib, can, ...failure, ...health }] });
     this.must(this.apply({ type: 'hostReport', hostId, addresses: [], settings, facts }));
   }
 

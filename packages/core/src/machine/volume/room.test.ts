@@ -49,6 +49,15 @@ t.test('a pool that has failed is reported once, and gets nothing new until it i
   t.equal(said(lab.assign('web', 2)), 'ok');
 });
 
+t.test('a pool that works and makes no volumes gets no new VM', async (t) => {
+  const lab = new DataCluster();
+  for (const hostId of [1, 2]) lab.pool(hostId, { refusal: 'a disk is missing' });
+  lab.create('web', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 10 }] } });
+  t.match(schedule(lab.state, 1), [{ name: 'web', hostId: 3 }]);
+  t.match(said(lab.assign('web', 2)), /cannot use its pool default: a disk is missing/);
+  t.equal(lab.db.assignment?.hostId, 1);
+});
+
 t.test('what a failed pool cannot do is refused with its cause, but a VM may try to leave it', async (t) => {
   const lab = new DataCluster();
   lab.run({ type: 'vmSnapshot', name: 'db' });

@@ -6,8 +6,10 @@ import type { Loss } from './losses.ts';
 
 /** The problems at the wall-clock time `wallMs`. Those of a volume without a VM belong to its host. */
 export function* comparisonProblems(state: ClusterState, wallMs: number): Generator<Loss> {
-  for (const { name, difference, comparison } of state.table('mirror').all()) {
-    const known = (difference ?? comparison) && mirrored(state, name);
+  for (const { name, difference, comparison, comparedAtMs = wallMs } of state.table('mirror').all()) {
+    // A growth or a change of peer that never ends keeps a comparison from beginning.
+    const isLate = wallMs - (comparison?.begunAtMs ?? comparedAtMs + COMPARE_MS.usual) >= COMPARE_MS.usual;
+    const known = difference !== undefined || isLate ? mirrored(state, name) : undefined;
     if (known === undefined) continue;
     const { vm, volume, place, link } = known;
     const about = vm === undefined ? ({ kind: 'host', name: place.host } as const) : { kind: vm.kind, name: vm.name };
@@ -24,7 +26,7 @@ export function* comparisonProblems(state: ClusterState, wallMs: number): Genera
     }
     // A peer that is behind or away has its own warning.
     const isUp = link.peer?.inSync === true && state.host(link.peer.hostId)?.reachable === true;
-    if (comparison === undefined || !isUp || wallMs - comparison.begunAtMs < COMPARE_MS.usual) continue;
+    if (!isLate || !isUp) continue;
     const message = `the comparison of the two images of volume ${label} has not ended within a week: see the logs of n3xd and the kernel on ${place.host}`;
     yield { ...about, topic: `compare/${volume.uid}`, code: 'MirrorNotCompared', message };
   }

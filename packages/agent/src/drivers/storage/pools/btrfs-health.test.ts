@@ -32,7 +32,13 @@ await t.test('a RAID 1 with checksum errors or without a disk is degraded', asyn
     await sh(`btrfs device stats -z ${pool}`);
     t.same(await directoryHealth(exec, pool), {});
     await sh(`umount ${pool}; wipefs -q -a ${b}; btrfs device scan --forget ${b}; mount -o degraded ${a} ${pool}`);
-    t.match(await directoryHealth(exec, pool), { degraded: /lost its disk 2: .*btrfs replace start 2/ });
+    t.match(await directoryHealth(exec, pool), { degraded: /lost its disk 2: .*btrfs replace start -r 2/ });
+    await sh(`btrfs replace start -B -K -f -r 2 ${b} ${pool}; btrfs balance start -dconvert=single ${pool}
+      head -c 40M /dev/zero >${pool}/more; sync ${pool}/more; btrfs balance start -dconvert=raid1,limit=1 ${pool}`);
+    const { degraded = '' } = await directoryHealth(exec, pool);
+    t.match(degraded, /only one copy of some data/);
+    await sh(degraded.split('`')[1] ?? '');
+    t.same(await directoryHealth(exec, pool), {});
   } finally {
     await sh(`umount ${pool} || :; losetup --detach ${a} ${b}`);
   }

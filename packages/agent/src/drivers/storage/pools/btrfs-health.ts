@@ -10,18 +10,33 @@ async function directoryOf(root: string, source: string): Promise<string | undef
   return undefined;
 }
 
+/** A RAID that was mounted without a disk stores new data only once, and keeps it so after the repair. */
+async function unmirroredText(directory: string, point: string): Promise<string | undefined> {
+  const profiles = await namesIn(join(directory, 'allocation/data'));
+  const raid = profiles.find((name) => /^raid[156]/.test(name));
+  if (raid === undefined || !profiles.includes('single')) return undefined;
+  if (!(Number(await readIfThere(join(directory, 'allocation/data/single/used_bytes'))) > 0)) return undefined;
+  return `btrfs has only one copy of some data: run \`btrfs balance start -dconvert=${raid},soft -mconvert=${raid},soft ${point}\``;
+}
+
 /** Why a mounted btrfs is degraded; undefined when it is sound. Its counters of errors survive reboots. */
 export async function btrfsDegradation({ source, point }: Mount, root = '/sys/fs/btrfs'): Promise<string | undefined> {
   const directory = await directoryOf(root, source);
   if (directory === undefined) return undefined;
   const disks = join(directory, 'devinfo');
   const failing: string[] = [];
-  for (const id of (await namesIn(disks)).sort()) {
+  const ids = (await namesIn(disks)).sort();
+  for (const id of ids) {
+    // Images have no checksums, so a scrub would not repair a disk that has missed writes.
+    const replace = `run \`btrfs replace start -r ${id} NEW-DISK ${point}\`. A scrub does not repair VMs' images`;
     if ((await readIfThere(join(disks, id, 'missing')))?.trim() === '1')
-      return `btrfs has lost its disk ${id}: reconnect it and scrub, or run \`btrfs replace start ${id} NEW-DISK ${point}\``;
-    if (/_errs [1-9]/.test((await readIfThere(join(disks, id, 'error_stats'))) ?? '')) failing.push(id);
+      return `btrfs has lost its disk ${id}: ${replace}`;
+    const errors = (await readIfThere(join(disks, id, 'error_stats'))) ?? '';
+    if (ids.length > 1 && /(?:write|flush)_errs [1-9]/.test(errors))
+      return `btrfs could not write to its disk ${id}: ${replace}`;
+    if (/_errs [1-9]/.test(errors)) failing.push(id);
   }
-  if (failing.length === 0) return undefined;
+  if (failing.length === 0) return await unmirroredText(directory, point);
   const advice = `run \`btrfs scrub start ${point}\`. Then replace the disk, or reset the counters with \`btrfs device stats -z\``;
   return `btrfs has counted errors on its disk ${failing.join(' and ')}: ${advice}`;
 }

@@ -44,3 +44,16 @@ t.test('each state of a pool gets its advice', async (t) => {
     /damaged data/,
   );
 });
+
+t.test('the advice fits what was lost', async (t) => {
+  const said = (text: string) => parseZpoolStatus(text, 'tank');
+  const damaged = SOUND.replace('No known data errors', "5 data errors, use '-v' for a list");
+  t.match(said(damaged.replace('state: ONLINE', 'state: SUSPENDED')), /reconnect them, and run `zpool clear tank`$/);
+  t.match(said(damaged.replace('sdb     ONLINE', 'sdb     FAULTED')), /lost the disk sdb, and found damaged data/);
+  t.match(said(SOUND.replace('AVAIL', 'UNAVAIL  cannot open')), /lost the spare sdd: no data is at risk/);
+  t.equal(said(SOUND.replace('AVAIL', 'INUSE     currently in use')), undefined);
+  const cache = '\tcache\n\t  sde       UNAVAIL      0     0     0\n\tspares';
+  t.match(said(SOUND.replace('\tspares', cache)), /lost the cache device sde: .*zpool remove/);
+  const replacing = '    replacing-1  DEGRADED 0 0 0\n\t      sdb  FAULTED 0 0 0\n\t      sdf  ONLINE';
+  t.match(said(SOUND.replace('    sdb     ONLINE', replacing)), /is replacing the disk sdb: leave all disks connected/);
+});

@@ -4,33 +4,64 @@ import type { Exec } from '../../../base/exec.ts';
 import { runTool } from './tool.ts';
 
 /** A device or a group of them, as `print_status_config` of OpenZFS writes it. Spares have no counters. */
-const ROW = /^\t( *)(\S+) +([A-Z]+) +(\d+) +(\d+) +(\d+)/gm;
+const ROW = /^\t( *)(\S+) +([A-Z]+)(?: +(\d+) +(\d+) +(\d+))?/;
+/** Begins the devices that have no data of the pool. */
+const AUXILIARY = /^\t(cache|spares)\s*$/;
 /** The states of a disk that still takes part. A `DEGRADED` disk has had too many errors. */
-const PRESENT = ['ONLINE', 'DEGRADED'];
+const PRESENT = ['ONLINE', 'DEGRADED', 'AVAIL', 'INUSE'];
 
-/** Why a pool with this output of `zpool status -p` is degraded; undefined when it is sound. */
+interface Row {
+  readonly depth: number;
+  readonly name: string;
+  readonly state: string;
+  readonly hasErrors: boolean;
+  readonly section: string | undefined;
+}
+
+function rowsOf(text: string): Row[] {
+  const rows: Row[] = [];
+  let section: string | undefined;
+  for (const line of text.slice(text.indexOf('\nconfig:')).split('\n')) {
+    section = AUXILIARY.exec(line)?.[1] ?? section;
+    const [, indent, name = '', state = '', ...counters] = ROW.exec(line) ?? [];
+    if (indent === undefined || state === 'STATE') continue;
+    rows.push({ depth: indent.length, name, state, hasErrors: counters.some((count) => Number(count) > 0), section });
+  }
+  return rows;
+}
+
+function names(rows: readonly Row[]): string {
+  return firstFew(
+    rows.map(({ name }) => name),
+    1,
+  );
+}
+
+/** Why a pool with this output of `zpool status -p` is degraded; undefined when it is sound. The worst comes first. */
 export function parseZpoolStatus(text: string, pool: string): string | undefined {
-  if (/^errors: \d+ data errors/m.test(text))
-    return `ZFS has found damaged data that it cannot repair: \`zpool status -v ${pool}\` names it. Restore those volumes from a backup`;
-  const rows = [...text.matchAll(ROW)].map(([, indent = '', name = '', state = '', ...counters]) => ({
-    depth: indent.length,
-    name,
-    state,
-    hasErrors: counters.some((count) => Number(count) > 0),
-  }));
+  // A pool without its disks counts every read as damaged data.
+  if (/^ *state: SUSPENDED/m.test(text))
+    return `ZFS has suspended the pool ${pool}, because it has lost too many disks: reconnect them, and run \`zpool clear ${pool}\``;
+  const rows = rowsOf(text);
   const disks = rows.filter(({ depth }, at) => (rows[at + 1]?.depth ?? 0) <= depth);
-  const names = (some: typeof rows) =>
-    firstFew(
-      some.map(({ name }) => name),
-      1,
-    );
-  const lost = disks.filter(({ state }) => !PRESENT.includes(state));
+  const absent = disks.filter(({ state }) => !PRESENT.includes(state));
+  const lost = absent.filter(({ section }) => section === undefined);
+  if (/^errors: \d+ data errors/m.test(text)) {
+    const also = lost.length === 0 ? '' : `lost the disk ${names(lost)}, and `;
+    return `ZFS has ${also}found damaged data: run \`zpool scrub ${pool}\`. If \`zpool status -v\` then still names volumes, restore them`;
+  }
+  if (lost.length > 0 && rows.some(({ name }) => /^replacing-\d+$/.test(name)))
+    return `ZFS is replacing the disk ${names(lost)}: leave all disks connected until \`zpool status ${pool}\` shows the end`;
   if (lost.length > 0)
     return `ZFS has lost the disk ${names(lost)}: see \`zpool status ${pool}\`, and reconnect it or use \`zpool replace\``;
-  const failing = [disks, rows].map((some) => some.filter(({ state, hasErrors }) => hasErrors || state !== 'ONLINE'));
-  const [first] = failing.filter((some) => some.length > 0);
-  if (first === undefined) return undefined;
-  return `ZFS has counted errors on ${names(first)}: run \`zpool scrub ${pool}\`. Then replace the disk, or run \`zpool clear ${pool}\``;
+  const isFailing = ({ state, hasErrors }: Row) => hasErrors || state === 'DEGRADED';
+  const [failing] = [disks, rows].map((some) => some.filter(isFailing)).filter((some) => some.length > 0);
+  if (failing !== undefined)
+    return `ZFS has counted errors on ${names(failing)}: run \`zpool scrub ${pool}\`. Then replace the disk, or run \`zpool clear ${pool}\``;
+  const [unused] = absent;
+  if (unused === undefined) return undefined;
+  const what = unused.section === 'cache' ? 'cache device' : 'spare';
+  return `ZFS has lost the ${what} ${unused.name}: no data is at risk. Reconnect it, or use \`zpool remove ${pool}\``;
 }
 
 /** Why the pool that has this dataset is degraded; undefined when it is sound. */

@@ -42,10 +42,11 @@ export class UnsoundPools {
   async #ask(pool: string, driver: PoolDriver, asked: Asked): Promise<void> {
     asked.nextMs = Number.POSITIVE_INFINITY;
     try {
-      const { degraded, keptSpace } = await driver.health();
+      const { degraded, keptSpace, refusal } = await driver.health();
       asked.health = {
         ...(degraded && { degraded: degraded.slice(0, POOL_TEXT_MAX) }),
         ...(keptSpace && { keptSpace: keptSpace.slice(0, POOL_TEXT_MAX) }),
+        ...(refusal && { refusal: refusal.slice(0, POOL_TEXT_MAX) }),
       };
       asked.hasFailed = false;
     } catch (error) {

@@ -76,7 +76,8 @@ export class DevicePool implements PoolDriver {
   }
 
   async health(): Promise<PoolHealth> {
-    const health = await this.#store.health();
+    const { refusal } = await this.#recentState();
+    const health = { ...(await this.#store.health()), ...(refusal && { refusal: refusal.message }) };
     if (health.keptSpace !== undefined || performance.now() < this.#recordedUntil) return health;
     const keptSpace = await unrecordedDevices(this.#store, this.#path).catch((error: unknown) => {
       // The volume with the damaged record has its own failure.

@@ -9,6 +9,8 @@ const METADATA_PERCENT_MAX = 90;
 const METADATA_PERCENT_SHORT = 80;
 /** The types of segments that have no second copy of their data. */
 const UNMIRRORED = /^(?:linear|striped|raid0)/;
+/** The hidden volumes of a thin pool: its data, also below a cache or a write cache, and its metadata. */
+const PARTS = ['tdata', 'tdata_corig', 'tdata_wcorig', 'tmeta'];
 /** Begins the tag with the bytes that a snapshot takes. LVM knows them only while a volume is active. */
 export const USED_TAG = 'n3x_used=';
 
@@ -67,7 +69,7 @@ export function parseReport(text: string, group: string, pool: string): ThinRepo
     const isActive = row.lv_attr[4] !== '-';
     volumes.set(row.lv_name, { id: row.thin_id, bytes: Number(row.lv_size), usedBytes, isWritable, isActive });
   }
-  const parts = rows.filter(({ lv_name }) => [`[${pool}_tdata]`, `[${pool}_tmeta]`].includes(lv_name));
+  const parts = rows.filter(({ lv_name }) => PARTS.some((part) => lv_name === `[${pool}_${part}]`));
   const found = { row: own, parts, group, place: `${group}/${pool}` };
   return { state: stateOf(found), degraded: degradationOf(found), volumes };
 }
@@ -129,9 +131,13 @@ function refusalOf(pool: PoolRows): DriverFailure | undefined {
     const message = `the thin pool ${place} has lost a disk that has no mirror: reconnect it, and run lvchange --refresh ${place}`;
     return new DriverFailure('PoolFailed', message, true);
   }
-  if (Number(metadata_percent) >= METADATA_PERCENT_MAX) return new DriverFailure('DiskFull', metadataText(pool), true);
-  if (/^.{4}[cC]|^.{8}[FMX]/.test(lv_attr)) {
-    const message = `the thin pool ${place} is damaged (${lv_attr} in lvs): repair it as lvmthin(7) describes`;
+  const isMetadataFull = Number(metadata_percent) >= METADATA_PERCENT_MAX;
+  // The kernel enlarges no metadata that needs a check.
+  const needsCheck = /^.{4}[cC]/.test(lv_attr);
+  if (isMetadataFull && !needsCheck) return new DriverFailure('DiskFull', metadataText(pool), true);
+  if (needsCheck || /^.{8}[FMX]/.test(lv_attr)) {
+    const then = isMetadataFull ? ', and then enlarge its full metadata with lvextend --poolmetadatasize' : '';
+    const message = `the thin pool ${place} is damaged (${lv_attr} in lvs): repair it as lvmthin(7) describes${then}`;
     return new DriverFailure('PoolFailed', message, true);
   }
   if (lv_attr[4] === 's') {

@@ -103,10 +103,22 @@ t.test('a pool that would harm guests gets nothing new, and can be emptied', asy
   }
 });
 
+t.test('a pool that needs a check is repaired before its metadata is enlarged', async (t) => {
+  const { pool } = await setUp(REPORT.replace('twi-aotz--', 'twi-cotzM-').replace('"12.11"', '"100.00"'));
+  await t.rejects(pool.verify(), { reason: 'PoolFailed', message: /repair it .*, and then enlarge/ });
+});
+
+t.test('a RAID below a cache is watched too', async (t) => {
+  const row = /\{"lv_name":"vms".*/.exec(REPORT)?.[0] ?? '';
+  const raid = row.replace('"vms"', '"[vms_tdata_corig]"').replace('twi-aotz--', 'rwi-aoC-r-');
+  const { pool } = await setUp(REPORT.replace(row, `${row},${raid}`));
+  t.match(await pool.health(), { degraded: /a disk of the RAID lab-vg\/vms_tdata_corig has failed/ });
+});
+
 t.test('a pool that is short of metadata is degraded, and has its free space', async (t) => {
   t.same(await (await setUp(REPORT.replace('"12.11"', '"79.00"'))).pool.health(), {});
   const { pool } = await setUp(REPORT.replace('"12.11"', '"91.00"'));
-  t.match(await pool.health(), { degraded: /91 % full: enlarge it with lvextend --poolmetadatasize/ });
+  t.match(await pool.health(), { degraded: /91 % full: enlarge it with lvextend --poolmetadatasize/, refusal: /91 %/ });
   t.equal((await pool.room()).freeBytes, Math.floor(0.95 * 1024 * MIB));
 });
 
