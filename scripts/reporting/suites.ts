@@ -41,6 +41,7 @@ const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   'tests/compatibility': ['gate', 'heavy'],
   'tests/compatibility/system': ['system', 'heavy'],
   'tests/e2e': ['system', 'heavy'],
+  'tests/e2e/disk-faults': ['acceptance', 'heavy'],
   'tests/e2e/gate': ['gate', 'heavy'],
   'tests/e2e/single-files/debian.test.ts': ['acceptance', 'heavy'],
   'tests/e2e/upgrade-b6bebde5.test.ts': ['acceptance', 'heavy'],

@@ -12,6 +12,8 @@ import { ThinStore } from '@n3x/agent/drivers/storage/pools/blocks/thin-store';
 import { ZfsStore } from '@n3x/agent/drivers/storage/pools/blocks/zfs-store';
 import { tool } from '../../compliance/pools/loop-disk.ts';
 import { poolChecks } from '../../compliance/pools/suite.ts';
+import { until } from '../../e2e/until.ts';
+import { tryZfsDisks } from './blocks/zfs-disks.ts';
 
 const MIB = 1_048_576;
 const BYTES = 8 * MIB;
@@ -183,6 +185,26 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
       await tool('lvremove', '--yes', 'lab-vg/small');
     }
     assert.match((await small.abilities()).note ?? '', /has no (?:thin pool|dataset)/);
+    await clear();
+  },
+
+  /** LVM's disks are the subject of lvm-health.test.ts. */
+  async health() {
+    const image = await filled(randomBytes(BYTES));
+    assert.deepEqual(await driver().health(), {});
+    const record = await readFile(join(image, RECORD_FILE));
+    await rm(join(image, RECORD_FILE));
+    assert.match((await driver().health()).keptSpace ?? '', /no record/);
+    await writeFile(join(image, RECORD_FILE), record);
+    if (isZfs) {
+      await tool('sh', '-ec', 'zfs snapshot -r tank/vms@tool; zfs hold -r keep tank/vms@tool');
+      await pool.remove(image);
+      assert.match((await driver().health()).keptSpace ?? '', /zfs release/);
+      await tool('zfs', 'release', '-r', 'keep', 'tank/vms@tool');
+      await until('the released volume goes', 600_000, async () => (await driver().health()).keptSpace === undefined);
+      await tool('zfs', 'destroy', 'tank/vms@tool');
+      await tryZfsDisks();
+    }
     await clear();
   },
 

@@ -16,7 +16,7 @@ import { blockStorage, LOAD_MODULES } from './blocks/storage.ts';
 const N3X = join(PACKAGE, 'lib/n3x');
 const LIMIT = { timeoutMs: 3 * 3_600_000 };
 const POOL = '/srv/blocks';
-const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'power-cut', 'n3xd'];
+const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'health', 'power-cut', 'n3xd'];
 
 /** For each type: its keys, and shell commands that make its storage usable after a boot, make it, and list it. */
 const TYPES = new Map([
@@ -27,6 +27,7 @@ const TYPES = new Map([
       load: LOAD_MODULES['lvm-thin'],
       make: 'vgcreate -s 1m lab-vg /dev/vdb; lvcreate --type thin-pool --size 1g --name vms lab-vg',
       list: 'lvs -o name',
+      version: 'lvm version | head -n 1; thin_check --version',
     },
   ],
   [
@@ -36,6 +37,7 @@ const TYPES = new Map([
       load: `${LOAD_MODULES.zfs}; zpool import -a`,
       make: 'zpool create -m none tank /dev/vdb; zfs create -o volmode=dev -o compression=on tank/vms',
       list: 'zfs list -t all -o name',
+      version: 'zfs version',
     },
   ],
 ]);
@@ -43,7 +45,7 @@ const TYPES = new Map([
 const [type = '', ...named] = process.argv.slice(2);
 const storage = TYPES.get(type);
 assert.ok(storage !== undefined, `name a type: ${[...TYPES.keys()].join(' or ')}`);
-const { keys, load, make, list } = storage;
+const { keys, load, make, list, version } = storage;
 for (const part of named) assert.ok(PARTS.includes(part), `there is no part ${part}, only ${PARTS.join(', ')}`);
 const parts = named.length > 0 ? named : PARTS;
 
@@ -115,6 +117,7 @@ try {
   await blocks.install(lab.place);
   const host = lab.host('n1');
   await prepare(host, `${load}; ${make}; sync`);
+  console.log(await prepare(host, version));
   const inner = parts.filter((part) => part !== 'power-cut' && part !== 'n3xd');
   if (parts.includes('power-cut')) inner.push('before-cut');
   if (inner.length > 0) await within(host, ...inner);

@@ -21,6 +21,12 @@ const BUILD_MS = 3_600_000;
 /** Where a machine has ZFS. */
 const ZFS = join(COMMON, 'zfs');
 const ZFS_PROGRAMS = ['zfs', 'zpool'];
+/** A release of Debian, such as `trixie`, whose LVM replaces the machine's own. */
+const LVM_RELEASE = process.env['N3X_LVM_RELEASE'];
+/** Where a machine has that LVM. All other commands of LVM and of the thin tools are links to these two. */
+const LVM = join(COMMON, 'lvm');
+const LVM_PROGRAMS = ['lvm', 'pdata_tools'];
+const REPLACE_LVM = LVM_PROGRAMS.map((name) => `mount --bind ${LVM}/${name} /usr/sbin/${name}`).join('; ');
 
 /** The filter is the same as in the manual. The rest spares an emulated machine work, and leaves the activation to n3xd. */
 const LVM_SETTINGS = `devices/global_filter = [ "r|^/dev/zvol/.*/n3x_|", "r|^/dev/drbd2[0-9][0-9][0-9]$|", "r|^/dev/n3x-mirrors/|" ]
@@ -33,7 +39,7 @@ global/event_activation = 0
 
 /** The shell command that loads the kernel's modules. n3xd may not. */
 export const LOAD_MODULES: Readonly<Record<BlockType, string>> = {
-  'lvm-thin': 'modprobe -a dm-thin-pool dm-snapshot',
+  'lvm-thin': `modprobe -a dm-thin-pool dm-snapshot${LVM_RELEASE === undefined ? '' : `; ${REPLACE_LVM}`}`,
   zfs: `modprobe -d ${ZFS} zfs zfs_arc_max=${192 * 2 ** 20}`,
 };
 
@@ -67,6 +73,20 @@ async function installZfs(built: string, place: Place): Promise<void> {
   }
 }
 
+async function installLvm(release: string, place: Place): Promise<void> {
+  const directory = join(CACHE, `lvm-${release}`);
+  await mkdir(directory, { recursive: true });
+  const fetch = ['sh', join(import.meta.dirname, 'fetch-lvm.sh'), directory, release];
+  await must(withOutsideNetwork(['flock', '--no-fork', directory, ...fetch]), { timeoutMs: BUILD_MS });
+  const { outside } = commonFile(place, 'lvm');
+  await must(['cp', '-a', join(directory, 'lvm'), outside]);
+  const libraries = `${LVM}/usr/lib/x86_64-linux-gnu`;
+  for (const name of LVM_PROGRAMS) {
+    const loader = `${libraries}/ld-linux-x86-64.so.2 --library-path ${libraries} --argv0 "$0"`;
+    await writeFile(join(outside, name), `#!/bin/sh\nexec ${loader} ${LVM}/usr/sbin/${name} "$@"\n`, { mode: 0o755 });
+  }
+}
+
 /** Rejects if a Debian package is missing. The first call for ZFS needs a mirror of Debian, and compiles for minutes. */
 export async function blockStorage(type: BlockType): Promise<BlockStorage> {
   const missing = missingForBlockPools(type === 'zfs');
@@ -78,7 +98,8 @@ export async function blockStorage(type: BlockType): Promise<BlockStorage> {
     'etc/udev/rules.d/12-n3x-pools.rules': await rules(join(CHECKOUT, 'nix/n3x-pools.rules')),
     'etc/lvm/lvm.conf': LVM_SETTINGS,
   };
-  if (type === 'lvm-thin') return { files, install: () => Promise.resolve() };
+  if (type === 'lvm-thin')
+    return { files, install: (place) => (LVM_RELEASE ? installLvm(LVM_RELEASE, place) : Promise.resolve()) };
   const built = await builtZfs();
   const links = ZFS_PROGRAMS.map((name) => `L /run/current-system/sw/bin/${name} - - - - ${ZFS}/${name}\n`);
   return {
