@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
-import { sampleManifest, testBackups } from '@n3x/agent/backups/test-backups';
+import { pooledFile, sampleManifest, testBackups } from '@n3x/agent/backups/test-backups';
 import { upload } from '@n3x/agent/backups/upload';
 import { must, run } from '../../hosts/run-command.ts';
 import { createRepository, PASSWORD } from '../restic/sealing.ts';
@@ -59,7 +59,7 @@ export async function backUp(directory: string, path: string) {
     restic: testBackups(() => directory).restic(target, new AbortController().signal),
     stage: join(directory, 'stage'),
     manifest: sampleManifest(size / 1_048_576),
-    images: [{ path, bytes: size, data }],
+    images: [{ pooled: pooledFile(path), bytes: size, data }],
     facts: { cluster: 'c', schedule: null },
     parent: undefined,
     source: undefined,

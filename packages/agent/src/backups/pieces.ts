@@ -1,8 +1,9 @@
 /** Cuts images into pieces that are named by their content, and leaves out the zeros. */
 import { subtle } from 'node:crypto';
 import { z } from 'zod';
-import { type FileHandle, open } from '../base/disk.ts';
+import { ImageFile } from '../drivers/storage/copy/image-file.ts';
 import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
+import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
 
 /** Images are read in windows of this many bytes. No piece crosses the edge of one. */
 export const WINDOW = 16 * 1_048_576;
@@ -34,7 +35,7 @@ export interface Piece {
 
 /** An image that nobody writes to. */
 export interface Image {
-  readonly path: string;
+  readonly pooled: PooledImage;
   readonly bytes: number;
   /** The ranges that may hold data. */
   readonly data: readonly ByteRange[];
@@ -88,14 +89,6 @@ function byWindow(ranges: readonly ByteRange[], bytes: number): Map<number, Byte
   return windows;
 }
 
-async function readFully(file: FileHandle, into: Buffer, at: number, { offset, length }: ByteRange): Promise<void> {
-  for (let done = 0; done < length; ) {
-    const { bytesRead } = await file.read(into, at + done, length - done, offset + done);
-    if (bytesRead === 0) throw new Error('an image is shorter than its volume');
-    done += bytesRead;
-  }
-}
-
 /**
  * The pieces of the volume at `position`, by rising offset. Holes are not read. Windows without changes are not read
  * either: their pieces come from `earlier`. `count` is told of all bytes that were read.
@@ -112,7 +105,7 @@ export async function* piecesOf(
     const place = placeOf(name);
     return place?.position === position ? Math.floor(place.offset / WINDOW) : -1;
   });
-  await using file = await open(image.path, 'r');
+  await using file = await ImageFile.open(image.pooled, 'r');
   for (let number = 0; number * WINDOW < image.bytes; number++) {
     if (changed?.has(number) === false) {
       for (const [name, length] of known.get(number) ?? []) yield { name, length };
@@ -123,7 +116,7 @@ export async function* piecesOf(
     const start = number * WINDOW;
     const window = Buffer.alloc(Math.min(WINDOW, image.bytes - start));
     for (const range of ranges) {
-      await readFully(file, window, range.offset - start, range);
+      await file.read([range], window.subarray(range.offset - start));
       count(range.length);
     }
     for (const { offset, length } of filled(window, GAP)) {

@@ -27,11 +27,10 @@ async function imagesOf({ images }: Work, snapshot: Snapshot | undefined, base?:
     const was = base?.parts[position];
     const isSame = base !== undefined && was?.uid === uid && was.sizeMib === sizeMib;
     const old = isSame ? await images.part({ snapshot: base.id, uid }) : undefined;
-    const path = await driver.open(directory);
     // A volume that was grown has its new size in the log before its image has it.
     const bytes = Math.min(sizeMib * MIB, (await driver.size(directory))?.bytes ?? sizeMib * MIB);
     const changes = old && (await driver.changes(old.directory, directory));
-    found.push({ path, bytes, data: await driver.data(directory), changes });
+    found.push({ pooled: part, bytes, data: await driver.data(directory), changes });
   }
   return found;
 }

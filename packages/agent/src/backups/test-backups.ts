@@ -1,9 +1,12 @@
 /** Samples for tests of backups. */
 import { open } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import { vmSpecSchema } from '@n3x/core/model/vm';
 import { Clients } from '../base/clients.ts';
+import { exec } from '../base/exec.ts';
+import { DirectoryPool } from '../drivers/storage/pools/directory-pool.ts';
+import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
 import type { Image } from './pieces.ts';
 import { Restic } from './restic.ts';
 import { resticHost } from './restic-host.ts';
@@ -24,15 +27,22 @@ export function sampleManifest(sizeMib: number, name = 'db', cluster = 'elsewher
   return { format: 1, name, uid: name, spec, pins: [], cluster, atMs: Date.now(), consistency: 'stopped', volumes };
 }
 
+/** Any file, as the image of a pool. */
+export function pooledFile(path: string): PooledImage {
+  const directory = dirname(path);
+  return { directory, driver: Object.assign(new DirectoryPool(directory, exec), { open: async () => path }) };
+}
+
 /** Creates a sparse image with these writes, which must be in order. */
 export async function sampleImage(
   path: string,
   sizeMib: number,
   writes: readonly { offset: number; data: Buffer }[],
-): Promise<Image> {
+): Promise<Image & { readonly path: string }> {
   await using file = await open(path, 'w');
   const bytes = sizeMib * 1_048_576;
   await file.truncate(bytes);
   for (const { offset, data } of writes) await file.write(data, 0, data.length, offset);
-  return { path, bytes, data: writes.map(({ offset, data }) => ({ offset, length: data.length })) };
+  const data = writes.map(({ offset, data }) => ({ offset, length: data.length }));
+  return { path, pooled: pooledFile(path), bytes, data };
 }
