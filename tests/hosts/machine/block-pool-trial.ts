@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { mkdir, mkdtemp, open, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { type Exec, exec } from '@n3x/agent/base/exec';
+import { MAP_FILE } from '@n3x/agent/drivers/storage/pools/blocks/data-map';
 import { DevicePool } from '@n3x/agent/drivers/storage/pools/blocks/device-pool';
 import { RECORD_FILE } from '@n3x/agent/drivers/storage/pools/blocks/device-record';
 import { ThinStore } from '@n3x/agent/drivers/storage/pools/blocks/thin-store';
@@ -91,6 +92,40 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
       from = to;
     }
     await holds(from, bytes, 'the last replica has all changes');
+    await clear();
+  },
+
+  /** As a host sends replicas of a sparse volume, with a new n3xd in each round. */
+  async rounds() {
+    const block = 65_536;
+    const volume = await directory();
+    let base = await directory();
+    await pool.create(volume, 65_536 * MIB);
+    await write(volume, 0, randomBytes(BYTES));
+    await pool.snapshot([{ from: volume, to: base }]);
+    let data = [{ offset: 0, length: BYTES }];
+    assert.deepEqual(await pool.data(base), data);
+    for (const round of [1, 2, 3]) {
+      const written = { offset: (4 - round) * 20_000 * MIB, length: block };
+      const trimmed = { offset: BYTES - round * MIB, length: MIB };
+      await write(volume, written.offset, randomBytes(block));
+      await tool('blkdiscard', '--force', `--offset=${trimmed.offset}`, `--length=${MIB}`, await pool.open(volume));
+      data = [{ offset: 0, length: trimmed.offset }, written, ...data.slice(1)];
+      if (round === 3) await rm(join(base, MAP_FILE));
+      let wholeReads = 0;
+      const restarted = driver((call, options) => {
+        if (call[0] === 'thin_dump' || (call[1] === 'send' && !call.includes('-i'))) wholeReads += 1;
+        return exec(call, options);
+      });
+      const to = await directory();
+      await restarted.snapshot([{ from: volume, to }]);
+      assert.deepEqual(await restarted.changes(base, to), [trimmed, written], 'old holes are no changes');
+      assert.deepEqual(await restarted.data(to), data);
+      assert.equal(wholeReads, round === 3 ? 1 : 0, 'only a lost map costs a pass over the volume');
+      await restarted.remove(base);
+      base = to;
+    }
+    await assert.rejects(pool.data(volume, AbortSignal.abort()));
     await clear();
   },
 

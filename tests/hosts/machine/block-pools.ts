@@ -16,7 +16,7 @@ import { blockStorage, LOAD_MODULES } from './blocks/storage.ts';
 const N3X = join(PACKAGE, 'lib/n3x');
 const LIMIT = { timeoutMs: 3 * 3_600_000 };
 const POOL = '/srv/blocks';
-const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'health', 'power-cut', 'n3xd'];
+const PARTS = ['suite', 'replicas', 'rounds', 'trim', 'crashes', 'guest', 'full', 'health', 'power-cut', 'n3xd'];
 
 /** For each type: its keys, and shell commands that make its storage usable after a boot, make it, and list it. */
 const TYPES = new Map([

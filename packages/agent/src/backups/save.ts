@@ -18,7 +18,7 @@ const TRUST_MS = 30 * 86_400_000;
 const MIB = 1_048_576;
 
 /** The images of a snapshot, with their changes since `base` as far as the pools know them. */
-async function imagesOf({ images }: Work, snapshot: Snapshot | undefined, base?: Snapshot): Promise<Image[]> {
+async function imagesOf({ images, signal }: Work, snapshot: Snapshot | undefined, base?: Snapshot): Promise<Image[]> {
   const found: Image[] = [];
   for (const [position, { uid, name, sizeMib }] of (snapshot?.parts ?? []).entries()) {
     const part = await images.part({ snapshot: snapshot?.id ?? '', uid });
@@ -29,8 +29,8 @@ async function imagesOf({ images }: Work, snapshot: Snapshot | undefined, base?:
     const old = isSame ? await images.part({ snapshot: base.id, uid }) : undefined;
     // A volume that was grown has its new size in the log before its image has it.
     const bytes = Math.min(sizeMib * MIB, (await driver.size(directory))?.bytes ?? sizeMib * MIB);
-    const changes = old && (await driver.changes(old.directory, directory));
-    found.push({ pooled: part, bytes, data: await driver.data(directory), changes });
+    const changes = old && (await driver.changes(old.directory, directory, signal));
+    found.push({ pooled: part, bytes, data: await driver.data(directory, signal), changes });
   }
   return found;
 }

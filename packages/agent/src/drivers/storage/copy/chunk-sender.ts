@@ -22,7 +22,7 @@ export async function sendChunks(sending: Sending, header: CopyHeader, have: num
   const { channel, image, pace } = sending;
   await using file = await ImageFile.open(image, 'r');
   await channel.send(encodeCopyFrame({ kind: 'header', header }));
-  const data = await image.driver.data(image.directory);
+  const data = await image.driver.data(image.directory, channel.over);
   const overall = overallHash();
   const whole = new ChunkBuffer(CHUNK_BYTES);
   for (let chunk = 0; chunk < chunksOf(header.imageBytes); chunk += 1) {

@@ -231,7 +231,9 @@ class Transfer {
     const trustedBytes = isTrusted ? sharedBytes : 0;
     // Holes hardly matter if only the changes are copied, and ZFS would read the whole image to find them.
     const data =
-      trustedBytes === imageBytes ? span(0, imageBytes) : await link.during(image.driver.data(image.directory));
+      trustedBytes === imageBytes
+        ? span(0, imageBytes)
+        : await link.during(image.driver.data(image.directory, link.signal));
     const holding: Holding = { data, trustedBytes, doneBytes: this.#receipt.doneBytes };
     for (let offset = 0; offset < imageBytes; offset = this.#reached) {
       await link.send(encode('map', { offset }));

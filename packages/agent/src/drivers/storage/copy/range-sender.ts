@@ -70,7 +70,7 @@ export async function sendRanges(sending: Sending, key: Uint8Array, base: Pooled
   }
 }
 
-async function surveyOf({ image, stamp }: Sending, base: PooledImage | undefined): Promise<Survey> {
+async function surveyOf({ channel, image, stamp }: Sending, base: PooledImage | undefined): Promise<Survey> {
   const { driver, directory } = image;
   const size = await driver.size(directory);
   if (size === undefined || size.bytes === 0) throw new Error('the image is missing or empty');
@@ -79,10 +79,10 @@ async function surveyOf({ image, stamp }: Sending, base: PooledImage | undefined
   // The base may be dropped at any moment. The target then compares everything, which is only slower.
   const changes =
     isBased && base.driver === driver
-      ? await driver.changes(base.directory, directory).catch(() => undefined)
+      ? await driver.changes(base.directory, directory, channel.over).catch(() => undefined)
       : undefined;
   // After the changes, ZFS knows the data without reading it again.
-  const data = await driver.data(directory);
+  const data = await driver.data(directory, channel.over);
   const facts = { imageBytes: size.bytes, usedBytes: Math.min(size.usedBytes, bytesIn(data)), stamp };
   if (!isBased) return { facts, data, changes: [] };
   const changedBytes = changes?.reduce((sum, range) => sum + bytesIn(common([range], data)), 0);

@@ -17,7 +17,7 @@ export type OnRead = (offset: number) => void;
 /** Each MiB of the first `bytes` that is not all zeros. It is valid until the next one is asked for. */
 async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal, onRead?: OnRead) {
   await using file = await ImageFile.open(image, 'r');
-  const data = await image.driver.data(image.directory);
+  const data = await image.driver.data(image.directory, signal);
   // Pools differ in what they call data, and the blocks must not.
   const whole = data.flatMap((one) => span(Math.floor(one.offset / MIB) * MIB, Math.ceil(endOf(one) / MIB) * MIB));
   const ranges = cut(common(span(0, bytes), union(whole, [])), MIB);

@@ -75,11 +75,14 @@ export interface PoolDriver {
   grow(directory: string, bytes: number): Promise<void>;
   /** Frees an image or a snapshot, even if it is half made. Call it before the directory is deleted. */
   remove(directory: string): Promise<void>;
-  /** The ranges that may hold data. Everything else reads as zeros, unless somebody writes there during the call. */
-  data(directory: string): Promise<readonly ByteRange[]>;
+  /**
+   * The ranges that may hold data. Everything else reads as zeros, unless somebody writes there during the call. ZFS reads
+   * all data to tell, except for a snapshot that was asked before, or whose {@link changes} since such a one were asked.
+   */
+  data(directory: string, signal?: AbortSignal): Promise<readonly ByteRange[]>;
   /**
    * The ranges in which an image or a snapshot may differ from the snapshot `base`. It may name too many, but never too
    * few. Undefined when the pool cannot tell. Nobody may be writing to the image.
    */
-  changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined>;
+  changes(base: string, directory: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined>;
 }

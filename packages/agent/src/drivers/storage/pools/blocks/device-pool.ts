@@ -10,8 +10,10 @@ import { exists, unlessMissing } from '../../../../base/files.ts';
 import { joinRanges } from '../extents.ts';
 import { type ByteRange, IMAGE_FILE, type ImagePair, type PoolDriver, type PoolRoom } from '../pool-driver.ts';
 import { MARK_FILE } from '../pool-marks.ts';
+import { MAP_FILE, readMap, writeMap } from './data-map.ts';
 import { newDeviceName, RECORD_FILE, readRecord, writeRecord } from './device-record.ts';
 import type { DeviceSize, DeviceStore, StoreState } from './device-store.ts';
+import { intersect, subtract, unite } from './range-list.ts';
 import { unrecordedDevices } from './unrecorded-devices.ts';
 
 const MIB = 1_048_576;
@@ -156,7 +158,7 @@ export class DevicePool implements PoolDriver {
   grow(directory: string, bytes: number): Promise<void> {
     return this.#changing(async () => {
       const name = await this.#required(directory);
-      if ((await this.#bytes(name)) >= bytes) return;
+      if ((await this.#measure(name)).bytes >= bytes) return;
       await this.#admit(bytes);
       await this.#store.grow(name, bytes);
     });
@@ -166,23 +168,44 @@ export class DevicePool implements PoolDriver {
     return this.#changing(() => this.#remove(directory));
   }
 
-  async data(directory: string): Promise<readonly ByteRange[]> {
+  async data(directory: string, signal?: AbortSignal): Promise<readonly ByteRange[]> {
     const name = await this.#flushed(directory);
-    const bytes = await this.#bytes(name);
-    const ranges = await this.#store.data(name).catch((error: unknown) => {
+    const { bytes } = await this.#measure(name);
+    const mapped = await readMap(directory, name);
+    if (mapped !== undefined) return mapped;
+    const isSealed = await this.#store.isSealed(name);
+    const found = await this.#store.data(name, signal).catch((error: unknown) => {
       // ZFS needs a snapshot to tell. A volume must be able to leave a pool that has no room for one.
       if (!(error instanceof DriverFailure && error.reason === 'DiskFull')) throw error;
     });
-    return joinRanges(ranges ?? [{ offset: 0, length: bytes }], bytes);
+    if (found === undefined) return [{ offset: 0, length: bytes }];
+    const ranges = joinRanges(found, bytes);
+    if (isSealed) await writeMap(directory, name, ranges);
+    return ranges;
   }
 
-  async changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined> {
+  async changes(base: string, directory: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined> {
     const old = await readRecord(base);
     if (old?.backend !== this.#store.backend || old.place !== this.#store.place) return undefined;
     const name = await this.#flushed(directory);
-    const bytes = await this.#bytes(name);
-    const ranges = await this.#store.changes(old.name, name);
-    return ranges && joinRanges(ranges, bytes);
+    const { bytes, usedBytes } = await this.#measure(name);
+    const isSealed = await this.#store.isSealed(name);
+    const found = await this.#store.changes(old.name, name, signal);
+    if (found === undefined) return undefined;
+    const written = joinRanges(found.written, bytes);
+    const holes = joinRanges(found.holes, bytes);
+    const baseHoles = joinRanges(found.baseHoles, bytes);
+    // Callers check each byte that is named. Where a map is missing, making it is less work than checking vast holes.
+    const mapOf = (image: string, device: string, doubtful: readonly ByteRange[]) =>
+      doubtful.reduce((sum, { length }) => sum + length, 0) > usedBytes
+        ? this.data(image, signal)
+        : readMap(image, device);
+    const before = await mapOf(base, old.name, holes);
+    const now = await mapOf(directory, name, baseHoles);
+    if (isSealed && now === undefined && before !== undefined && baseHoles.length === 0) {
+      await writeMap(directory, name, joinRanges(unite(subtract(before, holes), written), bytes));
+    }
+    return unite(written, intersect(holes, before ?? holes), intersect(baseHoles, now ?? baseHoles));
   }
 
   #state(): Promise<StoreState> {
@@ -230,7 +253,7 @@ export class DevicePool implements PoolDriver {
   async #remove(directory: string): Promise<void> {
     const name = (await readRecord(directory)) && (await this.#nameIn(directory));
     if (name !== undefined) await this.#store.remove(name);
-    for (const file of [IMAGE_FILE, RECORD_FILE]) await rm(join(directory, file), { force: true });
+    for (const file of [IMAGE_FILE, MAP_FILE, RECORD_FILE]) await rm(join(directory, file), { force: true });
     if (name !== undefined) await syncDirectory(directory);
   }
 
@@ -264,10 +287,10 @@ export class DevicePool implements PoolDriver {
     return name;
   }
 
-  async #bytes(name: string): Promise<number> {
+  async #measure(name: string): Promise<DeviceSize> {
     const size = (await this.#listSizes(name)).get(name);
     if (size === undefined) throw new DriverFailure('VolumeMissing', `${this.#store.path(name)} is gone`, true);
-    return size.bytes;
+    return size;
   }
 
   async #listSizes(wanted: string): Promise<ReadonlyMap<string, DeviceSize>> {

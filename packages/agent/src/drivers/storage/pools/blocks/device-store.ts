@@ -18,6 +18,16 @@ export interface DeviceSize {
   readonly usedBytes: number;
 }
 
+/** How a device differs from a base. Outside of these ranges, both have the same bytes. */
+export interface DeviceChanges {
+  /** Either may have data here. */
+  readonly written: readonly ByteRange[];
+  /** Holes of the device. The base may have had them too: ZFS names holes that were never written, which may be terabytes. */
+  readonly holes: readonly ByteRange[];
+  /** Holes of the base, which the device may have too. Only a base that is not its ancestor has any. */
+  readonly baseHoles: readonly ByteRange[];
+}
+
 /** The state of a store. */
 export interface StoreState {
   readonly sizeBytes: number;
@@ -57,7 +67,8 @@ export interface DeviceStore {
   grow(name: string, bytes: number): Promise<void>;
   /** Succeeds when the device does not exist. */
   remove(name: string): Promise<void>;
-  /** Undefined when the store cannot tell. Ranges may reach beyond the end of the device. */
-  data(name: string): Promise<readonly ByteRange[] | undefined>;
-  changes(base: string, name: string): Promise<readonly ByteRange[] | undefined>;
+  /** Goes through the whole device. Undefined when the store cannot tell. Ranges may reach beyond the end of the device. */
+  data(name: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined>;
+  /** Reads no data that has not changed. Otherwise like {@link data}. */
+  changes(base: string, name: string, signal?: AbortSignal): Promise<DeviceChanges | undefined>;
 }

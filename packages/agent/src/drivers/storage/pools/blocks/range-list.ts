@@ -1,30 +1,76 @@
 /** Sets of bytes, as sorted lists of ranges. */
 import type { ByteRange } from '../pool-driver.ts';
 
-/** Most ranges in one list. */
-export const RANGES_MAX = 1_000_000;
+/** Maximum number of ranges that are collected in one list. */
+const RANGES_MAX = 1_000_000;
 
-/** Collects ranges in any order. */
-export class RangeList {
-  readonly #ranges: { offset: number; length: number }[] = [];
-  #isWhole = true;
+/** What has happened to a device. */
+export interface Effect {
+  /** These bytes may have changed, and may hold data. */
+  readonly written: readonly ByteRange[];
+  /** These bytes are holes afterwards. They may have been holes before. */
+  readonly freed: readonly ByteRange[];
+}
 
-  add(offset: number, length: number): void {
-    const last = this.#ranges.at(-1);
-    if (last !== undefined && last.offset + last.length === offset) last.length += length;
-    else if (this.#ranges.length < RANGES_MAX) this.#ranges.push({ offset, length });
-    else this.#isWhole = false;
+type Growing = { offset: number; length: number }[];
+
+/** Collects an effect in any order. When it has too many ranges, the shortest holes and gaps count as written. */
+export class EffectList {
+  readonly #max: number;
+  #written: Growing = [];
+  #freed: Growing = [];
+
+  constructor(max = RANGES_MAX) {
+    this.#max = max;
   }
 
-  /** The sorted ranges. Undefined when there were too many. */
-  ranges(): ByteRange[] | undefined {
-    return this.#isWhole ? unite(this.#ranges) : undefined;
+  write(offset: number, length: number): void {
+    append(this.#written, offset, length);
+    if (this.#written.length > this.#max) this.#written = coarsen(unite(this.#written), this.#max >> 1);
   }
+
+  free(offset: number, length: number): void {
+    append(this.#freed, offset, length);
+    if (this.#freed.length <= this.#max) return;
+    const short = this.#freed.sort((one, other) => other.length - one.length).splice(this.#max >> 1);
+    this.#written = coarsen(unite(this.#written, short), this.#max >> 1);
+  }
+
+  effect(): Effect {
+    return { written: unite(this.#written), freed: unite(this.#freed) };
+  }
+}
+
+function append(ranges: Growing, offset: number, length: number): void {
+  const last = ranges.at(-1);
+  if (last !== undefined && endOf(last) === offset) last.length += length;
+  else ranges.push({ offset, length });
+}
+
+/** Closes the shortest gaps of a sorted list until it has at most `max` ranges, which must be 1 or more. */
+export function coarsen(ranges: readonly ByteRange[], max: number): ByteRange[] {
+  const excess = ranges.length - max;
+  if (excess <= 0) return [...ranges];
+  const gaps = Float64Array.from(
+    ranges.slice(1),
+    ({ offset }, at) => offset - endOf(ranges[at] ?? { offset, length: 0 }),
+  );
+  const longest = gaps.sort()[excess - 1] ?? 0;
+  let ties = excess - gaps.indexOf(longest);
+  const joined: Growing = [];
+  for (const { offset, length } of ranges) {
+    const last = joined.at(-1);
+    const gap = last === undefined ? Number.POSITIVE_INFINITY : offset - endOf(last);
+    if (gap === longest) ties -= 1;
+    if (last !== undefined && (gap < longest || (gap === longest && ties >= 0))) last.length += gap + length;
+    else joined.push({ offset, length });
+  }
+  return joined;
 }
 
 /** The bytes that are in any of the lists. The lists need not be sorted. */
 export function unite(...lists: (readonly ByteRange[])[]): ByteRange[] {
-  const united: { offset: number; length: number }[] = [];
+  const united: Growing = [];
   for (const { offset, length } of lists.flat().sort((one, other) => one.offset - other.offset)) {
     const last = united.at(-1);
     if (last !== undefined && offset <= endOf(last)) last.length = Math.max(last.length, offset + length - last.offset);

@@ -1,9 +1,16 @@
 /** A double of zfs(8) for tests: volumes, snapshots and clones, with the refusals and the inheritance of the real one. */
 import type { Exec } from '../../../../base/exec.ts';
+import type { ByteRange } from '../pool-driver.ts';
 
 /** Bytes in a block, and blocks in a volume. */
 export const BLOCK = 16_384;
 export const BLOCKS = 8;
+
+/** The numbers of the blocks that begin in some ranges. */
+export function blocksIn(ranges: readonly ByteRange[]): number[] {
+  const has = (at: number) => ranges.some(({ offset, length }) => offset <= at && at < offset + length);
+  return [...Array(BLOCKS).keys()].filter((block) => has(block * BLOCK));
+}
 
 interface Entry {
   path: string;
@@ -137,11 +144,12 @@ export class TestZfs {
   }
 
   #list(): string {
-    const rows = this.entries.map(({ path, origin, created, properties }) => {
+    const rows = this.entries.map(({ path, origin, created, blocks, properties }) => {
+      const used = BLOCK * blocks.filter((write) => write !== 0).length;
       const isSnapshot = path.includes('@');
       const volume = this.get(volumeOf(path)).properties;
       const own = isSnapshot ? [properties.get('deferred') ?? 'off', '-'] : ['-', properties.get('readonly') ?? 'off'];
-      return [path, origin?.path ?? '-', created, BLOCK * BLOCKS, 0, ...own, volume.get('n3x:removed') ?? '-'];
+      return [path, origin?.path ?? '-', created, BLOCK * BLOCKS, used, ...own, volume.get('n3x:removed') ?? '-'];
     });
     return rows
       .map((row) => `${row.join('\t')}\n`)

@@ -3,9 +3,8 @@ import { Writable } from 'node:stream';
 import type { Exec } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { KeyedQueue } from '../../../../base/keyed-queue.ts';
-import type { ByteRange } from '../pool-driver.ts';
 import { runTool, type ToolCall } from '../tool.ts';
-import { RangeList } from './range-list.ts';
+import { type Effect, EffectList } from './range-list.ts';
 
 const SECTOR_BYTES = 512;
 const READ_TIMEOUT_MS = 1_800_000;
@@ -18,7 +17,7 @@ const readers = new KeyedQueue();
 
 /** Takes the XML of thin_dump(8) or thin_delta(8), which has one element on each line. */
 export class BlockList extends Writable {
-  readonly #list = new RangeList();
+  readonly #list = new EffectList();
   #rest = '';
   #blockBytes = Number.NaN;
   #hasVolume = false;
@@ -32,10 +31,10 @@ export class BlockList extends Writable {
     done();
   }
 
-  /** The mapped or differing bytes. Undefined unless the whole output was understood. */
-  ranges(): ByteRange[] | undefined {
+  /** What leads from an empty or the first volume to the last. Undefined unless the whole output was understood. */
+  effect(): Effect | undefined {
     const hasEnded = this.#hasEnded || this.#rest.trim() === '</superblock>';
-    return this.#isUnderstood && this.#hasVolume && hasEnded ? this.#list.ranges() : undefined;
+    return this.#isUnderstood && this.#hasVolume && hasEnded ? this.#list.effect() : undefined;
   }
 
   #read(line: string): void {
@@ -44,16 +43,17 @@ export class BlockList extends Writable {
     if (element === 'device' || element === 'diff') this.#hasVolume = true;
     if (element === 'superblock') this.#blockBytes = number('data_block_size') * SECTOR_BYTES;
     else if (element === '/superblock') this.#hasEnded = true;
-    else if (element === 'single_mapping') this.#add(number('origin_block'), 1);
-    else if (element === 'range_mapping') this.#add(number('origin_begin'), number('length'));
-    else if (/^(?:different|left_only|right_only)$/.test(element)) this.#add(number('begin'), number('length'));
+    else if (element === 'single_mapping') this.#add('write', number('origin_block'), 1);
+    else if (element === 'range_mapping') this.#add('write', number('origin_begin'), number('length'));
+    else if (element === 'left_only') this.#add('free', number('begin'), number('length'));
+    else if (/^(?:different|right_only)$/.test(element)) this.#add('write', number('begin'), number('length'));
     else if (element !== '' && !OTHER_ELEMENTS.has(element.replace('/', ''))) this.#isUnderstood = false;
   }
 
-  #add(block: number, blocks: number): void {
+  #add(how: 'write' | 'free', block: number, blocks: number): void {
     const offset = block * this.#blockBytes;
     const length = blocks * this.#blockBytes;
-    if (Number.isSafeInteger(offset) && length > 0) this.#list.add(offset, length);
+    if (Number.isSafeInteger(offset) && length > 0) this.#list[how](offset, length);
     else this.#isUnderstood = false;
   }
 }
@@ -69,30 +69,32 @@ export class ThinMetadata {
     this.#mapped = [group, pool].map((name) => name.replaceAll('-', '--')).join('-');
   }
 
-  /** The bytes of a volume that have blocks. */
-  mapped(id: string): Promise<ByteRange[] | undefined> {
-    return this.#read(['thin_dump', '--metadata-snap', '--dev-id', id]);
+  /** The bytes of a volume that have blocks count as written. */
+  mapped(id: string, signal?: AbortSignal): Promise<Effect | undefined> {
+    return this.#read(['thin_dump', '--metadata-snap', '--dev-id', id], signal);
   }
 
-  /** The bytes in which two volumes have neither the same block nor both none. */
-  differing(one: string, other: string): Promise<ByteRange[] | undefined> {
-    return this.#read(['thin_delta', '--metadata-snap', '--snap1', one, '--snap2', other]);
+  /** The bytes in which two volumes have neither the same block nor both none. It walks all mappings of both. */
+  differing(one: string, other: string, signal?: AbortSignal): Promise<Effect | undefined> {
+    return this.#read(['thin_delta', '--metadata-snap', '--snap1', one, '--snap2', other], signal);
   }
 
-  #read(call: ToolCall): Promise<ByteRange[] | undefined> {
+  #read(call: ToolCall, signal?: AbortSignal): Promise<Effect | undefined> {
     return readers.run(this.#mapped, async () => {
+      signal?.throwIfAborted();
       await this.#reserve();
       const output = new BlockList();
       try {
         await runTool(this.#exec, [...call, `/dev/mapper/${this.#mapped}_tmeta`], {
           output,
           timeoutMs: READ_TIMEOUT_MS,
+          ...(signal && { signal }),
         });
       } finally {
         // This fails if somebody else has released the snapshot meanwhile. Then the list cannot be trusted.
         await this.#send('release_metadata_snap');
       }
-      return output.ranges();
+      return output.effect();
     });
   }
 

@@ -57,15 +57,16 @@ async function setUp(report: string, answer: (call: string) => Partial<RunResult
   return { pool: new DevicePool(new ThinStore('lab-vg/vms', exec), root), calls, image, empty };
 }
 
-function chunksOf(xml: string): number[][] | undefined {
+function chunksOf(xml: string, kind: 'written' | 'freed' = 'written'): number[][] | undefined {
   const list = new BlockList();
   for (const piece of xml.match(/.{1,7}/gs) ?? []) list.write(piece);
-  return list.ranges()?.map(({ offset, length }) => [offset / CHUNK, length / CHUNK]);
+  return list.effect()?.[kind].map(({ offset, length }) => [offset / CHUNK, length / CHUNK]);
 }
 
 t.test('lists of blocks are read, or not trusted at all', async (t) => {
   t.same(chunksOf(DUMP)?.flat(), [0, 4, 9, 1]);
-  t.same(chunksOf(DELTA)?.flat(), [3, 1, 9, 1, 20, 1]);
+  t.same(chunksOf(DELTA)?.flat(), [3, 1, 20, 1]);
+  t.same(chunksOf(DELTA, 'freed')?.flat(), [9, 1]);
   t.equal(chunksOf(DELTA.replace('</superblock>', '')), undefined, 'cut off');
   t.equal(chunksOf(DELTA.replace('left_only', 'moved')), undefined, 'an unknown element');
   t.equal(chunksOf(DELTA.replace('begin="9"', 'start="9"')), undefined, 'an unknown attribute');

@@ -4,7 +4,14 @@ import type { Exec } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import type { ByteRange } from '../pool-driver.ts';
 import { runTool } from '../tool.ts';
-import { DEVICE_NAME, type DevicePair, type DeviceSize, type DeviceStore, type StoreState } from './device-store.ts';
+import {
+  DEVICE_NAME,
+  type DeviceChanges,
+  type DevicePair,
+  type DeviceSize,
+  type DeviceStore,
+  type StoreState,
+} from './device-store.ts';
 import { ThinMetadata } from './thin-metadata.ts';
 import { parseReport, REPORT_OPTIONS, type ThinReport, type ThinVolume, USED_TAG } from './thin-report.ts';
 
@@ -101,14 +108,15 @@ export class ThinStore implements DeviceStore {
     if ((await this.#report()).volumes.has(name)) await this.#lvm('lvremove', '--yes', this.#full(name));
   }
 
-  async data(name: string): Promise<readonly ByteRange[] | undefined> {
-    return await this.#metadata.mapped(this.#volume(await this.#activeReport(), name).id);
+  async data(name: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined> {
+    return (await this.#metadata.mapped(this.#volume(await this.#activeReport(), name).id, signal))?.written;
   }
 
-  async changes(base: string, name: string): Promise<readonly ByteRange[] | undefined> {
+  async changes(base: string, name: string, signal?: AbortSignal): Promise<DeviceChanges | undefined> {
     const report = await this.#activeReport();
     const old = report.volumes.get(base);
-    return old && (await this.#metadata.differing(old.id, this.#volume(report, name).id));
+    const effect = old && (await this.#metadata.differing(old.id, this.#volume(report, name).id, signal));
+    return effect && { written: effect.written, holes: effect.freed, baseHoles: [] };
   }
 
   /** The words are from `activate_lv` and `_pool_callback` of LVM. It has one exit code for all failures. */

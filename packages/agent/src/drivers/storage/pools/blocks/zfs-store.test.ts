@@ -6,10 +6,9 @@ import fc from 'fast-check';
 import t from 'tap';
 import type { Exec } from '../../../../base/exec.ts';
 import { scratch } from '../../../../base/test-scratch.ts';
-import type { ByteRange } from '../pool-driver.ts';
 import { DevicePool } from './device-pool.ts';
 import { newDeviceName } from './device-record.ts';
-import { BLOCK, BLOCKS, TestZfs } from './test-zfs.ts';
+import { BLOCK, BLOCKS, blocksIn, TestZfs } from './test-zfs.ts';
 import { ZfsStore } from './zfs-store.ts';
 
 const ROOT = 'tank/vms';
@@ -19,11 +18,6 @@ interface Device {
   readonly name: string;
   blocks: number[];
   isSealed: boolean;
-}
-
-function blocksIn(ranges: readonly ByteRange[]): number[] {
-  const has = (at: number) => ranges.some(({ offset, length }) => offset <= at && at < offset + length);
-  return [...Array(BLOCKS).keys()].filter((block) => has(block * BLOCK));
 }
 
 /** A store, and what its devices must hold. */
@@ -70,8 +64,8 @@ class World {
   async #read({ name, blocks }: Device, base: Device | undefined): Promise<void> {
     const all = [...blocks.keys()];
     if (base?.isSealed === true) {
-      const ranges = await this.store.changes(base.name, name);
-      const named = ranges === undefined ? all : blocksIn(ranges);
+      const found = await this.store.changes(base.name, name);
+      const named = found === undefined ? all : blocksIn(Object.values(found).flat());
       assert.ok(all.every((block) => blocks[block] === base.blocks[block] || named.includes(block)));
     }
     assert.deepEqual(
@@ -109,7 +103,7 @@ t.test('any order of steps and crashes keeps all data, names all changes, and le
   await t.resolves(fc.assert(property, { numRuns: 40 }));
 });
 
-t.test('replicas follow each other in two datasets, and only the first is read whole', async (t) => {
+t.test('replicas follow each other in two datasets, and none is read whole', async (t) => {
   const world = new World();
   await world.step('create', 0, 0);
   await world.step('seal', 0, 0);
@@ -118,11 +112,11 @@ t.test('replicas follow each other in two datasets, and only the first is read w
     await world.step('write', 1, round);
     await world.step('seal', 1, 0);
     const [base = '', next = ''] = world.devices.map(({ name }) => name);
-    assert.deepEqual(await world.store.changes(base, next), [{ offset: (round % BLOCKS) * BLOCK, length: BLOCK }]);
+    assert.deepEqual(blocksIn((await world.store.changes(base, next))?.written ?? []), [round % BLOCKS]);
     await world.step('remove', 0, 0);
   }
   t.equal(world.zfs.entries.length, 2);
-  t.equal(world.zfs.sends.filter((words) => !words.includes('-i')).length, 1);
+  t.equal(world.zfs.sends.filter((words) => !words.includes('-i')).length, 0);
 });
 
 t.test('a volume that is removed during a read of its snapshot goes after the read', async (t) => {
@@ -152,7 +146,7 @@ t.test('snapshots of another tool that have the same name are not taken for one'
   await world.step('snapshot', 0, 0);
   const [, stranger = '', , branch = '', base = ''] = world.devices.map(({ name }) => name);
   const changes = await world.store.changes(base, branch).catch(() => undefined);
-  t.same(blocksIn(changes ?? []), [1, 3]);
+  t.same(blocksIn(changes?.written ?? []), [1, 3]);
   t.same(blocksIn((await world.store.data(stranger)) ?? []), [2], 'a third volume keeps its data');
 });
 

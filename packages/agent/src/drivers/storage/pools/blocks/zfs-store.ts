@@ -8,7 +8,7 @@ import type { ByteRange } from '../pool-driver.ts';
 import { runTool } from '../tool.ts';
 import { zpoolDegradation } from '../zpool-health.ts';
 import { newDeviceName } from './device-record.ts';
-import type { DevicePair, DeviceSize, DeviceStore, StoreState } from './device-store.ts';
+import type { DeviceChanges, DevicePair, DeviceSize, DeviceStore, StoreState } from './device-store.ts';
 import {
   COLUMNS,
   type Dataset,
@@ -21,7 +21,7 @@ import {
   type Step,
   sizesOf,
 } from './zfs-datasets.ts';
-import { ZfsRanges } from './zfs-ranges.ts';
+import { changesOf, dataOf } from './zfs-ranges.ts';
 
 /** The kernel makes no devices for a guest's partitions or for snapshots, and zfs-auto-snapshot leaves the volume alone. */
 const PROPERTIES = ['volmode=dev', 'snapdev=hidden', 'com.sun:auto-snapshot=false'].flatMap((one) => ['-o', one]);
@@ -45,7 +45,6 @@ export class ZfsStore implements DeviceStore {
   readonly snapshotMs = 300;
   readonly place: string;
   readonly #exec: Exec;
-  readonly #ranges: ZfsRanges;
   /** The snapshots that each running read needs under their present names. */
   readonly #reads = new Set<readonly Dataset[]>();
   #listed: { readonly all: readonly Dataset[]; readonly untilMs: number } | undefined;
@@ -56,7 +55,6 @@ export class ZfsStore implements DeviceStore {
   constructor(place: string, exec: Exec) {
     this.place = place;
     this.#exec = exec;
-    this.#ranges = new ZfsRanges(exec);
   }
 
   async state(): Promise<StoreState> {
@@ -179,12 +177,12 @@ export class ZfsStore implements DeviceStore {
     });
   }
 
-  data(name: string): Promise<readonly ByteRange[] | undefined> {
-    return this.#reading(name, undefined, (line) => this.#ranges.data(line));
+  data(name: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined> {
+    return this.#reading(name, undefined, (line) => dataOf(this.#exec, line, signal));
   }
 
-  changes(base: string, name: string): Promise<readonly ByteRange[] | undefined> {
-    return this.#reading(name, base, (line, old) => this.#ranges.changes(old, line));
+  changes(base: string, name: string, signal?: AbortSignal): Promise<DeviceChanges | undefined> {
+    return this.#reading(name, base, (line, old) => changesOf(this.#exec, old, line, signal));
   }
 
   /** Runs a read with the lineages of a device and of a base. It may take hours, so other work goes on meanwhile. */

@@ -3,8 +3,7 @@
  * in include/sys/zfs_ioctl.h of OpenZFS, in the byte order of the sender.
  */
 import { Writable } from 'node:stream';
-import type { ByteRange } from '../pool-driver.ts';
-import { RangeList } from './range-list.ts';
+import { type Effect, EffectList } from './range-list.ts';
 
 const RECORD_BYTES = 312;
 const MAGIC = 0x2f5bacbacn;
@@ -17,18 +16,10 @@ const END = 5;
 /** The object that holds the data of a volume. */
 const DATA_OBJECT = 1;
 
-/** What a stream does to a volume. Without a base it starts from zeros. */
-export interface StreamEffect {
-  readonly written: readonly ByteRange[];
-  /** These bytes are zeros afterwards. Many of them were zeros before. */
-  readonly freed: readonly ByteRange[];
-}
-
 /** Takes the stream of one snapshot of a volume. It may be compressed, but neither raw nor with embedded blocks. */
 export class SendStream extends Writable {
   readonly #record = Buffer.alloc(RECORD_BYTES);
-  readonly #written = new RangeList();
-  readonly #freed = new RangeList();
+  readonly #list = new EffectList();
   #filled = 0;
   #skip = 0;
   #state: 'new' | 'begun' | 'ended' | 'unknown' = 'new';
@@ -45,11 +36,9 @@ export class SendStream extends Writable {
     done();
   }
 
-  /** Undefined unless the whole stream was understood. */
-  effect(): StreamEffect | undefined {
-    const written = this.#written.ranges();
-    const freed = this.#freed.ranges();
-    return this.#state === 'ended' && written !== undefined && freed !== undefined ? { written, freed } : undefined;
+  /** Undefined unless the whole stream was understood. Without a base, a stream starts from zeros. */
+  effect(): Effect | undefined {
+    return this.#state === 'ended' ? this.#list.effect() : undefined;
   }
 
   #read(): void {
@@ -67,11 +56,11 @@ export class SendStream extends Writable {
     } else if (type === WRITE) {
       const isCompressed = record.readUInt8(50) !== 0;
       this.#skip = number(isCompressed ? 96 : 32);
-      if (object === DATA_OBJECT) this.#written.add(number(24), number(32));
+      if (object === DATA_OBJECT) this.#list.write(number(24), number(32));
     } else if (type === FREE) {
       // The largest length means: to the end.
       const offset = Math.min(number(16), Number.MAX_SAFE_INTEGER);
-      if (object === DATA_OBJECT) this.#freed.add(offset, Math.min(number(24), Number.MAX_SAFE_INTEGER - offset));
+      if (object === DATA_OBJECT) this.#list.free(offset, Math.min(number(24), Number.MAX_SAFE_INTEGER - offset));
     } else if (type === END) {
       this.#state = 'ended';
     } else if (type !== FREE_OBJECTS || (object <= DATA_OBJECT && object + number(16) > DATA_OBJECT)) {

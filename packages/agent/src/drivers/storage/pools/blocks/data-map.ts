@@ -1,0 +1,65 @@
+/**
+ * The file in a snapshot's directory that lists its data. A store finds the data only by going through the whole device.
+ * With the map of a base, the changes are enough. A map that is missing or damaged costs only that time.
+ */
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
+import { z } from 'zod';
+import { replaceFile } from '../../../../base/atomic-file.ts';
+import { readFile } from '../../../../base/disk.ts';
+import { errorCode } from '../../../../base/files.ts';
+import type { ByteRange } from '../pool-driver.ts';
+import { coarsen } from './range-list.ts';
+
+/** Name of the map in its directory. */
+export const MAP_FILE = 'data-map.json.gz';
+/** Each replica writes a map. Beyond this many ranges, its shortest holes count as data. */
+export const MAP_RANGES_MAX = 250_000;
+
+const mapSchema = z.object({
+  format: z.literal(1),
+  device: z.string(),
+  /** The lengths of holes and of data in turn, in bytes. */
+  runs: z.array(z.int().nonnegative()),
+});
+
+/** The ranges of the snapshot `device` that may hold data. Undefined unless the directory has a sound map of it. */
+export async function readMap(directory: string, device: string): Promise<ByteRange[] | undefined> {
+  const packed = await readFile(join(directory, MAP_FILE)).catch(unlessOfDisk);
+  // The checksum of gzip finds damage.
+  const map = await (packed && parse(packed).catch(() => undefined));
+  if (map?.device !== device) return undefined;
+  const ranges: ByteRange[] = [];
+  let offset = 0;
+  for (const [at, length] of map.runs.entries()) {
+    if (at % 2 === 1) ranges.push({ offset, length });
+    offset += length;
+  }
+  return ranges;
+}
+
+/** Stores the map of a snapshot, unless the disk refuses. Nobody may write to `device` ever again. */
+export async function writeMap(directory: string, device: string, ranges: readonly ByteRange[]): Promise<void> {
+  const runs: number[] = [];
+  let end = 0;
+  for (const { offset, length } of coarsen(ranges, MAP_RANGES_MAX)) {
+    runs.push(offset - end, length);
+    end = offset + length;
+  }
+  const packed = await promisify(gzip)(JSON.stringify({ format: 1, device, runs }), { level: 1 });
+  await replaceFile(join(directory, MAP_FILE), 0o644, async (file) => {
+    await file.writeFile(packed);
+    await file.sync();
+  }).catch(unlessOfDisk);
+}
+
+async function parse(packed: Buffer): Promise<z.infer<typeof mapSchema>> {
+  const text = await promisify(gunzip)(packed, { maxOutputLength: 40 * MAP_RANGES_MAX });
+  return mapSchema.parse(JSON.parse(text.toString()));
+}
+
+/** A volume must be able to leave a disk that is full or failing. The polls of its pool report that. */
+function unlessOfDisk(error: unknown): undefined {
+  if (errorCode(error) === undefined) throw error;
+}
