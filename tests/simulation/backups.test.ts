@@ -16,6 +16,11 @@ t.test('backups are made, restored and expired, while hosts, targets and clocks 
     copiesExpired: 1,
     targetsVerified: 1,
     scheduledTests: 1,
+    jobsResumed: 1,
+    snapshotsRenewed: 1,
+    slicesRead: 1,
+    stepsKept: 1,
+    restoresBesideOthers: 1,
   };
   holds(t, 'backups', ['default', 'calm', 'crashing'], least, 30_000);
 });

@@ -239,6 +239,8 @@ await t.test('a stopped VM comes back into mirrors, from its snapshot and from r
     restic: (one) => backups.restic(one, signal),
     stage: async () => join(home, 'stage'),
     count: () => undefined,
+    expect: () => undefined,
+    reach: () => undefined,
     loop: unused,
     client: unused,
   };

@@ -1,7 +1,7 @@
 /** The backups port: runs restic, and reads and writes the files of exports. The loop decides what to do, and when. */
 
 import { join } from 'node:path';
-import { describeError } from '@n3x/core/base/errors';
+import { describeError, N3xError } from '@n3x/core/base/errors';
 import { isActive } from '@n3x/core/model/backup-job';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { BackupAction, BackupOutcome, BackupPort, BackupResult } from '@n3x/core/ports/backups';
@@ -15,7 +15,7 @@ import { saveState } from './cluster-state.ts';
 import { copy } from './copy.ts';
 import { receiveFile, restore, verify } from './read.ts';
 import { checkRepository, forget, isAppendOnly } from './repository.ts';
-import { Restic } from './restic.ts';
+import { Restic, ResticError } from './restic.ts';
 import { type ResticHost, resticHost } from './restic-host.ts';
 import { save, sendFile } from './save.ts';
 import type { Work } from './work.ts';
@@ -41,6 +41,7 @@ export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'mi
 async function act(work: Work, action: BackupAction): Promise<BackupResult> {
   if (action.type === 'save') return await save(work, action);
   if (action.type === 'copy') return await copy(work, action);
+  if (action.type === 'verify') return await verify(work, action);
   if (action.type === 'saveState')
     return { state: await saveState(work, action.target, await work.stage(undefined, action.target.name)) };
   if (action.type === 'list') {
@@ -50,11 +51,17 @@ async function act(work: Work, action: BackupAction): Promise<BackupResult> {
   if (action.type === 'forget' && action.mayStay && (await isAppendOnly(work.restic(action.target))))
     return { isAppendOnly: true };
   if (action.type === 'forget') await forget(work.restic(action.target), action.ids);
-  else if (action.type === 'verify') await verify(work, action);
   else if (action.type === 'restore') await restore(work, action);
   else if (action.type === 'export') await sendFile(work, action);
   else await receiveFile(work, action);
   return {};
+}
+
+/** Whether only a user can end the cause of a failure. A missing key file or repository may come back after a boot. */
+function lasts(error: unknown): boolean {
+  if (!(error instanceof ResticError))
+    return error instanceof N3xError && ['N3X_CORRUPT', 'N3X_INVALID'].includes(error.code);
+  return ['key', 'full', 'hostFull', 'damaged'].includes(error.problem);
 }
 
 function failure(error: unknown, host: string): BackupOutcome {
@@ -64,7 +71,13 @@ function failure(error: unknown, host: string): BackupOutcome {
   if (/^ERR_STREAM_(?:PREMATURE_CLOSE|DESTROYED|UNABLE_TO_PIPE)$/.test(code))
     return { ok: false, message: 'the client has disconnected' };
   const text = error instanceof Error ? error.message : describeError(error);
-  return { ok: false, message: text.replace(/\s*\n\s*/g, '; '), ...(code === 'N3X_CORRUPT' && { isUnreadable: true }) };
+  return {
+    ok: false,
+    message: text.replace(/\s*\n\s*/g, '; '),
+    ...(code === 'N3X_CORRUPT' && { isUnreadable: true }),
+    ...(error instanceof ResticError && error.problem === 'full' && { isTargetFull: true }),
+    ...(!lasts(error) && { isPassing: true }),
+  };
 }
 
 /** The backup driver of one member. */
@@ -92,7 +105,7 @@ export class BackupDriver implements BackupPort {
     }
   }
 
-  /** Ends all work. The jobs stay in the log, and the next n3xd begins them again. */
+  /** Ends all work. The jobs stay in the log, and the next n3xd goes on with them. */
   async stop(): Promise<void> {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
@@ -104,7 +117,8 @@ export class BackupDriver implements BackupPort {
 
   perform(token: number, action: BackupAction): void {
     const controller = new AbortController();
-    const ended = this.#finish(token, action, controller.signal);
+    // No run of restic outlives its action.
+    const ended = this.#finish(token, action, controller.signal).finally(() => action.target && controller.abort());
     this.#running.set(token, { job: action.job, abort: () => controller.abort(), ended });
   }
 
@@ -152,7 +166,13 @@ export class BackupDriver implements BackupPort {
   async #finish(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
     const { store, images, mirrors, name, loop } = this.#options;
     let bytes = 0;
+    let share = (): number | undefined => undefined;
     let reportedAtMs = Number.NEGATIVE_INFINITY;
+    const report = (): void => {
+      reportedAtMs = performance.now();
+      const done = share();
+      loop().handle({ type: 'backupMoved', token, bytes, ...(done !== undefined && { share: done }) });
+    };
     const work: Work = {
       signal,
       store,
@@ -164,14 +184,20 @@ export class BackupDriver implements BackupPort {
       stage: async (pool, target) => {
         const directory = pool === undefined ? this.#home : store.pool(pool);
         await this.#sweeps.get(directory);
-        return join(directory, this.#stagePrefix + target);
+        return join(directory, `${this.#stagePrefix}${target}-${action.job}`);
       },
       count: (more) => {
         signal.throwIfAborted();
         bytes += more;
-        if (performance.now() - reportedAtMs < MOVED_MS) return;
-        reportedAtMs = performance.now();
-        loop().handle({ type: 'backupMoved', token, bytes });
+        if (performance.now() - reportedAtMs >= MOVED_MS) report();
+      },
+      expect: (total) => {
+        share = () => bytes / Math.max(1, total);
+        report();
+      },
+      reach: (done) => {
+        share = () => done;
+        report();
       },
     };
     const outcome = await act(work, action).then(

@@ -1,16 +1,42 @@
 /** Actions that read a backup or a file. */
 import { PassThrough } from 'node:stream';
 import { N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import { copyMib } from '@n3x/core/model/mirror';
 import { shortId } from '@n3x/core/model/vm-backups';
-import type { BackupActionOf, FilledVolume } from '@n3x/core/ports/backups';
+import type { BackupActionOf, BackupResult, FilledVolume } from '@n3x/core/ports/backups';
+import { z } from 'zod';
 import { MIB } from '../drivers/storage/mirrors/engine.ts';
 import type { RawImage } from '../drivers/storage/mirrors/held-device.ts';
 import { intoImages, readArchive, type Sink } from './archive.ts';
-import { checkRepository } from './repository.ts';
+import { checkRepository, checkSlice } from './repository.ts';
 import { type Restic, ResticError } from './restic.ts';
 import type { Work } from './work.ts';
+
+/** Work that is over after this many ms needs no estimate, which costs a run of restic. */
+const BRIEF_MS = 3_000;
+
+const statsSchema = z.object({ total_size: z.number() });
+
+/** Runs `read`, and meanwhile finds out how many bytes the backup has. */
+async function withEstimate(work: Work, restic: Restic, id: string, read: () => Promise<void>): Promise<void> {
+  const estimate = async (): Promise<void> => {
+    const { stdout } = await restic.run(['stats', '--no-lock', '--json', id], { isImpatient: true });
+    const stats = statsSchema.safeParse(parseJson(stdout.slice(stdout.indexOf('{')))).data;
+    if (stats !== undefined) work.expect(stats.total_size);
+  };
+  const timer = setTimeout(() => {
+    estimate().catch((error: unknown) => {
+      if (!work.signal.aborted) restic.host.journal.log('warn', 'backup.sizeUnknown', { error: String(error) });
+    });
+  }, BRIEF_MS);
+  try {
+    await read();
+  } finally {
+    clearTimeout(timer);
+  }
+}
 
 /** Reads a whole backup. Rejects with `N3X_CORRUPT` if the repository opens, but the backup cannot be read. */
 export async function readBackup(restic: Restic, id: string, sink: Sink): Promise<void> {
@@ -86,7 +112,8 @@ async function fill(work: Work, volumes: readonly FilledVolume[], read: (sink: S
 
 /** Creates volumes from a backup. */
 export function restore(work: Work, { target, backup, volumes }: BackupActionOf<'restore'>): Promise<void> {
-  return fill(work, volumes, (sink) => readBackup(work.restic(target), backup, sink));
+  const restic = work.restic(target);
+  return withEstimate(work, restic, backup, () => fill(work, volumes, (sink) => readBackup(restic, backup, sink)));
 }
 
 /** Creates volumes from the client's file. */
@@ -95,9 +122,14 @@ export async function receiveFile(work: Work, { volumes }: BackupActionOf<'impor
   await fill(work, volumes, (sink) => readArchive(client, 'the file', sink));
 }
 
-/** Checks the structure of the repository. Then it reads one backup, or all data. */
-export async function verify(work: Work, { target, backup }: BackupActionOf<'verify'>): Promise<void> {
+/** Checks the structure of the repository, and reads one backup or all data. With `after`, it does one slice of that. */
+export async function verify(work: Work, { target, backup, after }: BackupActionOf<'verify'>): Promise<BackupResult> {
   const restic = work.restic(target);
-  await checkRepository(restic, backup === undefined);
-  if (backup !== undefined) await readBackup(restic, backup, { piece: (_, _offset, { length }) => work.count(length) });
+  if (backup === undefined && after !== undefined)
+    return { slices: await checkSlice(restic, after === 'none' ? undefined : after, work.reach) };
+  if (typeof after !== 'object') await checkRepository(restic, backup === undefined);
+  if (after === 'none') return { slices: { done: 1, total: 2 } };
+  const sink: Sink = { piece: (_, _offset, { length }) => work.count(length) };
+  if (backup !== undefined) await withEstimate(work, restic, backup, () => readBackup(restic, backup, sink));
+  return {};
 }

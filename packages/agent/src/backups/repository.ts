@@ -1,18 +1,31 @@
 /** Work on a whole repository: checks and prunes. */
 import { N3xError } from '@n3x/core/base/errors';
+import type { Slices } from '@n3x/core/model/backup-target';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { listStored } from './catalog.ts';
 import { keepReserve, releaseReserve } from './reserve.ts';
 import type { Restic } from './restic.ts';
 import { hasProblem, ResticError } from './restic-error.ts';
+import { packsShareIn } from './restic-words.ts';
 
 /** Most snapshots in one command line. */
 const FORGET_MAX = 500;
+/** The packs in one slice of a check, which are about 4 GiB. Each slice checks the structure again, so they are not fewer. */
+const SLICE_PACKS = 256;
+/** restic assigns a pack to a slice by the first byte of its id. */
+const SLICES_MAX = 256;
+
+/** Is told which share of its packs a check has read. */
+type OnRead = (share: number) => void;
 
 /** Runs a check. Returns restic's words about damage, if it has found any. */
-async function damageIn(restic: Restic, args: readonly string[]): Promise<string | undefined> {
+async function damageIn(restic: Restic, args: readonly string[], onRead: OnRead): Promise<string | undefined> {
+  const onLine = (line: string): void => {
+    const share = packsShareIn(line);
+    if (share !== undefined) onRead(share);
+  };
   try {
-    await restic.run(args, { isImpatient: 'forLock' });
+    await restic.run(args, { isImpatient: 'forLock', onLine });
     return undefined;
   } catch (error) {
     if (!(error instanceof ResticError) || error.problem !== 'damaged') throw error;
@@ -23,14 +36,24 @@ async function damageIn(restic: Restic, args: readonly string[]): Promise<string
 }
 
 /** A check only reads, so it needs its lock only against false alarms while another program deletes files. */
-async function damageWithoutLock(restic: Restic, args: readonly string[]): Promise<string | undefined> {
+async function damageWithoutLock(restic: Restic, args: readonly string[], onRead: OnRead): Promise<string | undefined> {
   const content = async () => [...(await restic.list('index')), ...(await restic.list('snapshots'))].join();
   const before = await content();
-  const damage = await damageIn(restic, [...args, '--no-lock']);
+  const damage = await damageIn(restic, [...args, '--no-lock'], onRead);
   if (damage === undefined || ((await restic.list('locks')).length === 0 && (await content()) === before))
     return damage;
   const message = `host ${restic.host.name} cannot lock backup target ${restic.target.name}, and another program uses it, so this may be no damage: ${damage}. Verify it again later`;
   throw new N3xError('N3X_DRIVER', message);
+}
+
+async function check(restic: Restic, flags: readonly string[], onRead: OnRead): Promise<void> {
+  const args = ['check', ...flags];
+  const damage = await damageIn(restic, args, onRead).catch((error: unknown) => {
+    if (error instanceof ResticError && error.lacksLock) return damageWithoutLock(restic, args, onRead);
+    throw error;
+  });
+  if (damage !== undefined)
+    throw new N3xError('N3X_CORRUPT', `the repository of ${restic.target.name} is damaged: ${damage}`);
 }
 
 /**
@@ -39,13 +62,18 @@ async function damageWithoutLock(restic: Restic, args: readonly string[]): Promi
  */
 export async function checkRepository(restic: Restic, readsData: boolean): Promise<void> {
   await restic.open();
-  const args = ['check', ...(readsData ? ['--read-data'] : [])];
-  const damage = await damageIn(restic, args).catch((error: unknown) => {
-    if (error instanceof ResticError && error.lacksLock) return damageWithoutLock(restic, args);
-    throw error;
-  });
-  if (damage !== undefined)
-    throw new N3xError('N3X_CORRUPT', `the repository of ${restic.target.name} is damaged: ${damage}`);
+  await check(restic, readsData ? ['--read-data'] : [], () => undefined);
+}
+
+/** The same for the slice of the data that follows `after`. `onRead` gets the share of all slices that is read. */
+export async function checkSlice(restic: Restic, after: Slices | undefined, onRead: OnRead): Promise<Slices> {
+  await restic.open();
+  const wanted = after?.total ?? Math.ceil((await restic.list('packs')).length / SLICE_PACKS);
+  const total = Math.max(1, Math.min(SLICES_MAX, wanted));
+  const before = after?.done ?? 0;
+  onRead(before / total);
+  await check(restic, [`--read-data-subset=${before + 1}/${total}`], (share) => onRead((before + share) / total));
+  return { done: before + 1, total };
 }
 
 function notDeleted({ host, target }: Restic, ids: readonly string[], why: string): N3xError {

@@ -32,6 +32,8 @@ export interface ResticRun {
   readonly cwd?: string;
   /** Receives the standard output. */
   readonly output?: Writable;
+  /** Receives each line of the standard output. restic then also prints its counters. */
+  readonly onLine?: (line: string) => void;
   /** Give up soon when a request fails: any request, or only the one that writes the lock. */
   readonly isImpatient?: true | 'forLock';
   /** Another exit code that counts as success. */
@@ -79,6 +81,8 @@ class ResticProcess {
   readonly #tries = new Map<string, number>();
   /** The last line of its standard error, until that is whole. */
   #rest = '';
+  /** The same for its standard output. */
+  #shown = '';
   #reason: Reason | undefined;
   /** Whether the disk is full, asked once while the process is quiet. A dead target never answers. */
   #room: 'unknown' | 'asked' | 'full' | 'free' = 'unknown';
@@ -95,7 +99,8 @@ class ResticProcess {
     const cache = join(host.directory, 'cache');
     const fromMs = Date.now();
     // Deleting files moves few bytes, so restic's counters must show that it goes on.
-    const env = this.#isExclusive ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
+    const showsCounters = this.#isExclusive || this.#launch.onLine !== undefined;
+    const env = showsCounters ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
     let watching: Promise<OwnRun[]> | undefined;
     const running = exec([...PREFIX, '--cache-dir', cache, ...access.options, ...args], {
       env,
@@ -174,6 +179,11 @@ class ResticProcess {
     this.#stall.printed(chunk.length);
     if (stream === 'stdout') {
       this.#stall.showed(chunk.toString());
+      const { onLine } = this.#launch;
+      if (onLine === undefined) return;
+      const shown = (this.#shown + chunk.toString()).split('\n');
+      this.#shown = (shown.pop() ?? '').slice(0, LINE_MAX);
+      for (const line of shown) onLine(line);
       return;
     }
     const lines = (this.#rest + chunk.toString()).split('\n');

@@ -66,6 +66,18 @@ export function retryIn(line: string): Retry | undefined {
   return { line, request, verb, type, id, isHopeless: [FULL, REFUSED, WRITE_FAILED].some((words) => words.test(line)) };
 }
 
+/** The share of its packs that a check or a copy has done, by a line such as `[0:10] 12.00%  12 / 100 packs`. */
+export function packsShareIn(line: string): number | undefined {
+  const [, done, total] = /^\[[\d:]+\] +[\d.]+% +(\d+) \/ ([1-9]\d*) packs/.exec(line) ?? [];
+  return total === undefined ? undefined : Number(done) / Number(total);
+}
+
+/** What a line of `restic copy` says about one snapshot. */
+export function copyNewsIn(line: string): 'begun' | 'saved' | undefined {
+  if (/^\s*copy started/.test(line)) return 'begun';
+  return /^snapshot \w+ saved/.test(line) ? 'saved' : undefined;
+}
+
 /** Whether a line says that restic could not renew its lock. restic 0.14 then goes on without one. */
 export function losesLock(line: string): boolean {
   return /^unable to refresh lock: (?!.*context canceled)/.test(line);

@@ -85,7 +85,7 @@ export class Restic {
   }
 
   /** The sorted ids of all files of one type, also of those that cannot be read. */
-  async list(type: 'locks' | 'snapshots' | 'index'): Promise<string[]> {
+  async list(type: 'locks' | 'snapshots' | 'index' | 'packs'): Promise<string[]> {
     const { stdout } = await this.run(['list', type, '--no-lock', '--no-cache'], { isImpatient: true });
     return (stdout.match(/^[0-9a-f]{64}$/gm) ?? []).toSorted();
   }

@@ -16,10 +16,14 @@ export interface Work {
   readonly mirrors: Pick<MirrorData, 'restore'>;
   loop(): { readonly state: ClusterState; readonly status: { readonly term: number } };
   restic(target: Restic['target']): Restic;
-  /** The folder in which a backup may stage pieces. */
+  /** The folder in which this job may stage files. */
   stage(pool: string | undefined, target: string): Promise<string>;
   /** Waits for the client of an export or import. */
   client(): Promise<Duplex>;
   /** Adds to the progress. Throws when the signal has aborted. */
   count(bytes: number): void;
+  /** Says how many bytes the action will have counted at its end. */
+  expect(bytes: number): void;
+  /** For work that counts no bytes: this share of it is done, from 0 to 1. */
+  reach(share: number): void;
 }

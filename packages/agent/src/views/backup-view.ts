@@ -1,6 +1,8 @@
 /** Schedules and jobs of backups in the form for clients. */
 import type { JobView, ScheduleView } from '@n3x/core/api/vm-backup-routes';
 import { selects } from '@n3x/core/machine/backup/due';
+import { activeJobs } from '@n3x/core/machine/backup/queue';
+import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { standingOf } from '@n3x/core/machine/warning/follow-ups';
@@ -21,7 +23,14 @@ export function scheduleView(state: ClusterState, schedule: BackupSchedule, nowM
   };
 }
 
-/** A job without the description of the VM that it saves. */
-export function jobView({ saved: _, ...job }: BackupJob): JobView {
-  return job;
+/** A job without the description of the VM that it saves. `sees` says which jobs it may name; by default those of its project. */
+export function jobView(
+  state: ClusterState,
+  stored: BackupJob,
+  sees = (name: string): boolean => projectOf(name) === projectOf(stored.name),
+): JobView {
+  const { saved: _, ...job } = stored;
+  const other = job.state === 'waiting' ? jobInTheWay(state, stored, activeJobs(state)) : undefined;
+  if (other === undefined) return job;
+  return { ...job, waitsFor: { type: other.type, ...(sees(other.name) && { name: other.name }) } };
 }

@@ -26,7 +26,7 @@ const VIEWS: { readonly [Kind in keyof Objects]: View<Objects[Kind]> } = {
   vmset: setView,
   secret: (state, secret) => secretView(state, secret),
   image: imageView,
-  backup: (_state, job) => jobView(job),
+  backup: (state, job) => jobView(state, job),
   backupschedule: scheduleView,
   backuptarget: AS_STORED,
   channel: (_state, channel) => channelView(channel),

@@ -121,7 +121,7 @@ export function jobLine(job: JobView): string {
   const restored = job.creates ?? job.replaces;
   const id = job.backup?.slice(0, 8);
   const message = printable(job.message ?? '');
-  if (job.state !== 'done') return `job ${job.name}: ${jobSubject(job)} ${progressText(job)}\n`;
+  if (job.state !== 'done') return `job ${job.name}: ${jobSubject(job)} ${printable(progressText(job))}\n`;
   if (type === 'backup') return `backup ${id}: ${vm} is in ${target}; ${message}\n`;
   if (type !== 'restore' && type !== 'import')
     return `${id === undefined ? `backup target ${target}` : `backup ${id} of ${vm}`}: ${message}\n`;

@@ -55,7 +55,10 @@ export const scheduleViewSchema = backupScheduleSchema.omit({ agingIndex: true }
 export type ScheduleView = z.infer<typeof scheduleViewSchema>;
 
 /** A job as clients see it. */
-export const jobViewSchema = backupJobSchema.omit({ saved: true });
+export const jobViewSchema = backupJobSchema.omit({ saved: true }).extend({
+  /** The job in its way. It has no name if the caller may not see it. */
+  waitsFor: z.object({ name: z.string().optional(), type: backupJobSchema.shape.type }).optional(),
+});
 /** A job as clients see it. */
 export type JobView = z.infer<typeof jobViewSchema>;
 

@@ -1,15 +1,17 @@
 /**
- * The leader's controller of backups. It ends the jobs of lost hosts, deletes needless snapshots, has untidy targets
- * pruned, starts the follow-ups of schedules, and reports overdue backups.
+ * The leader's controller of backups. It ends the jobs of lost hosts, deletes needless snapshots, replaces lost ones, has
+ * untidy targets pruned, starts the follow-ups of schedules, and reports overdue backups.
  * Each host asks for its own scheduled backups.
  */
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { needlessSnapshots } from '../machine/backup/bases.ts';
 import type { BackupCommand } from '../machine/backup/commands.ts';
-import { ABANDONED_MS, abandonedJobs, isNewlyOverdue } from '../machine/backup/due.ts';
+import { ABANDONED_MS, abandonedJobs, GONE_MS, isNewlyOverdue } from '../machine/backup/due.ts';
 import { awaitsCopy, displacedChecks, dueFollowUp } from '../machine/backup/follow-up-due.ts';
+import { dueRenewal } from '../machine/backup/lost-snapshot.ts';
 import { hasPrune } from '../machine/backup/prunes.ts';
 import { activeJobs } from '../machine/backup/queue.ts';
+import { staleUnfinished } from '../machine/backup/unfinished.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { projectOf } from '../model/vm-name.ts';
@@ -33,11 +35,21 @@ function decide(key: string, command: BackupCommand): Decision {
 function planSweep(state: ClusterState, nowMs: number, { selfId, wallMs, peers }: View): Decision[] {
   const busy = new Set(activeJobs(state).map(({ hostId }) => hostId));
   // After a recovery, the hosts that it has left behind are no peers.
-  const isLost = (id: number) => !peers.has(id) || nowMs - (peers.get(id)?.unreachableSinceMs ?? nowMs) > ABANDONED_MS;
-  const lost = [...busy].filter((id) => id !== selfId && isLost(id));
-  const ending = [...abandonedJobs(state, wallMs, lost), ...displacedChecks(state)];
-  const isDue = ending.length + needlessSnapshots(state, wallMs).length > 0;
-  return isDue ? [decide('backupSweep', { type: 'backupSweep', ...(lost.length > 0 ? { lost } : {}) })] : [];
+  const silentFor = (ms: number): number[] =>
+    [...busy].filter(
+      (id) => id !== selfId && (!peers.has(id) || nowMs - (peers.get(id)?.unreachableSinceMs ?? nowMs) > ms),
+    );
+  const lost = silentFor(ABANDONED_MS);
+  const gone = silentFor(GONE_MS);
+  const silent = { ...(lost.length > 0 && { lost }), ...(gone.length > 0 && { gone }) };
+  const ending = [...abandonedJobs(state, wallMs, silent), ...displacedChecks(state)];
+  const isDue = ending.length + needlessSnapshots(state, wallMs).length + staleUnfinished(state, wallMs).length > 0;
+  return isDue ? [decide('backupSweep', { type: 'backupSweep', ...silent })] : [];
+}
+
+function planRenewals(state: ClusterState, wallMs: number): Decision[] {
+  const due = activeJobs(state).filter((job) => dueRenewal(state, job, wallMs) !== undefined);
+  return due.map(({ name }) => decide(`backupRenew/${name}`, { type: 'backupRenew', job: name }));
 }
 
 function planOverdue(state: ClusterState, wallMs: number): Decision[] {
@@ -101,6 +113,7 @@ export class BackupControl {
       return [];
     this.#passMs = nowMs;
     const decisions = [
+      ...planRenewals(state, view.wallMs),
       ...planSweep(state, nowMs, view),
       ...this.#planPrunes(state, nowMs, view.selfId),
       ...planFollowUps(state, view),

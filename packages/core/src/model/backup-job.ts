@@ -1,6 +1,7 @@
 /** Backup jobs: work that one host does with a repository or with an exported file. */
 
 import { z } from 'zod';
+import { slicesSchema } from './backup-target.ts';
 import { bootIdentitySchema } from './boot.ts';
 import { pinSchema, stateVersionSchema } from './built.ts';
 import { nameSchema } from './names.ts';
@@ -96,6 +97,27 @@ const replacesSchema = z.strictObject({
 /** The existing VM whose data a restore replaces. */
 export type Replaces = z.infer<typeof replacesSchema>;
 
+/** How far a job is. `leftMs` is an estimate from its recent speed. */
+export const progressSchema = z.strictObject({
+  percent: z.number().min(0).max(100),
+  leftMs: z.int().min(0).optional(),
+});
+/** How far a job is. */
+export type Progress = z.infer<typeof progressSchema>;
+
+const retriesSchema = z.strictObject({
+  /** The failures and the restarts of n3xd since an attempt last got further than `bytes`. */
+  failures: z.int().min(0),
+  restarts: z.int().min(0),
+  bytes: z.int().min(0),
+  /** The snapshots that it has got in place of lost ones. */
+  snapshots: z.int().min(0),
+  /** Set if the last attempt could not read its backup, and no prune has been seen that may explain a second failure. */
+  isUnreadable: z.literal(true).optional(),
+});
+/** What has set a job back. */
+export type Retries = z.infer<typeof retriesSchema>;
+
 /** A backup job. It is named like a VM of its project: `j` and the Raft index that created it. */
 export const backupJobSchema = z.strictObject({
   kind: z.literal('backup'),
@@ -128,10 +150,18 @@ export const backupJobSchema = z.strictObject({
     .optional(),
   /** In place of `creates`: the existing VM whose data it replaces. */
   replaces: replacesSchema.optional(),
-  /** How often its host has begun it. A restart of n3xd begins it again. */
+  /** How often its host has begun it. Each attempt and each slice counts. */
   starts: z.int().min(0),
   /** Bytes of volumes that it has read or written. */
   bytes: z.int().min(0),
+  /** Absent until its host knows how much there is to do, and after its end. */
+  progress: progressSchema.optional(),
+  /** Of a check. That of one backup has two: the structure of the repository, and the backup's data. */
+  slices: slicesSchema.optional(),
+  /** Absent until something has set it back. */
+  retries: retriesSchema.optional(),
+  /** Present while it waits after a failure. */
+  paused: z.strictObject({ atMs: z.number(), message: z.string().max(512) }).optional(),
   /** Its result, or why it failed. */
   message: z.string().max(512).optional(),
   createdAtMs: z.number(),

@@ -68,6 +68,14 @@ export const stateResultSchema = z.strictObject({ index: z.int().min(1), failure
 /** How a job has stored the cluster's state. */
 export type StateResult = z.infer<typeof stateResultSchema>;
 
+/** Maximum number of unfinished backups that a target keeps. */
+export const UNFINISHED_MAX = 256;
+
+/** A check has read `done` of its `total` slices. restic divides a repository into at most 256. */
+export const slicesSchema = z.strictObject({ done: z.int().min(1).max(256), total: z.int().min(1).max(256) });
+/** How far a check is. */
+export type Slices = z.infer<typeof slicesSchema>;
+
 /** A backup target. */
 export const backupTargetSchema = z.strictObject({
   kind: z.literal('backuptarget'),
@@ -79,6 +87,13 @@ export const backupTargetSchema = z.strictObject({
   state: stateResultSchema.extend({ atMs: z.number() }).optional(),
   /** Present while it may hold data that nothing needs. `hostId` should prune it. */
   untidy: z.strictObject({ hostId: z.int().min(1).optional() }).optional(),
+  /** The VMs whose last backup to it has left steps for the next one. The oldest first. */
+  unfinished: z
+    .array(z.strictObject({ uid: z.string().max(64), hostId: z.int().min(1), atMs: z.number() }))
+    .max(UNFINISHED_MAX)
+    .optional(),
+  /** How far its last check came, which began at `atMs` and did not end. */
+  checked: slicesSchema.extend({ atMs: z.number() }).optional(),
   /** Why its last prune has failed. */
   pruneFailure: z.string().max(512).optional(),
   /** Present since a job could not read its data. `backup` is set while that concerns only one backup. */

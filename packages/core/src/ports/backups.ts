@@ -1,10 +1,10 @@
 /**
  * The work of one host with backup targets and exported files. Actions are messages: `perform` returns immediately, and
- * the outcome comes back as a `backupDone` input. Actions end with n3xd. A host has at most one action per target,
- * apart from cancelled ones in a failed pool.
+ * the outcome comes back as a `backupDone` input. Actions end with n3xd. A job has at most one action at a time.
+ * Those of several jobs may use one target.
  */
 import type { Manifest } from '../model/backup-job.ts';
-import type { BackupTarget, StateResult } from '../model/backup-target.ts';
+import type { BackupTarget, Slices, StateResult } from '../model/backup-target.ts';
 import type { Snapshot } from '../model/snapshot.ts';
 import type { Listing, Stored } from '../model/stored-backup.ts';
 import type { HostVolume, VmVolume } from '../model/volume.ts';
@@ -36,7 +36,10 @@ export type BackupAction = { readonly job: string } & (
     } & Saved)
   /** Send a VM to the job's client. */
   | ({ readonly type: 'export'; readonly target?: undefined } & Saved)
-  /** Create volumes with the data of a backup. None of them exists until all data has passed its checks. */
+  /**
+   * Create volumes with the data of a backup. None of them exists until all data has passed its checks. It goes on
+   * where an earlier action for these volumes was.
+   */
   | {
       readonly type: 'restore';
       readonly target: BackupTarget;
@@ -46,7 +49,13 @@ export type BackupAction = { readonly job: string } & (
   /** The same with a file from the job's client. */
   | { readonly type: 'import'; readonly target?: undefined; readonly volumes: readonly FilledVolume[] }
   /** Check the structure of a repository. Then read one backup, or all data. */
-  | { readonly type: 'verify'; readonly target: BackupTarget; readonly backup: string | undefined }
+  | {
+      readonly type: 'verify';
+      readonly target: BackupTarget;
+      readonly backup: string | undefined;
+      /** Do only one slice of that: the first, or the one after these. */
+      readonly after?: Slices | 'none';
+    }
   /** With `checks`, it first checks the structure of the repository. */
   | { readonly type: 'list'; readonly target: BackupTarget; readonly checks?: boolean }
   | { readonly type: 'saveState'; readonly target: BackupTarget }
@@ -56,6 +65,9 @@ export type BackupAction = { readonly job: string } & (
       readonly target: BackupTarget;
       readonly source: BackupTarget;
       readonly ids: readonly string[];
+      /** The number of snapshots that the job copies before and after these. */
+      readonly before?: number;
+      readonly after?: number;
     }
   /** Delete these backups and steps, and then all data that nothing refers to. It may fail between the two. */
   | {
@@ -76,6 +88,8 @@ export interface BackupResult {
   readonly made?: { readonly id: string; readonly addedBytes: number; readonly hasSteps: boolean };
   /** After `saveState`, and `save` with the state. Its failure does not fail the action. */
   readonly state?: StateResult;
+  /** After a `verify` of one slice. They include that one. */
+  readonly slices?: Slices;
   /** After `list` and `copy`. */
   readonly listing?: Listing;
   /** After a `copy` without ids. */
@@ -89,7 +103,15 @@ export interface BackupResult {
 /** The end of an action. `message` is one line for users. */
 export type BackupOutcome =
   | ({ readonly ok: true } & BackupResult)
-  | { readonly ok: false; readonly message: string; readonly isPoolFull?: true; readonly isUnreadable?: true };
+  | {
+      readonly ok: false;
+      readonly message: string;
+      readonly isPoolFull?: true;
+      readonly isTargetFull?: true;
+      readonly isUnreadable?: true;
+      /** Set unless the cause is known to last. */
+      readonly isPassing?: true;
+    };
 
 /** What the host must implement to do backup jobs. */
 export interface BackupPort {

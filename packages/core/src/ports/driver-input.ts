@@ -23,8 +23,8 @@ export type DriverInput =
   | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
   /** All snapshots in the host's pools, as far as these can be read. */
   | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
-  /** `bytes` is how much of volumes the action has read or written so far. */
-  | { readonly type: 'backupMoved'; readonly token: number; readonly bytes: number }
+  /** `bytes` is how much of volumes the action has read or written so far. `share`, from 0 to 1, is how much of it is done. */
+  | { readonly type: 'backupMoved'; readonly token: number; readonly bytes: number; readonly share?: number }
   | { readonly type: 'backupDone'; readonly token: number; readonly bytes: number; readonly outcome: BackupOutcome }
   | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** All runners that the host holds in advance. */

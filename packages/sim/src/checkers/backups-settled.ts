@@ -1,5 +1,6 @@
 /** L1 for backups. Once faults stop, schedules work again or say that they do not, and no job leaves anything behind. */
 import { selects } from '@n3x/core/machine/backup/due';
+import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { snapshotProblem } from '@n3x/core/machine/snapshot/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
@@ -24,7 +25,9 @@ export function whyJobsNotDone({ state, repository }: BackupScene): string | und
   const job = jobs.find(
     ({ target, source }) => ![target, source].some((one) => one && repository(one).condition === 'silent'),
   );
-  return job && `job ${job.name} (${job.type}) is still ${job.state}`;
+  const other = job && jobInTheWay(state, job, jobs);
+  const cause = other && `, behind job ${other.name} (${other.type}, ${other.state})`;
+  return job && `job ${job.name} (${job.type}) is still ${job.state}${cause ?? ''}`;
 }
 
 /** A VM without a fresh backup by its schedule. If it cannot have one, the log must say so. */

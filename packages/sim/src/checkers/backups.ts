@@ -1,15 +1,18 @@
 /**
  * S7: what n3x reports as saved can be restored. This compares the log with the repositories. It orders backups by the
- * indexes of their jobs, and tells schedules apart by when it has seen them appear.
+ * indexes of their snapshots, and tells schedules apart by when it has seen them appear.
  */
 
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type BackupJob, isActive } from '@n3x/core/model/backup-job';
+import type { Slices } from '@n3x/core/model/backup-target';
 import type { ObjectChange } from '@n3x/core/model/object';
+import { snapshotIndex } from '@n3x/core/model/snapshot';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import type { Vm } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
+import type { BackupAction, BackupOutcome } from '@n3x/core/ports/backups';
 import {
   type ObservedHost,
   type SnapshotEvent,
@@ -21,6 +24,7 @@ import type { Kept, Repository } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 import type { RepositoryObserver } from '../world/simulated-backups.ts';
 import { checkFollowUps, newestStateIn } from './backup-follow-ups.ts';
+import { LongBackups } from './long-backups.ts';
 import { checkRestoredInPlace } from './restores.ts';
 import { checkStateForgotten, checkStateSaved } from './saved-states.ts';
 
@@ -65,8 +69,8 @@ interface Life {
 interface Asked {
   readonly job: BackupJob;
   readonly life: Life | undefined;
-  /** The uids of the volumes in its snapshot. */
-  readonly uids: readonly string[];
+  /** The uids of the volumes in each snapshot that it has had. */
+  readonly uids: Map<string, readonly string[]>;
   readonly stateIndex: number;
   /** Whether the command format had saved states then. */
   readonly needsState: boolean;
@@ -87,7 +91,13 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     copiesExpired: 0,
     targetsVerified: 0,
     scheduledTests: 0,
+    jobsResumed: 0,
+    snapshotsRenewed: 0,
+    slicesRead: 0,
+    stepsKept: 0,
+    restoresBesideOthers: 0,
   };
+  readonly long = new LongBackups(this.counts);
   readonly stateForgotten = checkStateForgotten;
   readonly #state: () => ClusterState | undefined;
   readonly #repository: (name: string) => Repository;
@@ -99,6 +109,8 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   readonly #running = new Set<string>();
   readonly #booted = new Set<string>();
   readonly #verified = new Set<string>();
+  /** By target, the number of slices that have been read without a gap. */
+  readonly #slices = new Map<string, number>();
   /** The jobs that went well. */
   readonly #done = new Set<string>();
   /** All whole backups that this cluster has ever stored, and their copies. */
@@ -129,9 +141,9 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     this.vm(host, uid, !isFrozen);
   }
 
-  /** The log index of the job that has stored a backup. */
-  indexOf({ job }: Kept): number {
-    return this.#asked.get(job)?.job.index ?? 0;
+  /** The log index of a backup's snapshot, or else of the job that has stored it. */
+  indexOf({ job, snapshot }: Kept): number {
+    return snapshot !== undefined ? snapshotIndex(snapshot) : (this.#asked.get(job)?.job.index ?? 0);
   }
 
   /** An entry was applied. */
@@ -150,7 +162,12 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
         };
         this.#lives.set(name, Object.assign(next, { least: Math.min(next.least, last || 1), most: last + days }));
       }
-      if (object?.kind === 'backup') this.#jobChanged(state, object, changes);
+      if (object?.kind === 'backup') {
+        this.#jobChanged(state, object, changes);
+        this.long.changed(state, before?.kind === 'backup' ? before : undefined, object);
+      }
+      if (object?.kind === 'backuptarget' && object.unreadable !== undefined)
+        throw new Violation(BACKUP_TOLD, `${name} is sound, but counts as damaged: ${object.unreadable.message}`);
       if (object?.kind === 'vm') this.#checkGood(object);
     }
   }
@@ -185,25 +202,30 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   #job(state: ClusterState, job: BackupJob): void {
-    const { name, type, backup, target = '' } = job;
+    const { name, type, backup } = job;
     if (!this.#asked.has(name)) {
-      const uids =
-        state
-          .table('snapshot')
-          .get(job.snapshot ?? '')
-          ?.parts.map(({ uid }) => uid) ?? [];
       const stateIndex = job.source === undefined ? 0 : newestStateIn(this.#repository(job.source));
       this.#asked.set(name, {
         job,
         life: this.#lives.get(job.schedule ?? ''),
-        uids,
+        uids: new Map(),
         stateIndex,
         needsState: inForce(state, 7),
         isLate: false,
       });
       this.#named[type === 'delete' ? 'deleted' : 'read'].add(backup);
     }
-    if (isActive(job)) return;
+    const snapshot = state.table('snapshot').get(job.snapshot ?? '');
+    if (snapshot !== undefined)
+      this.#asked.get(name)?.uids.set(
+        snapshot.id,
+        snapshot.parts.map(({ uid }) => uid),
+      );
+    if (!isActive(job)) this.#ended(state, job);
+  }
+
+  #ended(state: ClusterState, job: BackupJob): void {
+    const { name, type, backup, target = '' } = job;
     const isDone = job.state === 'done';
     if (type === 'backup') this.counts[isDone ? 'backupsMade' : 'backupsFailed'] += 1;
     if (type === 'prune' && !isDone) this.counts.prunesFailed += 1;
@@ -245,12 +267,27 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (state.table('backuptarget').get(target)?.untidy !== undefined || open.some(({ type }) => type === 'prune'))
       return;
     for (const job of this.#repository(target).unused) {
-      if (this.#asked.get(job)?.isLate !== false || open.some(({ name }) => name === job)) continue;
+      if (this.#asked.get(job)?.isLate !== false || this.#isUnfinished(job) || open.some(({ name }) => name === job))
+        continue;
       throw new Violation(
         BACKUP_TOLD,
         `job ${prune} says that ${target} is pruned, but it has unused data of job ${job}`,
       );
     }
+  }
+
+  /** Whether the log keeps the data of this job for the next backup of its VM. */
+  #isUnfinished(name: string): boolean {
+    const { target = '', saved } = this.#asked.get(name)?.job ?? {};
+    const state = this.#state();
+    const isLiving = [...(state?.vms() ?? [])].some(({ uid }) => uid === saved?.uid);
+    return (
+      isLiving &&
+      state
+        ?.table('backuptarget')
+        .get(target)
+        ?.unfinished?.some(({ uid }) => uid === saved?.uid) === true
+    );
   }
 
   #checkGood({ name, backups }: Vm): void {
@@ -265,9 +302,13 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     const now = this.#state()?.table('backup').get(job);
     if (asked === undefined) return;
     asked.isLate ||= now === undefined || !isActive(now);
+    const state = this.#state();
+    if (state !== undefined && backup !== undefined)
+      this.long.stored(state, backup, now?.state === 'running' && now.snapshot === backup.snapshot);
     if (backup?.isWhole !== true) return;
     this.#made.push(backup);
-    const due = asked.uids.map((uid) => this.#taken.get(asked.job.snapshot ?? '')?.get(uid));
+    const { snapshot = '' } = backup;
+    const due = (asked.uids.get(snapshot) ?? []).map((uid) => this.#taken.get(snapshot)?.get(uid));
     if (due.join() === backup.contents.join()) return;
     throw new Violation(
       BACKUP_THERE,
@@ -280,7 +321,16 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     this.counts.backupsCopied += 1;
   }
 
-  verified(job: string, target: string): void {
+  actionEnded({ job, target }: BackupAction, outcome: BackupOutcome): void {
+    this.long.answered(job, target?.name ?? '', outcome);
+  }
+
+  /** Checks may take turns and go on for each other, so a slice counts if the one before it was ever read. */
+  verified(job: string, target: string, { done, total }: Slices): void {
+    const read = this.#slices.get(target) ?? 0;
+    if (done > read + 1) return;
+    this.#slices.set(target, Math.max(read, done));
+    if (done < total) return;
     this.#verified.add(`${job}/${target}`);
     this.counts.targetsVerified += 1;
   }
@@ -298,6 +348,8 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     const wrong = (why: string) => new Violation(BACKUP_KEPT, `job ${job} deletes ${shortId(backup.id)}, ${why}`);
     if (backup.job === '') throw wrong('which another cluster has stored');
     for (const vm of this.#state()?.vms() ?? []) this.#checkGood(vm);
+    const state = this.#state();
+    if (state !== undefined && !backup.isWhole) this.long.forgotten(state, job, backup);
     if (!backup.isWhole || this.#named.deleted.has(backup.id)) return;
     const life = this.#asked.get(backup.job)?.life;
     if (life === undefined) throw wrong('which a user has asked for');
@@ -336,7 +388,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
    * a backup that a job has read may have been spared by it.
    */
   whyNotTidy({ name, snapshots, unused }: Repository): string | undefined {
-    const isOnTime = (job: string): boolean => this.#asked.get(job)?.isLate === false;
+    const isOnTime = (job: string): boolean => this.#asked.get(job)?.isLate === false && !this.#isUnfinished(job);
     const waster = [...unused].find(isOnTime);
     if (waster !== undefined) return `${name} still has unused data of job ${waster}`;
     const own = [...snapshots.values()].filter(({ job, id }) => isOnTime(job) && !this.#named.read.has(id));

@@ -27,7 +27,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: 'decisions',
   }),
   bug('backups-ordered-by-clock', 'wall clocks decide which backup is the newest', BACKUPS, {
-    find: 'order: inForce(state, 6) ? index : undefined,',
+    find: 'order: inForce(state, 6) ? order : undefined,',
     replace: '',
   }),
   bug('namesake-schedule-prunes', 'a new schedule deletes the backups of a removed one with its name', BACKUPS, {
@@ -62,8 +62,40 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: '',
   }),
   bug('silent-target-blocks-others', 'a host runs one job for all targets', BACKUPS, {
-    find: 'other.target === job.target || !inForce(state, 6)',
-    replace: 'true',
+    find: 'return holder ?? takesPlace(state, job, others);',
+    replace: 'return holder ?? running.find((other) => other.hostId === job.hostId && other.target !== job.target);',
+  }),
+  bug('backup-blocks-backups', 'a host runs one backup for each target', BACKUPS, {
+    find: "job.type === 'backup' ? backups : 1;",
+    replace: '1;',
+  }),
+  bug('restore-queued', 'a restore waits for the other jobs of its target', BACKUPS, {
+    find: "if (job.type === 'restore') return takesPlace(state, job, others);",
+    replace: '',
+  }),
+  bug('prune-counts-as-damage', 'a restore that a prune has disturbed reports damage', BACKUPS, {
+    find: 'isUnreadable === true && isReader(job) && job.retries?.isUnreadable !== true;',
+    replace: 'false;',
+  }),
+  bug('newest-step-pruned', 'a prune deletes what a failed backup has uploaded', BACKUPS, {
+    find: '!one.isWhole && !steps.has(one)',
+    replace: '!one.isWhole',
+  }),
+  bug('steps-stay', 'the steps of a failed backup stay after a good one', BACKUPS, {
+    find: "return dropUnfinished(tx, target, saved?.uid ?? '') || end.isUntidy === true;",
+    replace: 'return false;',
+  }),
+  bug('backup-never-retried', 'a job gives up when its target is away for a moment', BACKUPS, {
+    find: '(end.isPassing === true && hasRetryLeft(job))',
+    replace: 'false',
+  }),
+  bug('lost-snapshot-is-final', 'a backup fails when its snapshot vanishes', BACKUPS, {
+    find: 'return isPending(snapshot) || holds(snapshot, hostId) ? undefined : vm;',
+    replace: 'return undefined;',
+  }),
+  bug('first-slice-passes', 'a check passes after its first slice', BACKUPS, {
+    find: 'slices !== undefined && slices.done < slices.total',
+    replace: 'slices !== undefined && backup !== undefined',
   }),
   bug('base-of-other-target', "a backup reads the changes since another target's last backup", BACKUPS, {
     find: "base: state.table('snapshot').get(good.base ?? '') };",

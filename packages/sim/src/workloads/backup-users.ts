@@ -93,6 +93,7 @@ const fromFile: Wish = (view) => create(view, [{ name: 'data', sizeMib: 64, fsTy
 
 const verify: Wish = (view) => {
   const backup = view.pick(own(view));
+  if (view.random.below(3) === 0) return { type: 'backupTargetVerify', on: anyHost(view), name: view.repository.name };
   return backup && { type: 'backupVerify', on: anyHost(view), of: named(backup) };
 };
 

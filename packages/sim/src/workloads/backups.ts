@@ -4,6 +4,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import { dueFollowUp, dueTest } from '@n3x/core/machine/backup/follow-up-due';
+import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -93,6 +94,7 @@ export class BackupParts implements Parts {
     this.#users.start();
     this.#often(NIGHT_MS, () => this.#night());
     this.#often(FAULT_MS, () => this.#fault());
+    this.#often(FAULT_MS, () => this.#loseSnapshot());
   }
 
   finish(): void {
@@ -150,6 +152,7 @@ export class BackupParts implements Parts {
   #setClocks(): void {
     const { hosts, timeline } = this.#world();
     for (const { clock } of hosts) clock.jumpWall(this.#rightMs + timeline.nowMs - clock.wallMs);
+    this.rules.long.clocksJumped(false);
   }
 
   /** After the faults, nights pass only while a schedule still needs one. */
@@ -160,8 +163,22 @@ export class BackupParts implements Parts {
     if (scene !== undefined && !needsNight(scene)) return;
     this.#note('a day passes');
     this.#rightMs += DAY_MS;
+    this.rules.long.night();
     for (const { clock } of this.#world().hosts) clock.jumpWall(DAY_MS);
     if (isCalm) this.#setClocks();
+  }
+
+  /** The snapshot of a running guest may end with that guest's process. */
+  #loseSnapshot(): void {
+    const state = this.#state();
+    if (state === undefined || this.#calmIndex !== undefined || !inForce(state, 8)) return;
+    const jobs = activeJobs(state).filter(({ type }) => type === 'backup');
+    const { name = '', hostId = 0, snapshot = '' } = jobs[this.#random.below(Math.max(1, jobs.length))] ?? {};
+    const volumes = this.#world().hostById(hostId)?.volumes;
+    if (state.table('snapshot').get(snapshot)?.moment === undefined || !volumes?.disk.snapshots.delete(snapshot))
+      return;
+    this.#note(`snapshot ${snapshot} of job ${name} vanishes`);
+    volumes.onMount?.();
   }
 
   #fault(): void {
@@ -186,6 +203,7 @@ export class BackupParts implements Parts {
       const wrong = random.below(2) === 0 ? hosts : hosts.slice(random.below(hosts.length)).slice(0, 1);
       this.#note(`the clocks of ${wrong.map(({ name }) => name).join(', ')} jump by ${days} days`);
       for (const { clock } of wrong) clock.jumpWall(days * DAY_MS);
+      this.rules.long.clocksJumped(true);
     }
     timeline.after(random.below(LASTS_MS), repair);
   }

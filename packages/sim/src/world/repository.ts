@@ -6,6 +6,8 @@ import type { SavedState, Stored } from '@n3x/core/model/stored-backup';
 export interface Kept extends Stored {
   /** The job that stored it. Empty for those of another cluster. */
   readonly job: string;
+  /** The snapshot that it has read. Undefined for a VM without volumes. */
+  readonly snapshot?: string | undefined;
   readonly volumes: Manifest['volumes'];
   /** The content of each volume. */
   readonly contents: readonly number[];
@@ -32,6 +34,8 @@ export class Repository {
   /** The lock of a killed process stays for a while. */
   readonly locks = new Set<{ readonly isExclusive: boolean }>();
   condition: Condition = 'fine';
+  /** How often a prune has moved data. A reader that began before then misses files. */
+  repacks = 0;
 
   constructor(name: string) {
     this.name = name;

@@ -4,7 +4,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
-import type { StateResult } from '@n3x/core/model/backup-target';
+import type { Slices, StateResult } from '@n3x/core/model/backup-target';
 import type { Listing } from '@n3x/core/model/stored-backup';
 import type { BackupAction, BackupActionOf, BackupOutcome, BackupPort } from '@n3x/core/ports/backups';
 import type { ObservedHost } from './observer.ts';
@@ -19,6 +19,8 @@ const STEP_MS = 200;
 const STALE_MS = 2_000;
 /** After this many steps, a copy gives a silent target up. */
 const STALL_STEPS = 10;
+/** The slices of a check. */
+const SLICES = 3;
 /** The content of every volume in a client's file. */
 const FILE_CONTENT = 7;
 
@@ -27,8 +29,9 @@ export interface RepositoryObserver {
   /** A job has written data. `backup` is what it has completed with that. */
   written(job: string, backup?: Kept): void;
   copied(copy: Kept): void;
-  /** A job has read a whole target. */
-  verified(job: string, target: string): void;
+  /** A job has read one slice of a target. */
+  verified(job: string, target: string, slice: Slices): void;
+  actionEnded(action: BackupAction, outcome: BackupOutcome): void;
   /** Comes after the deletion. */
   forgotten(job: string, backup: Kept): void;
   stateForgotten(job: string, state: KeptState, repository: Repository): void;
@@ -50,6 +53,12 @@ const DONE: BackupOutcome = { ok: true };
 function failure(message: string): BackupOutcome {
   return { ok: false, message };
 }
+
+function passing(message: string): BackupOutcome {
+  return { ok: false, message, isPassing: true };
+}
+
+const FULL: BackupOutcome = { ok: false, message: 'no space left on device', isTargetFull: true };
 
 /** The drivers and their repositories. */
 export class SimulatedBackups {
@@ -110,10 +119,11 @@ export class SimulatedBackups {
           if (step.done === true) {
             run.unlock();
             runs.delete(token);
+            this.#observer.actionEnded(action, step.value);
             deliver({ type: 'backupDone', token, bytes: run.bytes, outcome: step.value });
             return;
           }
-          if (run.bytes > bytes) deliver({ type: 'backupMoved', token, bytes: run.bytes });
+          if (run.bytes > bytes) deliver({ type: 'backupMoved', token, bytes: run.bytes, share: 1 - 1 / run.bytes });
           timeline.after(1 + this.#random.below(STEP_MS), next);
         };
         runs.set(token, run);
@@ -136,27 +146,40 @@ export class SimulatedBackups {
       const state = this.#saveState(run, repository);
       return state === undefined ? failure('it is no member') : { ok: true, state };
     }
-    const isExclusive = action.type === 'forget' || action.type === 'verify';
+    const isExclusive =
+      action.type === 'forget' || (action.type === 'verify' && !(action.backup && typeof action.after === 'object'));
     if (isExclusive || action.type === 'save') yield* this.#lock(run, repository, isExclusive);
     const refused = yield* this.#request(repository);
     if (refused !== undefined) return refused;
     if (action.type === 'save') return yield* this.#save(run, repository, action);
     if (action.type === 'forget') return yield* this.#forget(repository, action);
     if (action.type === 'list') return { ok: true, listing: this.#list(repository) };
+    if (action.type === 'verify' && action.backup === undefined) return yield* this.#check(repository, action);
+    if (action.type === 'verify' && action.after === 'none') return { ok: true, slices: { done: 1, total: 2 } };
     run.bytes += 1;
-    const lost = yield* this.#request(repository);
+    const { repacks } = repository;
+    const lost = (yield* this.#request(repository)) ?? (yield* this.#request(repository));
     const backup = repository.snapshots.get(action.backup ?? '');
-    if (lost === undefined && action.backup === undefined) this.#observer.verified(action.job, repository.name);
-    if (lost !== undefined || action.backup === undefined) return lost ?? DONE;
+    if (lost !== undefined) return lost;
     if (backup === undefined) return failure('no matching ID found');
+    if (repository.repacks > repacks) return { ok: false, message: 'a pack does not exist', isUnreadable: true };
     return action.type === 'restore' ? yield* this.#fill(run, action, backup.contents) : DONE;
+  }
+
+  *#check(repository: Repository, { job, after }: BackupActionOf<'verify'>): Steps {
+    const lost = yield* this.#request(repository);
+    if (lost !== undefined) return lost;
+    const { done = 0, total = after === undefined ? 1 : SLICES } = typeof after === 'object' ? after : {};
+    const slices = { done: done + 1, total };
+    this.#observer.verified(job, repository.name, slices);
+    return { ok: true, ...(after !== undefined && { slices }) };
   }
 
   /** One request to the server. Returns its failure. */
   *#request(repository: Repository): Steps<BackupOutcome | undefined> {
     do yield;
     while (repository.condition === 'silent');
-    return repository.condition === 'refusing' ? failure(`${repository.name} does not answer`) : undefined;
+    return repository.condition === 'refusing' ? passing(`${repository.name} does not answer`) : undefined;
   }
 
   *#lock(run: Run, repository: Repository, isExclusive: boolean): Steps<void> {
@@ -197,13 +220,13 @@ export class SimulatedBackups {
   }
 
   *#save(run: Run, repository: Repository, action: BackupActionOf<'save'>): Steps {
-    const { job, manifest, facts } = action;
+    const { job, manifest, facts, snapshot } = action;
     const contents = this.#read(run, repository, action);
-    if (contents === undefined) return failure('its snapshot is gone from its pool');
+    if (contents === undefined) return passing('its snapshot is gone from its pool');
     if (run.host.volumes.lacksRoom()) return { ok: false, message: 'a pool is full', isPoolFull: true };
     const { name: vm, uid: vmUid, cluster: clusterId, atMs, consistency, volumes } = manifest;
     const about = { ...facts, job, target: repository.name, vm, vmUid, clusterId, atMs, consistency, sizeMib: 0 };
-    const hasSteps = this.#random.below(4) === 0;
+    const hasSteps = this.#random.below(2) === 0;
     let id = '';
     for (const isWhole of hasSteps ? [false, true] : [true]) {
       run.bytes += 1;
@@ -211,9 +234,11 @@ export class SimulatedBackups {
       this.#observer.written(job);
       const refused = yield* this.#request(repository);
       if (refused !== undefined) return refused;
-      if (repository.condition === 'full') return failure('no space left on device');
+      if (repository.condition === 'full') return FULL;
+      if (this.#read(run, repository, action) === undefined) return passing('its snapshot has gone from its pool');
+      if (isWhole && hasSteps && this.losesAnswers && this.#random.below(3) === 0) return this.#breakOff();
       id = this.newId();
-      const backup = { ...about, id, isWhole, volumes, contents };
+      const backup = { ...about, id, isWhole, volumes, contents, snapshot: snapshot?.id };
       repository.snapshots.set(id, backup);
       repository.unused.delete(job);
       this.#observer.written(job, backup);
@@ -221,9 +246,13 @@ export class SimulatedBackups {
     // Old versions of restic need another request to learn the whole id.
     const refused = yield* this.#request(repository);
     if (refused !== undefined) return refused;
-    if (this.losesAnswers && this.#random.below(4) === 0) return failure('the connection broke');
+    if (this.losesAnswers && this.#random.below(4) === 0) return this.#breakOff();
     const state = action.withState ? this.#saveState(run, repository) : undefined;
     return { ok: true, made: { id, addedBytes: 1, hasSteps }, ...(state && { state }) };
+  }
+
+  #breakOff(): BackupOutcome {
+    return this.#random.below(2) === 0 ? passing('the connection broke') : failure('its key no longer fits');
   }
 
   #list({ snapshots, states, condition }: Repository): Listing {
@@ -256,7 +285,7 @@ export class SimulatedBackups {
       this.#observer.written(job);
       const refused = yield* this.#reach(both);
       if (refused !== undefined) return refused;
-      if (to.condition === 'full') return failure('no space left on device');
+      if (to.condition === 'full') return FULL;
       to.unused.delete(job);
       // restic only warns of a snapshot that it cannot read.
       if (from.condition === 'patchy') continue;
@@ -295,7 +324,9 @@ export class SimulatedBackups {
       this.#observer.forgotten(job, backup);
     }
     const refused = yield* this.#request(repository);
-    if (refused === undefined) repository.unused.clear();
-    return refused ?? DONE;
+    if (refused !== undefined) return refused;
+    repository.unused.clear();
+    repository.repacks += 1;
+    return DONE;
   }
 }

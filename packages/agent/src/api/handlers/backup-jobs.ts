@@ -16,19 +16,18 @@ import { knownObject } from '../calls/unknown-object.ts';
 import { findBackup, oneTarget, visibleBackups } from './backup-lookup.ts';
 
 /** The job with this name. Throws `N3X_NOT_FOUND`. */
-export function findJob(state: ClusterState, name: string): JobView {
-  const job = knownObject(state, 'backup', name);
-  return jobView(job);
+export function findJob({ caller }: Pick<Call, 'caller'>, state: ClusterState, name: string): JobView {
+  return jobView(state, knownObject(state, 'backup', name), (other) => caller.sees('backup', other));
 }
 
 /** Proposes a command that creates a job, and answers with that job. */
 export async function startJob(
-  call: Pick<Call, 'command' | 'stateAt'>,
+  call: Pick<Call, 'caller' | 'command' | 'stateAt'>,
   command: BackupCommand,
   notes: string[] = [],
 ): Promise<RouteResult<'createBackup'>> {
   const { index, values } = await call.command(command);
-  return { job: findJob(await call.stateAt(index), String(values?.['job'])), notes };
+  return { job: findJob(call, await call.stateAt(index), String(values?.['job'])), notes };
 }
 
 /** A backup as commands name it. */
@@ -109,7 +108,7 @@ async function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult
   const items = [...state.table('backup').all()]
     .filter(({ name }) => fits('backup', name))
     .sort((a, b) => a.index - b.index)
-    .map(jobView);
+    .map(({ name }) => findJob(call, state, name));
   const warnings = warningViews(state, (one) =>
     one.kind === 'backuptarget'
       ? call.caller.sees(one.kind, one.name)
@@ -120,12 +119,12 @@ async function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult
 
 /** `GET /v1/backup-jobs/:name` */
 async function getBackupJob(call: Call<'getBackupJob'>): Promise<RouteResult<'getBackupJob'>> {
-  return findJob(await call.stateFor(call.query.consistency), call.params.name);
+  return findJob(call, await call.stateFor(call.query.consistency), call.params.name);
 }
 
 /** `POST /v1/backup-jobs/:name/cancel` */
 async function cancelBackupJob(call: Call<'cancelBackupJob'>): Promise<RouteResult<'cancelBackupJob'>> {
-  const { name, vm, target } = findJob(await call.stateFor('linearizable'), call.params.name);
+  const { name, vm, target } = findJob(call, await call.stateFor('linearizable'), call.params.name);
   // Work on a whole repository is for all projects.
   if (vm === undefined) call.caller.require({ action: 'backuptarget.verify', name: target, project: undefined });
   return await call.change({ type: 'backupCancel', job: name });

@@ -107,7 +107,7 @@ async function create(
   const earlier = state.request(call.options().requestId)?.result;
   const job = earlier?.ok === true ? state.table('backup').get(String(earlier.values?.['job'])) : undefined;
   if (job?.creates !== undefined) {
-    return { job: findJob(state, job.name), notes: job.creates.leftOut?.map(({ message }) => message) ?? [] };
+    return { job: findJob(call, state, job.name), notes: job.creates.leftOut?.map(({ message }) => message) ?? [] };
   }
   // A backup is of a VM that n3x has accepted before. A file may come from anywhere.
   checkSpec(wanted, of && wanted);
@@ -245,7 +245,7 @@ async function exportVm(call: Call<'exportVm'>): Promise<RouteResult<'exportVm'>
 /** `GET /v1/backup-jobs/:name/file` */
 export async function getVmExport(call: Call<'getVmExport'>): Promise<void> {
   const { backend, request, reply, timeoutMs } = call;
-  const job = findJob(await call.stateFor('linearizable'), call.params.name);
+  const job = findJob(call, await call.stateFor('linearizable'), call.params.name);
   if (job.type !== 'export' || !isActive(job))
     throw new N3xError('N3X_CONFLICT', `job ${job.name} has no file to send`);
   await call.caller.record();

@@ -9,6 +9,7 @@ import { warningText } from '../../output/warning-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { progressText } from '../../sdk/texts/backup-summary.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { showList } from '../../verbs/listing.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { follow } from '../../wait/poll.ts';
@@ -36,7 +37,7 @@ export async function waitForJob(context: Context, first: JobView): Promise<JobV
     return job.endedAtMs === undefined ? undefined : true;
   };
   const waitStatus = () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup job list' });
-  const line = () => `${jobSubject(job)}: ${progressText(job)}`;
+  const line = () => `${jobSubject(job)}: ${printable(progressText(job))}`;
   await follow(context, context.deadline(JOB_MS), waitStatus, check, { line });
   if (job.state === 'done') return job;
   throw new CommandFailure(ERROR_CODES.driver, `${jobSubject(job)} failed: ${job.message}`, { details: { job } });

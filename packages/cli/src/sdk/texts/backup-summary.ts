@@ -2,7 +2,7 @@
 import type { BackupView, JobView, ScheduleView } from '@n3x/core/api/vm-backup-routes';
 import type { Standing } from '@n3x/core/model/backup-follow-ups';
 import { isAhead } from '@n3x/core/model/copies';
-import { formatAge } from './age.ts';
+import { formatAge, formatSpan } from './age.ts';
 import { formatBytes } from './memory.ts';
 
 const UNITS = [
@@ -19,10 +19,23 @@ export function keepText(keep: ScheduleView['settings']['keep']): string {
   return UNITS.flatMap(([unit, letter]) => (keep[unit] ? `${keep[unit]}${letter}` : [])).join(',');
 }
 
-/** How far an active job is. */
-export function progressText({ state, host, bytes }: JobView): string {
-  if (state === 'waiting') return `waits for its turn on ${host}`;
-  return `runs on ${host}${bytes === 0 ? '' : `, ${formatBytes(bytes)} so far`}`;
+function doingText({ state, host, waitsFor, paused }: JobView): string {
+  if (state !== 'waiting') return `runs on ${host}`;
+  if (waitsFor?.name !== undefined) return `waits for job ${waitsFor.name} (${waitsFor.type})`;
+  if (waitsFor !== undefined) return `waits for a job of another project (${waitsFor.type})`;
+  return paused === undefined ? `waits for its turn on ${host}` : `will try again on ${host}`;
+}
+
+/** How far an active job is, such as `runs on n1, 42%, 1.2G so far, about 3m left`. */
+export function progressText(job: JobView): string {
+  const { bytes, progress, paused } = job;
+  const parts = [
+    doingText(job),
+    progress !== undefined && `${Math.floor(progress.percent)}%`,
+    bytes > 0 && `${formatBytes(bytes)} so far`,
+    progress?.leftMs !== undefined && `about ${formatSpan(progress.leftMs)} left`,
+  ];
+  return `${parts.filter(Boolean).join(', ')}${paused === undefined ? '' : `; it was interrupted: ${paused.message}`}`;
 }
 
 /** When a follow-up has last passed. */

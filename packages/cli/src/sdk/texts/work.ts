@@ -151,9 +151,10 @@ function ofSnapshot({ id: name, state, vm, hosts, atMs: sinceMs }: SnapshotView)
   return { name, work, host: busy?.host ?? null, detail: busy?.problem ?? `of ${vm}`, sinceMs };
 }
 
-function ofJob({ name, type, state, host, vm, creates, target, createdAtMs: sinceMs }: JobView): Found {
+function ofJob({ name, type, state, host, vm, creates, target, progress, createdAtMs: sinceMs }: JobView): Found {
   if (state !== 'waiting' && state !== 'running') return undefined;
-  const detail = `of ${creates?.name ?? vm ?? target}${state === 'waiting' ? ', queued' : ''}`;
+  const done = progress === undefined ? '' : `, ${Math.floor(progress.percent)}%`;
+  const detail = `of ${creates?.name ?? vm ?? target}${done}${state === 'waiting' ? ', queued' : ''}`;
   return { name, work: type, host, detail, sinceMs };
 }
 

@@ -5,6 +5,7 @@ import { firstFew } from '../../base/first-few.ts';
 import { type BackupCommand, VANISHED_MAX } from '../../machine/backup/commands.ts';
 import { getsCopies, getsOnlyCopies } from '../../machine/backup/follow-up-due.ts';
 import { exchangeOf } from '../../machine/backup/in-place.ts';
+import { awaitedVm } from '../../machine/backup/lost-snapshot.ts';
 import { expiredStates, savesState } from '../../machine/backup/saved-states.ts';
 import { expired, isOwn, madeBy, vanished } from '../../machine/backup/stored.ts';
 import { inForce } from '../../machine/in-force.ts';
@@ -12,7 +13,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob, Manifest, Replaces } from '../../model/backup-job.ts';
 import type { BackupTarget } from '../../model/backup-target.ts';
 import { poolAbilities } from '../../model/pool.ts';
-import { isPending, type Snapshot } from '../../model/snapshot.ts';
+import { holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
 import type { Stored } from '../../model/stored-backup.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
 import { shortId } from '../../model/vm-backups.ts';
@@ -36,7 +37,7 @@ export interface Begun {
   readonly results: readonly BackupResult[];
   /** Bytes of volumes that they have read or written. */
   readonly bytes: number;
-  /** Whether an earlier run of n3xd has begun it too. */
+  /** Whether it has had an earlier attempt. */
   readonly isRepeated: boolean;
   /** Whether the log has started the VM of a test. */
   readonly hasBooted: boolean;
@@ -98,12 +99,14 @@ function manifestOf({ state, job }: Begun, snapshot: Snapshot | undefined): Mani
   return { format: 1, ...job.saved, cluster: state.cluster.id, atMs, consistency, volumes };
 }
 
-function factsOf({ state, job: { schedule, index } }: Begun): BackupFacts {
+function factsOf({ state, job: { schedule, index, snapshot } }: Begun): BackupFacts {
   const since = state.table('backupschedule').get(schedule ?? '')?.createdIndex;
+  // A job may have got its snapshot after later jobs.
+  const order = snapshot === undefined ? index : snapshotIndex(snapshot);
   return {
     cluster: state.cluster?.name ?? '',
     // Until then, an older build may make a later backup without it.
-    order: inForce(state, 6) ? index : undefined,
+    order: inForce(state, 6) ? order : undefined,
     schedule: schedule ?? null,
     scheduleIndex: since !== undefined && since < index ? since : undefined,
   };
@@ -153,9 +156,12 @@ function exportStep(begun: Begun, snapshot: Snapshot | undefined): Step {
 function withSnapshot(begun: Begun, step: (begun: Begun, snapshot: Snapshot | undefined) => Step): Step {
   if (begun.job.snapshot === undefined) return step(begun, undefined);
   const snapshot = begun.state.table('snapshot').get(begun.job.snapshot);
-  if (snapshot === undefined) return failed('its snapshot was deleted');
-  if (snapshot.failure !== undefined) return failed(`its snapshot failed: ${snapshot.failure}`);
+  const mayGetOther = awaitedVm(begun.state, begun.job) && ({ isPassing: true } as const);
+  if (snapshot === undefined) return { ...failed('its snapshot was deleted'), ...mayGetOther };
+  if (snapshot.failure !== undefined) return { ...failed(`its snapshot failed: ${snapshot.failure}`), ...mayGetOther };
   if (isPending(snapshot)) return { type: 'wait', what: 'the snapshot was not taken', limitMs: SNAPSHOT_MS };
+  if (begun.results.length === 0 && !holds(snapshot, begun.job.hostId))
+    return { ...failed(`its snapshot is gone from ${begun.job.host}`), ...mayGetOther };
   return step(begun, snapshot);
 }
 
@@ -222,8 +228,11 @@ function inPlaceStep(begun: Begun, replaces: Replaces, last: BackupAction | unde
 }
 
 function verifyStep(begun: Begun): Step {
-  const { name, backup } = begun.job;
-  if (begun.results.length === 0) return { type: 'verify', job: name, target: targetOf(begun), backup };
+  const { name, backup, slices: after = 'none' } = begun.job;
+  if (begun.results.length === 0)
+    return { type: 'verify', job: name, target: targetOf(begun), backup, ...(inForce(begun.state, 8) && { after }) };
+  const slices = begun.results[0]?.slices;
+  if (slices !== undefined && slices.done < slices.total) return { ...succeeded(''), slices };
   if (backup === undefined) return succeeded('the repository is sound, and all its data was read');
   return succeeded(`the repository is sound, and all ${sizeText(begun.bytes)} of the backup match their checksums`);
 }
@@ -292,8 +301,9 @@ function copyStep(begun: Begun): Step {
   if (first === undefined || second === undefined) return { ...copy, ids: [] };
   const { urgent, older } = missingCopies(state, schedule, first, second);
   const tried = new Set(results.flatMap((one) => one.tried?.ids ?? []));
-  const ids = [urgent, older].map((some) => some.filter((id) => !tried.has(id))).find(({ length }) => length > 0);
-  if (ids !== undefined) return { ...copy, ids: ids.slice(0, COPIES_MAX) };
+  const left = [urgent, older].map((some) => some.filter((id) => !tried.has(id)));
+  const ids = left.find(({ length }) => length > 0)?.slice(0, COPIES_MAX);
+  if (ids !== undefined) return { ...copy, ids, before: tried.size, after: left.flat().length - ids.length };
   // The copied state may be older than this target, whose key would then open none of its secrets.
   const saved = results.at(-1)?.state;
   if (saved === undefined) return { type: 'saveState', job: job.name, target: copy.target };

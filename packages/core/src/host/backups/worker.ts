@@ -1,7 +1,9 @@
-/** The worker for the backup jobs that the log gives to a host. A restart of n3xd begins them again. */
+/** The worker for the backup jobs that the log gives to a host. A restart of n3xd begins a new attempt of each. */
 
 import { exchangeOf } from '../../machine/backup/in-place.ts';
 import { activeJobs } from '../../machine/backup/queue.ts';
+import { inForce } from '../../machine/in-force.ts';
+import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
 import { failureProblem } from '../../machine/volume/room.ts';
@@ -13,6 +15,7 @@ import type { DriverInput } from '../../ports/driver-input.ts';
 import { MirrorWorker } from '../mirrors/worker.ts';
 import { type FindWorker, type Schedule, type WholeTurn, Worker, type WorkerHost } from '../worker.ts';
 import { chooseJobs } from './choose.ts';
+import { Pace, shareOfJob } from './pace.ts';
 import { createdVm, type End, failed, nextStep, type Step, type Wait } from './steps.ts';
 
 /** Time in ms between two reports of progress. */
@@ -25,7 +28,7 @@ const BLOCKED: Wait = { type: 'wait', what: 'the previous job with this target h
 /** A call into a failed pool may never return, and other pools need the job's target. */
 const IN_FAILED_POOL: Wait = { type: 'wait', what: 'its pool has failed, and was not back', limitMs: 60_000 };
 
-/** A job that this run of n3xd has asked to begin. */
+/** An attempt that this run of n3xd has asked to begin. */
 interface Task {
   /** The job is begun once the log counts more starts. */
   readonly startsBefore: number;
@@ -35,6 +38,7 @@ interface Task {
   last?: BackupAction;
   token: number | undefined;
   bytes: number;
+  readonly pace: Pace;
   reportedAtMs: number;
   hasBooted: boolean;
   waits: { readonly what: string; readonly sinceMs: number } | undefined;
@@ -54,7 +58,7 @@ function volumesOf(action: BackupAction | undefined): readonly Pooled[] {
   return action?.type === 'restore' ? action.volumes : [];
 }
 
-/** One action at a time for each target, apart from cancelled ones that hang in a failed pool. */
+/** One action at a time for each job. */
 export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   readonly #mirrors: MirrorWorker;
   readonly #tasks = new Map<string, Task>();
@@ -73,15 +77,20 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     this.#mirrors = find(MirrorWorker);
   }
 
-  override handle(input: DriverInput): void {
+  override handle(input: DriverInput, nowMs: number): void {
     if (input.type !== 'backupMoved' && input.type !== 'backupDone') return;
     const action = input.type === 'backupDone' ? this.ended(input.token) : this.running.get(input.token);
     const task = this.#tasks.get(action?.job ?? '');
-    if (task === undefined) return;
+    if (action === undefined || task?.token !== input.token) return;
     task.waits = undefined;
     task.bytes = Math.max(task.bytes, input.bytes);
-    if (input.type === 'backupMoved') return;
+    if (input.type === 'backupMoved') {
+      if (input.share !== undefined) task.pace.note(shareOfJob(action, input.share), nowMs);
+      return;
+    }
     task.token = undefined;
+    const slices = input.outcome.ok && action.type === 'verify' && !action.backup ? input.outcome.slices : undefined;
+    if (slices !== undefined) task.pace.note(slices.done / slices.total, nowMs);
     if (input.outcome.ok) task.results.push(input.outcome);
     else task.end ??= { ...input.outcome, type: 'end' };
   }
@@ -96,7 +105,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     const active = activeJobs(state);
     for (const [name, task] of this.#tasks) {
       const job = active.find((one) => one.name === name);
-      if (job === undefined) this.#forget(name, task);
+      if (job?.hostId !== hostId || (isBegun(job, task) && job.state === 'waiting')) this.#forget(name, task);
       else if (isBegun(job, task)) this.#advance(turn, job, task);
     }
     if (state.host(hostId)?.reachable !== true) return;
@@ -128,6 +137,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       askedAtMs: nowMs,
       results: [],
       bytes: 0,
+      pace: new Pace(),
       reportedAtMs: nowMs,
       hasBooted: false,
     };
@@ -135,11 +145,11 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     this.host.offer(`backupStart/${name}`, { type: 'backupStart', hostId, job: name, starts });
   }
 
-  /** The log has ended the job. */
+  /** The log has ended the attempt. */
   #forget(job: string, { token, end }: Task): void {
     this.#tasks.delete(job);
     if (token !== undefined) this.host.ports.backups?.cancel(token);
-    if (end === undefined) return;
+    if (end === undefined || end.slices !== undefined) return;
     this.host.ports.journal.log(end.ok ? 'info' : 'warn', 'backup.jobEnded', { job, message: end.message });
   }
 
@@ -147,10 +157,13 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     const { name, hostId } = job;
     task.end ??= this.#work(turn, job, task);
     const { end, bytes } = task;
+    const progress = inForce(turn.state, 8) ? task.pace.at(turn.nowMs) : undefined;
     if (end === undefined) {
-      if (bytes === job.bytes || turn.nowMs - task.reportedAtMs < PROGRESS_MS) return;
+      const isKnown = bytes === job.bytes && same(progress ?? job.progress, job.progress);
+      if (isKnown || turn.nowMs - task.reportedAtMs < PROGRESS_MS) return;
       task.reportedAtMs = turn.nowMs;
-      this.host.offer(`backupProgress/${name}`, { type: 'backupProgress', hostId, job: name, bytes });
+      const report = { type: 'backupProgress', hostId, job: name, bytes, ...(progress && { progress }) } as const;
+      this.host.offer(`backupProgress/${name}`, report);
       return;
     }
     // A backup that has failed may have written something.
@@ -160,7 +173,9 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       type: 'backupEnd',
       hostId,
       job: name,
+      starts: job.starts,
       bytes,
+      ...(progress && { progress }),
       tookMs: Math.round(turn.nowMs - task.askedAtMs),
       message: clip(end.message, 512),
       ...(left ? { isUntidy: true } : {}),
@@ -200,14 +215,21 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     const needed = snapshot?.parts ?? (exchange ?? vm)?.volumes ?? [];
     const isUnderWay = task.results.length > 0 || snapshot?.failure !== undefined;
     if (job.target !== undefined && !isUnderWay && this.#hasFailedPool(state, needed)) return IN_FAILED_POOL;
-    const others = [...this.running.values()].filter(
-      (one) => one.job !== job.name && one.target && one.target.name === job.target,
-    );
-    if (others.some((one) => !this.#hasFailedPool(state, volumesOf(one)))) return BLOCKED;
+    if (this.#isBlocked(state, job)) return BLOCKED;
     task.hasBooted ||= vm?.power === 'running';
     const { results, bytes, hasBooted } = task;
     const mirrors = this.#mirrors.observed;
     return nextStep({ state, job, results, bytes, hasBooted, mirrors, isRepeated: task.startsBefore > 0 }, task.last);
+  }
+
+  /** Whether a cancelled action is in the way. A restore waits only for an earlier attempt of its own. */
+  #isBlocked(state: ClusterState, { name, type, target }: BackupJob): boolean {
+    return [...this.running].some(([token, action]) => {
+      if (this.#tasks.get(action.job)?.token === token) return false;
+      if (action.job === name) return true;
+      const isShared = target !== undefined && action.target?.name === target;
+      return isShared && type !== 'restore' && !this.#hasFailedPool(state, volumesOf(action));
+    });
   }
 
   #hasFailedPool(state: ClusterState, volumes: readonly Pooled[]): boolean {

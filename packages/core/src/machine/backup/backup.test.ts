@@ -152,10 +152,10 @@ t.test('a target stays untidy until a prune has gone well, but no prune keeps it
   const lab = new BackedUp();
   const untidy = () => lab.state.table('backuptarget').get('vault')?.untidy;
   const tidy = { type: 'backupTidy', name: 'vault', on: 2 } as const;
-  lab.run(NOW);
-  for (const _ of [1, 2]) lab.run({ type: 'backupStart', ...lab.job('backup'), starts: 0 });
+  lab.run({ type: 'backupDelete', on: 1, of: OF });
+  for (const _ of [1, 2]) lab.run({ type: 'backupStart', ...lab.job('delete'), starts: 0 });
   t.match(activeJobs(lab.state), [{ starts: 1 }], 'a repeated start counts once');
-  lab.run({ type: 'backupCancel', job: lab.job('backup').job });
+  lab.run({ type: 'backupCancel', job: lab.job('delete').job });
   for (const ok of [false, true]) {
     t.ok(untidy());
     lab.run(tidy);

@@ -1,9 +1,9 @@
 /** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
 
 import { z } from 'zod';
-import { leftOutSchema, savedVolumeFields } from '../../model/backup-job.ts';
+import { leftOutSchema, progressSchema, savedVolumeFields } from '../../model/backup-job.ts';
 import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup-schedule.ts';
-import { stateResultSchema, targetFilesSchema, targetSettingsSchema } from '../../model/backup-target.ts';
+import { slicesSchema, stateResultSchema, targetFilesSchema, targetSettingsSchema } from '../../model/backup-target.ts';
 import { bootIdentitySchema } from '../../model/boot.ts';
 import { stateVersionSchema } from '../../model/built.ts';
 import { nameSchema } from '../../model/names.ts';
@@ -24,6 +24,7 @@ const name = vmNameSchema;
 const job = vmNameSchema;
 const target = nameSchema;
 const bytes = z.int().min(0);
+const progress = since(8, 'omit', progressSchema.optional());
 /** One backup, with the VM that it is of. */
 const stored = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
 
@@ -101,11 +102,11 @@ export const BACKUP_COMMANDS = [
   z.strictObject({ type: z.literal('backupDue'), hostId, name, schedule: name, slotMs: z.number() }),
   /** The host begins a job. Refused while the job must wait for others. Void unless it has `starts` so far. */
   z.strictObject({ type: z.literal('backupStart'), hostId, job, starts: since(6, 'omit', z.int().min(0).optional()) }),
-  z.strictObject({ type: z.literal('backupProgress'), hostId, job, bytes }),
+  z.strictObject({ type: z.literal('backupProgress'), hostId, job, bytes, progress }),
   /** The VM of a test has its data, and starts. */
   z.strictObject({ type: z.literal('backupBoot'), hostId, job }),
   /**
-   * The host has ended a job. `made` is the new backup. With `isBase`, its snapshot stays for the next backup. With
+   * The host has ended an attempt, and mostly the job with it. `made` is the new backup. With `isBase`, its snapshot stays for the next backup. With
    * `isUntidy`, the repository has unfinished backups to prune. With `isPoolFull`, it has failed for lack of room on
    * the host. With `isUnreadable`, stored data was wrong or missing.
    */
@@ -117,6 +118,14 @@ export const BACKUP_COMMANDS = [
     ok: z.boolean(),
     message: z.string().max(512),
     isUntidy: yes,
+    /** Void unless the job runs, and has had this many starts. */
+    starts: since(8, 'omit', z.int().min(1).optional()),
+    /** The cause of the failure may pass, so that another attempt is worthwhile. */
+    isPassing: since(8, 'omit', yes),
+    isTargetFull: since(8, 'omit', yes),
+    /** A check has read a slice, and has more to read. */
+    slices: since(8, 'refuse', slicesSchema.optional()),
+    progress,
     /** By the host's monotonic clock. */
     tookMs: since(7, 'omit', z.int().min(0).optional()),
     state: since(7, 'omit', stateResultSchema.optional()),
@@ -133,8 +142,17 @@ export const BACKUP_COMMANDS = [
     ),
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
-  /** The leader ends the jobs of lost hosts and the checks that hold up a restore, and deletes unneeded snapshots of backups. */
-  z.strictObject({ type: z.literal('backupSweep'), lost: since(6, 'omit', z.array(hostId).max(4096).optional()) }),
+  /**
+   * The leader ends the jobs of `lost` hosts, and gives up unneeded snapshots and steps of backups. A backup or restore
+   * that has begun waits until its host is `gone` too.
+   */
+  z.strictObject({
+    type: z.literal('backupSweep'),
+    lost: since(6, 'omit', z.array(hostId).max(4096).optional()),
+    gone: since(8, 'omit', z.array(hostId).max(4096).optional()),
+  }),
+  /** The leader gives a backup a new snapshot in place of a lost one. Void unless that is due. */
+  z.strictObject({ type: z.literal('backupRenew'), job }),
   /** The leader has an untidy target pruned. */
   z.strictObject({ type: z.literal('backupTidy'), on: hostId, name: target }),
   /** The leader notes that a schedule has made no good backup of a VM for too long. */

@@ -19,6 +19,8 @@ const RETRY_MS = 15 * 60_000;
 export const OVERDUE_HOURS = 30;
 /** Time in ms after which the jobs of an unreachable host fail. */
 export const ABANDONED_MS = 5 * 60_000;
+/** The same for a backup or a restore that has begun. It outlasts the reboot of a slow machine. */
+export const GONE_MS = 60 * 60_000;
 /** A stored time that is more than this many ms in the future comes from a clock that has jumped. It counts as unknown. */
 const AHEAD_MS = 3_600_000;
 
@@ -59,6 +61,11 @@ export function isUnderTest(state: ClusterState, { uid, restoredFrom }: Vm): boo
   return restoredFrom !== undefined && activeJobs(state).some((job) => job.type === 'test' && job.creates?.uid === uid);
 }
 
+/** A backup that takes longer than a day has not failed. The next one follows it. */
+function isBeingSaved(state: ClusterState, { uid }: Vm, target: string): boolean {
+  return activeJobs(state).some((job) => job.saved?.uid === uid && job.target === target);
+}
+
 /** Whether a VM needs a backup for `slotMs`, the latest time of a schedule. So any number of missed times make one. */
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
   // Its snapshot would be refused, and that would count as a failed backup.
@@ -68,9 +75,10 @@ export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slo
   if (slotMs < latest(clockMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
   if (isUnderTest(state, vm) && inForce(state, 7)) return false;
   const last = scheduledOf(vm, schedule.name);
-  if (slotMs !== last.slotMs) return slotMs > latest(clockMs, [last.slotMs]);
+  const isIdle = (): boolean => !inForce(state, 8) || !isBeingSaved(state, vm, schedule.settings.target);
+  if (slotMs !== last.slotMs) return slotMs > latest(clockMs, [last.slotMs]) && isIdle();
   const hasFailed = (last.goodAtMs ?? 0) < last.triedAtMs;
-  return hasFailed && last.tries < TRIES_MAX && nowMs - latest(clockMs, [last.triedAtMs]) >= RETRY_MS;
+  return hasFailed && last.tries < TRIES_MAX && nowMs - latest(clockMs, [last.triedAtMs]) >= RETRY_MS && isIdle();
 }
 
 /** The time since which a schedule has made no good backup of a VM, in ms since 1970. Times in the future do not count. */
@@ -84,14 +92,27 @@ export function isNewlyOverdue(state: ClusterState, schedule: BackupSchedule, vm
   return nowMs - withoutBackupSinceMs(schedule, vm, judgeMs(state, nowMs)) > OVERDUE_HOURS * 3_600_000;
 }
 
+/** The hosts that the leader has not heard from for {@link ABANDONED_MS}, and for {@link GONE_MS}. */
+export interface Silent {
+  readonly lost?: readonly number[] | undefined;
+  readonly gone?: readonly number[] | undefined;
+}
+
+/** Whether a job only waits when its host is lost. A restore that has stopped its VM must let that run again. */
+export function waitsForHost(state: ClusterState, job: BackupJob, { gone = [] }: Silent): boolean {
+  if (!inForce(state, 8) || state.host(job.hostId) === undefined || gone.includes(job.hostId)) return false;
+  return (job.type === 'backup' || job.type === 'restore') && job.starts > 0 && job.replaces?.hasStopped !== true;
+}
+
 /**
- * Jobs whose host has left the cluster, or has long been unreachable. The leader times that, and names such hosts in
- * `lost`. Before format 6, the wall clock `nowMs` decides.
+ * Jobs that must end or pause, because their host has left the cluster or has long been unreachable. Before format 6,
+ * the wall clock `nowMs` decides.
  */
-export function abandonedJobs(state: ClusterState, nowMs: number, lost: readonly number[]): BackupJob[] {
-  return activeJobs(state).filter(({ hostId }) => {
-    const host = state.host(hostId);
+export function abandonedJobs(state: ClusterState, nowMs: number, silent: Silent): BackupJob[] {
+  return activeJobs(state).filter((job) => {
+    const host = state.host(job.hostId);
     if (host === undefined || host.reachable) return host === undefined;
-    return inForce(state, 6) ? lost.includes(hostId) : nowMs - host.reachableSinceMs > ABANDONED_MS;
+    if (!inForce(state, 6)) return nowMs - host.reachableSinceMs > ABANDONED_MS;
+    return silent.lost?.includes(host.id) === true && (job.state === 'running' || !waitsForHost(state, job, silent));
   });
 }

@@ -8,6 +8,7 @@ import type { BackupJob } from '../../model/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup-schedule.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { dataHostId, isUnderTest, latest, selects } from './due.ts';
@@ -92,8 +93,9 @@ export function dueTest(state: ClusterState, schedule: BackupSchedule, nowMs: nu
   return activeJobs(state).some(({ type, target }) => type === 'test' && target === settings.target) ? undefined : due;
 }
 
-/** The scheduled checks for which a restore waits. They end, and begin again later. */
+/** Before format 8, the scheduled checks for which a restore waits. They end, and begin again later. */
 export function displacedChecks(state: ClusterState): BackupJob[] {
+  if (inForce(state, 8)) return [];
   const jobs = activeJobs(state);
   const needed = new Set(jobs.filter(({ type }) => type === 'restore').map(({ target }) => target));
   return jobs.filter(({ type, schedule, target }) => type === 'verify' && schedule !== undefined && needed.has(target));

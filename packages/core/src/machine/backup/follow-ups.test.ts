@@ -185,12 +185,14 @@ t.test('a long check that fails waits from its end, for all schedules of its tar
   t.same([lab.after(5 * HOUR), lab.after(HOUR)], ['', 'verify vault']);
 });
 
-t.test('a check makes way for a restore', async (t) => {
+t.test('no check begins during a restore, and none ends for one', async (t) => {
   const lab = new Scheduled({ verifyDays: 7 });
   t.equal(lab.after(), 'verify vault');
   const of = { target: 'vault', backup: 'a'.repeat(64), vm: 'db' };
   lab.run({ type: 'backupRestore', name: 'back', uid: 'u', spec: lab.db.spec, on: 1, of, labels: [], after: 'stay' });
-  t.same([lab.after(), lab.after(), lab.warnings], ['restore vault', 'restore vault', []]);
+  t.equal(lab.after(), 'verify vault, restore vault');
+  lab.end('verify');
+  t.equal(lab.after(8 * DAY), 'restore vault');
   lab.end('restore', false);
   t.equal(lab.after(), 'verify vault');
 });

@@ -2,10 +2,12 @@
 import { isActive } from '../../model/backup-job.ts';
 import { targetsOf } from '../../model/backup-schedule.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
+import { BACKUPS_MAX, isReader, RESTORES_MAX } from './turns.ts';
 
-/** Schedules and active jobs have their target. A host runs one job per target, and a prune runs alone. */
+/** Schedules and active jobs have their target. No host runs too many, and only readers run beside a prune. */
 export function checkBackups(state: ClusterState, found: string[]): void {
   const targets = state.table('backuptarget');
   for (const { name, settings } of state.table('backupschedule').all()) {
@@ -17,11 +19,13 @@ export function checkBackups(state: ClusterState, found: string[]): void {
   const running = jobs.filter((job) => job.state === 'running');
   for (const { name, target = '', source = target } of jobs)
     if (!(targets.get(target) && targets.get(source))) found.push(`job ${name} has no target`);
+  const sharesHost = inForce(state, 8);
   for (const job of running) {
-    for (const other of running.filter(({ name }) => name !== job.name)) {
-      if (other.hostId === job.hostId && other.target === job.target)
-        found.push(`${job.host} runs both ${job.name} and ${other.name}`);
-      if (job.type === 'prune' && other.target === job.target) found.push(`${other.name} runs during ${job.name}`);
-    }
+    const others = running.filter(({ name, target }) => name !== job.name && target === job.target);
+    const alike = others.filter(({ hostId, type }) => hostId === job.hostId && (type === job.type || !sharesHost));
+    if (alike.length >= (sharesHost ? Math.max(BACKUPS_MAX, job.type === 'restore' ? RESTORES_MAX : 0) : 1))
+      found.push(`${job.host} runs ${job.name} and ${alike.length} more`);
+    const intruder = job.type === 'prune' ? others.find((other) => !(sharesHost && isReader(other))) : undefined;
+    if (intruder !== undefined) found.push(`${intruder.name} runs during ${job.name}`);
   }
 }

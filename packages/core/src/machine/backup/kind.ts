@@ -15,6 +15,7 @@ import {
   applyBackupTidy,
 } from './progress.ts';
 import { applyBackupRestore, applyRepositoryJob } from './read.ts';
+import { applyBackupRenew } from './renew.ts';
 import { applyBackupDue, applyBackupExport, applyBackupNow, applyBackupOverdue } from './save.ts';
 import {
   applyScheduleAdd,
@@ -51,6 +52,7 @@ export const BACKUP = kind({
     backupExchange: { since: 7, needs: 'host', apply: applyBackupExchange },
     backupEnd: { since: 5, needs: 'host', apply: applyBackupEnd },
     backupSweep: { since: 5, needs: 'server', apply: applyBackupSweep },
+    backupRenew: { since: 8, needs: 'server', apply: applyBackupRenew },
     backupTidy: { since: 6, needs: 'server', apply: applyBackupTidy },
     backupFollowUp: { since: 7, needs: 'server', apply: applyFollowUp },
     backupTestDue: { since: 7, needs: 'server', apply: applyTestDue },

@@ -12,19 +12,21 @@ import { applyVmDelete, setPower } from '../vm/vm.ts';
 import { withVolumes } from '../volume/volumes.ts';
 import { idleBases, needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
-import { abandonedJobs } from './due.ts';
+import { abandonedJobs, waitsForHost } from './due.ts';
 import { displacedChecks } from './follow-up-due.ts';
 import { noteFollowUp, noteScheduledBackup } from './follow-up-record.ts';
 import { endInPlace, exchangeOf, exchangeVolumes, keptText } from './in-place.ts';
+import { awaitedVm } from './lost-snapshot.ts';
 import { addPrune, markUntidy, takeMark } from './prunes.ts';
-import { activeJobs, mayStart } from './queue.ts';
+import { activeJobs } from './queue.ts';
 import { noteFailure, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
+import { hasRetryLeft, isRetried, pause, RESTARTS_MAX, retriesOf } from './retries.ts';
 import { noteSavedState } from './saved-states.ts';
+import { forgetSlices, leaveSlices, takeSlices } from './slices.ts';
 import { noteTargetProblems } from './target-problems.ts';
+import { isReader, jobInTheWay, removesData } from './turns.ts';
+import { dropUnfinished, keepUnfinished, staleUnfinished } from './unfinished.ts';
 import { unknown } from './unknown.ts';
-
-/** A job fails when n3xd has ended this often during it. */
-const STARTS_MAX = 3;
 
 type Outcome = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made' | 'isPoolFull' | 'tookMs' | 'state'>;
 
@@ -138,7 +140,8 @@ function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, o
   tx.event(about, `${REASONS[type]}${ok ? 'Done' : 'Failed'}`, text, ok ? 'info' : 'error');
 }
 
-function dropSnapshots(tx: Transaction): number {
+/** Deletes the snapshots that no backup needs, and returns their number. */
+export function dropSnapshots(tx: Transaction): number {
   const needless = needlessSnapshots(tx.state, tx.atMs);
   for (const snapshot of needless) tx.delete(snapshot);
   return needless.length;
@@ -159,7 +162,7 @@ export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
   const freed = 'n3x has deleted the snapshot of the last backup in case it took the room, so try again';
   const outcome = dropBases(tx, job, given) ? { ...given, message: `${clip(given.message, 400)}; ${freed}` } : given;
   const { ok, message, made } = outcome;
-  const { saved: _, ...rest } = job;
+  const { saved: _saved, progress: _progress, paused: _paused, ...rest } = job;
   const backup = made === undefined ? {} : { backup: made.id };
   tx.put({ ...rest, ...backup, state: ok ? 'done' : 'failed', message: clip(message, 512), endedAtMs: tx.atMs });
   const { type, vm: name = '' } = job;
@@ -167,6 +170,7 @@ export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
   else if (type === 'restore' || type === 'import') endRestore(tx, job, job.creates?.name ?? name, outcome);
   else if (type !== 'export') endOther(tx, job, type, outcome);
   else if (ok) tx.event({ kind: 'vm', name }, 'Exported', `exported: ${message}`);
+  if (!ok) leaveSlices(tx, job);
   dropSnapshots(tx);
 }
 
@@ -176,9 +180,10 @@ function mayLeaveData({ type, starts }: BackupJob): boolean {
 }
 
 /** Ends a job without the word of its host. */
-function giveUp(tx: Transaction, job: BackupJob, message: string): void {
+export function giveUp(tx: Transaction, job: BackupJob, message: string): void {
   endJob(tx, job, { ok: false, message });
-  if (inForce(tx.state, 6) && mayLeaveData(job)) markUntidy(tx, job.target, job.hostId);
+  if (job.type === 'backup' && job.starts > 0 && inForce(tx.state, 8)) keepUnfinished(tx, job);
+  else if (inForce(tx.state, 6) && mayLeaveData(job)) markUntidy(tx, job.target, job.hostId);
 }
 
 /** Ends a follow-up without a result, so that it counts for no schedule. */
@@ -186,27 +191,43 @@ export function callOff(tx: Transaction, { schedule: _, ...job }: BackupJob, mes
   giveUp(tx, job, message);
 }
 
+/** A job that begins an attempt. Undefined when n3xd has ended too often during it. */
+function attempted(tx: Transaction, { paused: _, ...job }: BackupJob): BackupJob | undefined {
+  if (!isRetried(tx.state, job)) return job.starts >= RESTARTS_MAX ? undefined : job;
+  if (job.state === 'waiting' && job.retries === undefined) return takeSlices(tx, job);
+  const { isUnreadable, ...before } = retriesOf(job);
+  const restarts = before.restarts + Number(job.state === 'running');
+  const isDisturbed = activeJobs(tx.state).some(
+    (one) => one.state === 'running' && one.target === job.target && removesData(one),
+  );
+  const retries = { ...before, restarts, ...(isUnreadable && !isDisturbed && { isUnreadable }) };
+  return restarts >= RESTARTS_MAX ? undefined : { ...job, retries };
+}
+
 /** `backupStart`. */
 export function applyBackupStart(tx: Transaction, command: BackupCommand<'backupStart'>): Verdict {
   const job = ownJob(tx, command);
   if (job === undefined || job.starts !== (command.starts ?? job.starts)) return unchanged();
-  if (!mayStart(tx.state, job, activeJobs(tx.state)))
-    return no(ERROR_CODES.conflict, `job ${job.name} must wait for another`);
-  if (job.starts >= STARTS_MAX) {
-    giveUp(tx, job, `n3xd on ${job.host} has ended ${STARTS_MAX} times during this job`);
+  if (job.state === 'waiting' && awaitedVm(tx.state, job) !== undefined) return unchanged();
+  const other = jobInTheWay(tx.state, job, activeJobs(tx.state));
+  if (other !== undefined) return no(ERROR_CODES.conflict, `job ${job.name} must wait for job ${other.name}`);
+  const next = attempted(tx, job);
+  if (next === undefined) {
+    giveUp(tx, job, `n3xd on ${job.host} has ended ${RESTARTS_MAX} times during this job`);
     return done();
   }
   // From now on the backup may be gone, however the job ends.
   if (job.type === 'delete' && inForce(tx.state, 6)) forgetGood(tx, job);
-  tx.put({ ...(job.type === 'prune' ? takeMark(tx, job) : job), state: 'running', starts: job.starts + 1 });
+  tx.put({ ...(job.type === 'prune' ? takeMark(tx, next) : next), state: 'running', starts: job.starts + 1 });
   return done();
 }
 
 /** `backupProgress`. */
 export function applyBackupProgress(tx: Transaction, command: BackupCommand<'backupProgress'>): Verdict {
+  const { bytes, progress } = command;
   const job = ownJob(tx, command);
-  if (job === undefined || job.bytes === command.bytes) return unchanged();
-  tx.put({ ...job, bytes: command.bytes });
+  if (job === undefined || (job.bytes === bytes && same(job.progress, progress ?? job.progress))) return unchanged();
+  tx.put({ ...job, bytes, ...(progress && { progress }) });
   return done();
 }
 
@@ -233,18 +254,51 @@ export function applyBackupExchange(tx: Transaction, command: BackupCommand<'bac
   return done();
 }
 
-/** `backupEnd`. A prune follows a scheduled backup, a copy, and a backup that has left unused data. */
+/** Lets a job wait for its next slice or attempt, if it has one. Returns whether it does. */
+function goesOn(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
+  const { ok, slices, progress, isUnreadable } = end;
+  if (!isRetried(tx.state, job)) return false;
+  if (ok) {
+    const { retries: _, ...rest } = job;
+    if (slices !== undefined) tx.put({ ...rest, state: 'waiting', slices, ...(progress && { progress }) });
+    return slices !== undefined;
+  }
+  // A prune, also of another cluster, may have moved the data. Only a second attempt tells that from damage.
+  const mayBeSound = isUnreadable === true && isReader(job) && job.retries?.isUnreadable !== true;
+  const mayPass = (end.isPassing === true && hasRetryLeft(job)) || (mayBeSound && hasRetryLeft(job, true));
+  if (!mayPass && !(end.isPassing && awaitedVm(tx.state, job))) return false;
+  pause(tx, job, end.message, isUnreadable);
+  return true;
+}
+
+/** Decides what becomes of the data that an ended job has left. Returns whether its target now needs a prune. */
+function leavesUnused(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
+  const { type, target, saved } = job;
+  const needsRoom = end.isTargetFull === true && dropUnfinished(tx, target);
+  if (type !== 'backup') return (!end.ok || (type === 'copy' && job.starts > 1)) && mayLeaveData(job);
+  if (end.ok) return dropUnfinished(tx, target, saved?.uid ?? '') || end.isUntidy === true;
+  if (!inForce(tx.state, 8) || end.isTargetFull) return needsRoom || end.isUntidy === true;
+  if (end.isUntidy) keepUnfinished(tx, job);
+  return false;
+}
+
+/** `backupEnd`. A prune follows a scheduled backup, a copy, and a backup that has left data for which nobody has a use. */
 export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEnd'>): Verdict {
-  const job = ownJob(tx, command);
+  const found = ownJob(tx, command);
   // Only the exchange of the volumes completes a restore in place.
-  if (job === undefined || (command.ok && job.replaces !== undefined)) return unchanged();
+  if (found === undefined || (command.ok && found.replaces !== undefined)) return unchanged();
+  if (command.starts !== undefined && (found.state !== 'running' || found.starts !== command.starts))
+    return unchanged();
+  const job = { ...found, bytes: command.bytes };
+  if (goesOn(tx, job, command)) return done();
   noteVanished(tx, job, command);
-  endJob(tx, { ...job, bytes: command.bytes }, command);
+  endJob(tx, job, command);
   noteTargetProblems(tx, job, command);
   noteSavedState(tx, job, command);
   const { type, target, hostId } = job;
-  const wasCutShort = !command.ok || (type === 'copy' && job.starts > 1);
-  const isUntidy = type === 'backup' ? command.isUntidy === true : wasCutShort && mayLeaveData(job);
+  // A repair may change any slice.
+  if (command.isUnreadable) forgetSlices(tx, target);
+  const isUntidy = leavesUnused(tx, job, command);
   const isMarked = isUntidy && inForce(tx.state, 6);
   if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);
   const mayHaveOld = command.ok && (job.schedule !== undefined || isUntidy);
@@ -265,12 +319,18 @@ export function applyBackupCancel(tx: Transaction, { job: name }: BackupCommand<
 }
 
 /** `backupSweep`. */
-export function applyBackupSweep(tx: Transaction, { lost = [] }: BackupCommand<'backupSweep'>): Verdict {
-  const jobs = abandonedJobs(tx.state, tx.atMs, lost);
-  for (const job of jobs) giveUp(tx, job, `the cluster has lost host ${job.host}`);
+export function applyBackupSweep(tx: Transaction, silent: BackupCommand<'backupSweep'>): Verdict {
+  const jobs = abandonedJobs(tx.state, tx.atMs, silent);
+  for (const job of jobs) {
+    const message = `the cluster has lost host ${job.host}`;
+    if (waitsForHost(tx.state, job, silent)) pause(tx, job, message);
+    else giveUp(tx, job, message);
+  }
+  const stale = staleUnfinished(tx.state, tx.atMs);
+  for (const { target, uid } of stale) dropUnfinished(tx, target, uid);
   const checks = displacedChecks(tx.state);
   for (const job of checks) callOff(tx, job, 'it has made way for a restore, and begins again afterwards');
-  return jobs.length + checks.length + dropSnapshots(tx) > 0 ? done() : unchanged();
+  return jobs.length + stale.length + checks.length + dropSnapshots(tx) > 0 ? done() : unchanged();
 }
 
 /** `backupTidy`. */

@@ -1,9 +1,8 @@
-/** Creates jobs, and decides which of them may run together. */
+/** Creates jobs, and lists them. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type BackupJob, isActive } from '../../model/backup-job.ts';
 import type { Host } from '../../model/host.ts';
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '../../model/vm-name.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, type Verdict } from '../verdict.ts';
@@ -13,27 +12,9 @@ const ACTIVE_MAX = 256;
 /** Number of ended jobs that the cluster keeps. */
 const ENDED_KEPT = 200;
 
-/** Jobs that need a repository for themselves, because restic locks it for them. */
-const EXCLUSIVE: ReadonlySet<BackupJob['type']> = new Set(['verify', 'delete', 'prune']);
-
 /** The jobs that wait or run, oldest first. */
 export function activeJobs(state: ClusterState): BackupJob[] {
   return [...state.table('backup').all()].filter(isActive).sort((a, b) => a.index - b.index);
-}
-
-function locksSourceOf(job: BackupJob, copy: BackupJob): boolean {
-  return EXCLUSIVE.has(job.type) && job.target === copy.source;
-}
-
-/** Whether a job may begin beside the others. A host runs one job per target; before format 6, one for all targets. */
-export function mayStart(state: ClusterState, job: BackupJob, active: readonly BackupJob[]): boolean {
-  if (job.target === undefined) return true;
-  return !active.some((other) => {
-    if (other.name === job.name || other.state !== 'running' || other.target === undefined) return false;
-    if (locksSourceOf(job, other) || locksSourceOf(other, job)) return true;
-    if (other.hostId === job.hostId) return other.target === job.target || !inForce(state, 6);
-    return other.target === job.target && (EXCLUSIVE.has(job.type) || EXCLUSIVE.has(other.type));
-  });
 }
 
 /** Why a host cannot get another job for a VM of this name. */

@@ -4,6 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob } from '../../model/backup-job.ts';
 import { unsavedText } from '../../model/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
+import type { Host } from '../../model/host.ts';
 import { snapshotId } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { declarationsOf, unsavedPlaces } from '../../model/vm-data.ts';
@@ -31,18 +32,23 @@ function emptyReason(vm: Vm): string | undefined {
   return vmVolumes(vm).some(({ origin }) => origin !== undefined) ? 'is being restored: wait for that' : undefined;
 }
 
-/** Takes a snapshot of a VM, and creates the job that reads it. */
-function save(
+/** What a job saves, and the host that has it. */
+interface Captured extends Pick<BackupJob, 'saved' | 'snapshot'> {
+  readonly host: Host;
+}
+
+/** Notes a VM as it is now, and requests its snapshot, or refuses. `asked` is a job, or will be one with this entry. */
+export function capture(
   tx: Transaction,
   vm: Vm,
-  asked: Pick<BackupJob, 'type' | 'target' | 'schedule' | 'full'>,
+  asked: Pick<BackupJob, 'target'> & { readonly index?: number },
   quiesce: true | undefined,
-): Verdict {
+): Captured | Verdict {
   const { name, uid, spec, stateVersion, identity } = vm;
   const reason = emptyReason(vm);
   if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
   const twin = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
-  if (twin !== undefined) {
+  if (twin !== undefined && twin.index !== asked.index) {
     const message = `the last ${twin.type} of VM ${name} has not ended: wait for it, or run \`n3xctl backup cancel ${twin.name}\``;
     return no(ERROR_CODES.conflict, message, { name, job: twin.name });
   }
@@ -66,10 +72,22 @@ function save(
     ...(declared.length > 0 && { declared }),
     ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
   };
-  if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });
-  const taken = requestSnapshot(tx, { vm, purpose: 'backup', for: tx.index, quiesce });
-  if (!taken.ok) return taken;
-  return done({ job: addJob(tx, host, { ...asked, vm: name, saved, snapshot: snapshotId(tx.index) }).name });
+  if (vmVolumes(vm).length === 0) return { host, saved };
+  const taken = requestSnapshot(tx, { vm, purpose: 'backup', for: asked.index ?? tx.index, quiesce });
+  return taken.ok ? { host, saved, snapshot: snapshotId(tx.index) } : taken;
+}
+
+/** Takes a snapshot of a VM, and creates the job that reads it. */
+function save(
+  tx: Transaction,
+  vm: Vm,
+  asked: Pick<BackupJob, 'type' | 'target' | 'schedule' | 'full'>,
+  quiesce: true | undefined,
+): Verdict {
+  const taken = capture(tx, vm, asked, quiesce);
+  if ('ok' in taken) return taken;
+  const { host, ...captured } = taken;
+  return done({ job: addJob(tx, host, { ...asked, vm: vm.name, ...captured }).name });
 }
 
 /** `backupNow`. */

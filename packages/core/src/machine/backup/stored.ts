@@ -6,6 +6,7 @@ import { idsOf, type Stored } from '../../model/stored-backup.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { activeJobs } from './queue.ts';
+import { unfinishedIn } from './unfinished.ts';
 
 /** restic cuts times to whole seconds. */
 const SECOND_MS = 1000;
@@ -131,13 +132,28 @@ function inUse(state: ClusterState): Set<string> {
 }
 
 /**
+ * The steps on which the next backup of their VM builds: those of its latest snapshot, unless a good backup is as new.
+ * They have one time, and each has the data of those before it. `own` has the newest first.
+ */
+function neededSteps(state: ClusterState, own: readonly Stored[], good: ReadonlySet<string>): Set<Stored> {
+  const unfinished = unfinishedIn(state, own[0]?.target ?? '');
+  const steps = [...Map.groupBy(own, ({ vmUid }) => vmUid)].flatMap(([vmUid, ofVm]) => {
+    const { order = 0 } = ofVm.find(({ isWhole }) => !isWhole) ?? {};
+    if (!unfinished.has(vmUid) || ofVm.some((one) => good.has(one.id) && (one.order ?? 0) >= order)) return [];
+    return ofVm.filter((one) => !one.isWhole && one.order === order);
+  });
+  return new Set(steps);
+}
+
+/**
  * The leftover steps of this cluster, and the backups that its schedules no longer keep. `stored` is the whole list
  * of one target. In a target with damage, an old backup may be the only sound one, so none expires.
  */
 export function expired(state: ClusterState, stored: readonly Stored[]): Stored[] {
   const own = newestFirst(state, stored).filter((backup) => isOwn(state, backup));
-  const old = own.filter(({ isWhole }) => !isWhole);
   const needed = inUse(state);
+  const steps = neededSteps(state, own, needed);
+  const old = own.filter((one) => !one.isWhole && !steps.has(one));
   // Nobody knows which retention was in force in the time that a recovery has lost.
   for (const { id, order = 0 } of own) if (isLostIndex(state.cluster, order)) needed.add(id);
   for (const schedule of state.table('backupschedule').all()) {

@@ -52,7 +52,16 @@ function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
     { type: 'backupStart', hostId, job },
     { type: 'backupProgress', hostId, job, bytes: pick },
     { type: 'backupBoot', hostId, job },
-    { type: 'backupEnd', hostId, job, ok: pick % 4 > 0, message: '', bytes: 0, ...made },
+    {
+      type: 'backupEnd',
+      hostId,
+      job,
+      ok: pick % 4 > 0,
+      message: '',
+      bytes: 0,
+      ...made,
+      ...(pick % 8 === 0 && { isPassing: true }),
+    },
     { type: 'backupFollowUp', schedule: 'nightly', on },
     {
       type: 'backupTestDue',
@@ -60,6 +69,7 @@ function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
       of,
       plan: pick % 2 === 0 ? 'no room' : { ...restore, after: 'test' },
     },
+    { type: 'backupRenew', job: jobs.find(({ saved }) => saved)?.name ?? job },
     { type: 'backupSweep', lost: [2] },
     { type: 'backupOverdue', name: 'db', schedule: 'nightly' },
     { type: 'hostReachable', hostId: 2, reachable: pick % 3 === 0 },
@@ -89,6 +99,7 @@ export const arbitraryBackupHistory: fc.Arbitrary<() => Set<string>> = fc
       if (left.length > 0) throw new Error(`${command.type} has left a snapshot`);
       for (const { uid } of activeJobs(lab.state).flatMap(({ replaces }) => replaces?.volumes ?? []))
         lab.apply({ type: 'volumeRestored', hostId: 1, uid });
+      if (pick % 5 === 0) for (const { snapshot = '' } of activeJobs(lab.state)) lab.snapshots.get(1)?.delete(snapshot);
       lab.settle(pick * 600);
     }
     return effects;

@@ -1,0 +1,46 @@
+/** How far a job is, and how long it still needs. */
+import type { Progress } from '../../model/backup-job.ts';
+import type { BackupAction } from '../../ports/backups.ts';
+
+/** The speed is that of the last one to two such times, in ms. An attempt first passes quickly over what is done. */
+const WINDOW_MS = 10 * 60_000;
+/** Fewer ms say too little about the speed. */
+const MEASURED_MS = 3_000;
+
+interface Sample {
+  readonly atMs: number;
+  readonly share: number;
+}
+
+/** The share of its job that is done when `share` of an action is. Both are from 0 to 1. A check counts all its slices. */
+export function shareOfJob(action: BackupAction, share: number): number {
+  if (action.type !== 'copy') return share;
+  const { before = 0, after = 0, ids } = action;
+  return (before + share * ids.length) / Math.max(1, before + ids.length + after);
+}
+
+/** The progress of one attempt. Times are monotonic. */
+export class Pace {
+  #older: Sample | undefined;
+  #newer: Sample | undefined;
+  #share = 0;
+
+  /** This share of the job is done. */
+  note(share: number, atMs: number): void {
+    this.#share = Math.min(1, Math.max(this.#share, share));
+    if (this.#newer !== undefined && atMs - this.#newer.atMs < WINDOW_MS) return;
+    const sample = { atMs, share: this.#share };
+    this.#older = this.#newer ?? sample;
+    this.#newer = sample;
+  }
+
+  /** Undefined until the first share is known. It has a time once the job has been seen to move. */
+  at(nowMs: number): Progress | undefined {
+    if (this.#older === undefined) return undefined;
+    const percent = Math.floor(this.#share * 1000) / 10;
+    const gained = this.#share - this.#older.share;
+    const tookMs = nowMs - this.#older.atMs;
+    if (gained < 1e-6 || tookMs < MEASURED_MS) return { percent };
+    return { percent, leftMs: Math.round(((1 - this.#share) * tookMs) / gained) };
+  }
+}

@@ -1,0 +1,42 @@
+/** Gives a backup a new snapshot, on the host that now has its VM's data. What it has uploaded stays useful. */
+import { isActive } from '../../model/backup-job.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, unchanged, type Verdict } from '../verdict.ts';
+import type { BackupCommand } from './commands.ts';
+import { dueRenewal } from './lost-snapshot.ts';
+import { dropSnapshots, giveUp } from './progress.ts';
+import { pause, retriesOf } from './retries.ts';
+import { capture } from './save.ts';
+
+/** A job fails when it has got no new snapshot by this many failures in a row. A pool may need a moment after a boot. */
+const REFUSALS_MAX = 5;
+
+/** `backupRenew`. */
+export function applyBackupRenew(tx: Transaction, command: BackupCommand<'backupRenew'>): Verdict {
+  const job = tx.state.table('backup').get(command.job);
+  const vm = job !== undefined && isActive(job) ? dueRenewal(tx.state, job, tx.atMs) : undefined;
+  if (job === undefined || vm === undefined) return unchanged();
+  const retries = retriesOf(job);
+  const { quiesce } = tx.state.table('snapshot').get(job.snapshot ?? '') ?? {};
+  const taken = capture(tx, vm, job, quiesce);
+  if ('ok' in taken) {
+    const message = `its snapshot is gone, and it gets no other: ${taken.ok ? '' : taken.error.message}`;
+    if (retries.failures + 1 < REFUSALS_MAX) pause(tx, job, message);
+    else giveUp(tx, job, message);
+    return done();
+  }
+  const { paused: _paused, progress: _progress, snapshot: _snapshot, ...rest } = job;
+  const { host, ...fresh } = taken;
+  tx.put({
+    ...rest,
+    ...fresh,
+    hostId: host.id,
+    host: host.name,
+    state: 'waiting',
+    retries: { ...retries, failures: 0, restarts: 0, snapshots: retries.snapshots + 1 },
+  });
+  const message = `job ${job.name} has lost its snapshot, and goes on with a new one on ${host.name}`;
+  tx.event({ kind: 'vm', name: vm.name }, 'BackupJobRenewed', message);
+  dropSnapshots(tx);
+  return done();
+}

@@ -1,0 +1,53 @@
+/** When a job goes on after a failure or a restart of n3xd. Every limit counts only the attempts that got no further. */
+import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
+import type { BackupJob, Retries } from '../../model/backup-job.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+import { clip, type Transaction } from '../state/transaction.ts';
+
+/** The delays after failures in a row. */
+export const RETRY_BACKOFF: BackoffLimits = [5_000, 15 * 60_000];
+/** A job ends with this many failures in a row, after about six hours. */
+const FAILURES_MAX = 30;
+/** The same for a job that has never moved any data. Its cause is likely to stay, and its user may be waiting. */
+const EARLY_FAILURES_MAX = 3;
+/** A job fails when n3xd has ended this often during it. The job may be what ends n3xd. */
+export const RESTARTS_MAX = 3;
+
+const NONE: Retries = { failures: 0, restarts: 0, snapshots: 0, bytes: 0 };
+
+/** Whether a job is tried again. Copies and prunes come back as new jobs, and a file's client does not come back. */
+export function isRetried(state: ClusterState, { type }: BackupJob): boolean {
+  return inForce(state, 8) && (type === 'backup' || type === 'restore' || type === 'test' || type === 'verify');
+}
+
+/** The counts of a job whose attempt is over. They begin anew if it got further than all earlier ones. */
+export function retriesOf({ retries = NONE, bytes }: BackupJob): Retries {
+  return bytes > retries.bytes ? { ...retries, failures: 0, restarts: 0, bytes } : retries;
+}
+
+/** Whether a job may be tried again after one more failure. `hasAnswered`: its target is known to be there. */
+export function hasRetryLeft(job: BackupJob, hasAnswered = false): boolean {
+  const { failures, bytes } = retriesOf(job);
+  const hasMoved = bytes > 0 || (job.slices?.done ?? 0) > 0;
+  return failures + 1 < (hasMoved || hasAnswered ? FAILURES_MAX : EARLY_FAILURES_MAX);
+}
+
+/** Lets a job wait for its next attempt. Only the first failure in a row is an event. */
+export function pause(tx: Transaction, job: BackupJob, why: string, isUnreadable?: true): void {
+  const { isUnreadable: _, ...before } = retriesOf(job);
+  const retries = { ...before, failures: before.failures + 1, ...(isUnreadable && { isUnreadable }) };
+  const progress = job.progress && { progress: { percent: job.progress.percent } };
+  tx.put({ ...job, ...progress, state: 'waiting', retries, paused: { atMs: tx.atMs, message: clip(why, 512) } });
+  if (before.failures > 0) return;
+  const about =
+    job.vm === undefined
+      ? { kind: 'backuptarget' as const, name: job.target ?? '' }
+      : { kind: 'vm' as const, name: job.creates?.name ?? job.vm };
+  tx.event(about, 'BackupJobInterrupted', `job ${job.name} (${job.type}) will try again: ${why}`, 'warning');
+}
+
+/** Whether the delay after a job's failure is over at the wall-clock time `nowMs`. A clock that jumps ends it. */
+export function hasRested({ paused, retries = NONE }: BackupJob, nowMs: number): boolean {
+  return paused === undefined || Math.abs(nowMs - paused.atMs) >= backoffDelay(retries.failures, RETRY_BACKOFF);
+}

@@ -1,0 +1,59 @@
+/**
+ * What a target keeps of backups that have failed or were cancelled. The next backup of the same VM builds on it. It
+ * stays until that has gone well, the VM is deleted, the target is full, or nobody has tried for a week.
+ */
+import type { BackupJob } from '../../model/backup-job.ts';
+import { type BackupTarget, UNFINISHED_MAX } from '../../model/backup-target.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { activeJobs } from './queue.ts';
+
+/** In ms, from the end of the last attempt. */
+const KEPT_MS = 7 * 86_400_000;
+
+type Unfinished = NonNullable<BackupTarget['unfinished']>[number];
+
+/** Stores the list of a target. Whatever leaves that list is for the next prune. */
+function putUnfinished(
+  tx: Transaction,
+  { unfinished: before = [], ...target }: BackupTarget,
+  kept: Unfinished[],
+): void {
+  const dropped = before.find(({ uid }) => !kept.some((one) => one.uid === uid));
+  const untidy = dropped && { untidy: { hostId: dropped.hostId } };
+  tx.put({ ...target, ...untidy, ...(kept.length > 0 && { unfinished: kept }) });
+}
+
+/** Keeps what this backup has uploaded. */
+export function keepUnfinished(tx: Transaction, { target: name = '', saved, hostId }: BackupJob): void {
+  const target = tx.state.table('backuptarget').get(name);
+  if (target === undefined || saved === undefined) return;
+  const others = (target.unfinished ?? []).filter(({ uid }) => uid !== saved.uid);
+  putUnfinished(tx, target, [...others, { uid: saved.uid, hostId, atMs: tx.atMs }].slice(-UNFINISHED_MAX));
+}
+
+/** Gives up the unfinished backup of one VM, or those of all VMs. Returns whether there was any. */
+export function dropUnfinished(tx: Transaction, name: string | undefined, vmUid?: string): boolean {
+  const target = tx.state.table('backuptarget').get(name ?? '');
+  const kept = target?.unfinished?.filter(({ uid }) => uid !== (vmUid ?? uid));
+  if (target === undefined || kept === undefined || kept.length === target.unfinished?.length) return false;
+  putUnfinished(tx, target, kept);
+  return true;
+}
+
+/** The unfinished backups that nothing will build on. `nowMs` is a wall clock. */
+export function staleUnfinished(state: ClusterState, nowMs: number): { target: string; uid: string }[] {
+  const all = [...state.table('backuptarget').all()].flatMap(({ name, unfinished = [] }) =>
+    unfinished.map((one) => ({ ...one, target: name })),
+  );
+  if (all.length === 0) return [];
+  const living = new Set([...state.vms()].map(({ uid }) => uid));
+  return all.filter(({ uid, atMs }) => !living.has(uid) || Math.abs(nowMs - atMs) > KEPT_MS);
+}
+
+/** The uids of the VMs whose newest steps stay in a target. */
+export function unfinishedIn(state: ClusterState, target: string): Set<string> {
+  const failed = state.table('backuptarget').get(target)?.unfinished ?? [];
+  const begun = activeJobs(state).flatMap((job) => (job.target === target && job.starts > 0 && job.saved) || []);
+  return new Set([...failed, ...begun].map(({ uid }) => uid));
+}

@@ -1,0 +1,137 @@
+/** L3 for backups: long work goes on where it was, and holds nothing up. */
+import { RENEWALS_MAX } from '@n3x/core/machine/backup/lost-snapshot';
+import { activeJobs } from '@n3x/core/machine/backup/queue';
+import { jobInTheWay } from '@n3x/core/machine/backup/turns';
+import { inForce } from '@n3x/core/machine/in-force';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { BackupJob } from '@n3x/core/model/backup-job';
+import type { BackupOutcome } from '@n3x/core/ports/backups';
+import { Violation } from '../world/observer.ts';
+import type { Kept } from '../world/repository.ts';
+import { rule } from '../world/rule.ts';
+
+export const BACKUP_RESUMES = rule('L3 backup-resumes', {
+  summary: 'a backup, restore or check goes on after a passing failure, and keeps what it has done',
+  promise: 'A job outlasts a passing failure and the loss of its snapshot. No prune deletes the steps that it needs.',
+  broken: 'Work was thrown away. Look at the last attempt of that job, and at the prunes of its target.',
+  shows: ['clients', 'applies'],
+});
+
+export const RESTORE_FIRST = rule('L3 restore-first', {
+  summary: 'a restore waits for no other kind of job, and one backup holds up no other',
+  broken: 'A job waits needlessly. Look at the jobs that run on its host and its target.',
+  shows: ['clients', 'applies'],
+});
+
+/** Steps are kept for a week. Hosts differ by some hours about that. */
+const NIGHTS_KEPT = 5;
+
+type Counts = Record<'jobsResumed' | 'snapshotsRenewed' | 'slicesRead' | 'stepsKept' | 'restoresBesideOthers', number>;
+
+/** Watches jobs and their steps. */
+export class LongBackups {
+  readonly #counts: Counts;
+  /** The steps that must stay, with the nights since each was stored. */
+  readonly #owed = new Map<Kept, number>();
+  /** By job, how its last action has ended. */
+  readonly #outcomes = new Map<string, BackupOutcome>();
+  /** The targets that were full since their last prune. Their jobs may say so at any time. */
+  readonly #full = new Set<string>();
+  #areClocksWrong = false;
+
+  constructor(counts: Counts) {
+    this.#counts = counts;
+  }
+
+  /** A job has stored a step or a whole backup. Either replaces the earlier steps of its VM. */
+  stored(state: ClusterState, backup: Kept, isOnTime: boolean): void {
+    this.#release(({ vmUid, target }) => vmUid === backup.vmUid && target === backup.target);
+    if (isOnTime && !backup.isWhole && inForce(state, 8) && !this.#areClocksWrong && !this.#full.has(backup.target))
+      this.#owed.set(backup, 0);
+  }
+
+  #filled(target: string): void {
+    this.#full.add(target);
+    this.#release((step) => step.target === target);
+  }
+
+  /** All wall clocks have moved on by a day. */
+  night(): void {
+    for (const [step, nights] of this.#owed) this.#owed.set(step, nights + 1);
+    this.#release((step) => (this.#owed.get(step) ?? 0) > NIGHTS_KEPT);
+  }
+
+  /** Some wall clocks have jumped by years, or all are right again. */
+  clocksJumped(areWrong: boolean): void {
+    this.#areClocksWrong = areWrong;
+    this.#owed.clear();
+  }
+
+  #release(isFree: (step: Kept) => boolean): void {
+    for (const step of this.#owed.keys()) if (isFree(step)) this.#owed.delete(step);
+  }
+
+  /** A prune has deleted a step. */
+  forgotten(state: ClusterState, job: string, step: Kept): void {
+    const isLiving = [...state.vms()].some(({ uid }) => uid === step.vmUid);
+    if (this.#owed.delete(step) && isLiving)
+      throw new Violation(BACKUP_RESUMES, `job ${job} deletes the newest step of ${step.vm}, from job ${step.job}`);
+  }
+
+  /** An action of a job has ended. */
+  answered(job: string, target: string, outcome: BackupOutcome): void {
+    this.#outcomes.set(job, outcome);
+    if (!outcome.ok && outcome.isTargetFull) this.#filled(target);
+  }
+
+  /** Checks an entry that has changed a job. */
+  changed(state: ClusterState, before: BackupJob | undefined, job: BackupJob): void {
+    if (!inForce(state, 8) || before === undefined) return;
+    const active = activeJobs(state);
+    if (job.type === 'prune' && job.state === 'done') this.#full.delete(job.target ?? '');
+    this.#count(before, job, active);
+    if (job.state === 'failed') this.#checkFailed(before, job);
+    if (before.state === 'waiting' && job.state === 'running') checkSnapshot(state, job);
+    if ((job.slices?.done ?? 0) < (before.slices?.done ?? 0))
+      throw new Violation(BACKUP_RESUMES, `job ${job.name} has forgotten slices that it has read`);
+    for (const waiting of active.filter((one) => one.state === 'waiting')) checkTurn(state, waiting, active);
+  }
+
+  #count(before: BackupJob, job: BackupJob, active: readonly BackupJob[]): void {
+    const counts = this.#counts;
+    if (job.state === 'done' && (job.retries?.bytes ?? 0) > 0) counts.jobsResumed += 1;
+    if (job.snapshot !== before.snapshot) counts.snapshotsRenewed += 1;
+    if (job.slices?.done !== before.slices?.done) counts.slicesRead += 1;
+    if (job.type === 'prune' && job.state === 'done')
+      counts.stepsKept += [...this.#owed.keys()].filter(({ target }) => target === job.target).length;
+    const isBeside = active.some(
+      (one) => one.state === 'running' && one.target === job.target && one.type !== 'restore',
+    );
+    if (job.type === 'restore' && job.starts > before.starts && isBeside) counts.restoresBesideOthers += 1;
+  }
+
+  #checkFailed({ starts }: BackupJob, { name, type, target, message }: BackupJob): void {
+    const last = this.#outcomes.get(name);
+    if (type === 'copy' || type === 'prune' || type === 'delete' || target === undefined) return;
+    if (last?.ok === false && last.isPassing && last.message === message && starts === 1)
+      throw new Violation(BACKUP_RESUMES, `job ${name} has given up at its first failure: ${message}`);
+  }
+}
+
+/** An attempt without a snapshot can only fail. */
+function checkSnapshot(state: ClusterState, { name, type, saved, snapshot: id = '', retries }: BackupJob): void {
+  const vm = state.vm(saved?.name ?? '');
+  if (type !== 'backup' || vm?.uid !== saved?.uid || vm?.deleting !== false) return;
+  const { holders = [] } = state.table('snapshot').get(id) ?? {};
+  if (holders.some(({ missing }) => missing) && (retries?.snapshots ?? 0) < RENEWALS_MAX)
+    throw new Violation(BACKUP_RESUMES, `job ${name} begins with the lost snapshot ${id}, but VM ${vm.name} is there`);
+}
+
+function checkTurn(state: ClusterState, job: BackupJob, active: readonly BackupJob[]): void {
+  const other = jobInTheWay(state, job, active);
+  if (other === undefined) return;
+  const alike = active.filter((one) => one.state === 'running' && one.hostId === job.hostId && one.type === job.type);
+  const isNeedless = job.type === 'restore' ? other.type !== 'restore' : job.type === other.type && alike.length === 1;
+  if (isNeedless && (job.type === 'restore' || job.type === 'backup'))
+    throw new Violation(RESTORE_FIRST, `job ${job.name} (${job.type}) waits for job ${other.name} (${other.type})`);
+}
