@@ -10,7 +10,7 @@ const IN_DAEMON: Removals = {
   'a stage or temporary directory': {
     'backups/backup-driver.ts': 1,
     'backups/cluster-state.ts': 1,
-    'backups/upload.ts': 2,
+    'backups/tree-stage.ts': 1,
     'base/set-aside.ts': 1,
     'drivers/network/arping.ts': 1,
     'drivers/storage/copy/copy-store.ts': 1,

@@ -12,6 +12,7 @@ import { ROOT } from '../architecture/sources.ts';
 import { Cluster } from '../e2e/cluster.ts';
 import { benchAccess } from './access.ts';
 import { benchApply } from './apply.ts';
+import { benchBackups } from './backups.ts';
 import { benchBoot } from './boot.ts';
 import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
@@ -68,6 +69,7 @@ function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise
 const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   access: benchAccess,
   apply: onCluster(benchApply),
+  backups: benchBackups,
   boot: onCluster(benchBoot),
   memory: onCluster(benchMemory),
   create: onCluster(benchCreate),

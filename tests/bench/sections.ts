@@ -91,6 +91,11 @@ export const SECTIONS = {
     about:
       'Two daemons on loopback. VMs start on XFS in a loop file. The large image has 512 MiB of data, and then zeros. The copy has only that data, and includes the check of its SHA-256. The daemon of rsync does not encrypt.',
   },
+  backups: {
+    title: 'Backups and restores, compared with plain restic',
+    about:
+      "n3xd's code for backups runs in the benchmark's process, with a repository in a directory. Plain restic gets the same image as one file, and both restores end with a sync. The data is random, and `N3X_BACKUP_MIB` sets its size. Times are medians of three. The volume of 2 TiB is sparse, and has one block of data in each of its pieces.",
+  },
   files: {
     title: 'One file from a backup',
     about:

@@ -3,7 +3,7 @@ import { chmod, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises
 import { join } from 'node:path';
 import { listStored } from '@n3x/agent/backups/catalog';
 import { copySnapshots } from '@n3x/agent/backups/copy';
-import { readBackup } from '@n3x/agent/backups/read';
+import { readBackup } from '@n3x/agent/backups/download';
 import { checkRepository } from '@n3x/agent/backups/repository';
 import { Restic } from '@n3x/agent/backups/restic';
 import { scratch } from '@n3x/agent/base/test-scratch';

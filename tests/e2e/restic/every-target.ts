@@ -3,7 +3,7 @@ import { chmod, readdir, rm, statfs, truncate, writeFile } from 'node:fs/promise
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { listStored } from '@n3x/agent/backups/catalog';
-import { readBackup } from '@n3x/agent/backups/read';
+import { readBackup } from '@n3x/agent/backups/download';
 import { checkRepository, forget } from '@n3x/agent/backups/repository';
 import { keepReserve } from '@n3x/agent/backups/reserve';
 import { Restic } from '@n3x/agent/backups/restic';

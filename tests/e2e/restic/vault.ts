@@ -94,11 +94,9 @@ export async function openVault(t: Teardown, server: Server, { port, diskMib, is
       restic: by,
       stage: join(home, 'stage'),
       manifest: sampleManifest(mib),
-      images,
+      images: async () => images,
       stepBytes,
       facts: { cluster: 'c', schedule: null },
-      parent: undefined,
-      source: undefined,
       count: () => undefined,
     });
     return id;

@@ -46,7 +46,7 @@ export async function mixedDisk(): Promise<string> {
 }
 
 /** Makes a repository in `directory`, with one backup of a VM `db`, whose volume `data` is this disk. */
-export async function backUp(directory: string, path: string) {
+export async function backUp(directory: string, path: string, isForOldHosts = false) {
   const settings = { repository: join(directory, 'repository'), keyFile: join(directory, 'key') };
   await createRepository(settings.repository);
   await writeFile(settings.keyFile, PASSWORD);
@@ -59,10 +59,9 @@ export async function backUp(directory: string, path: string) {
     restic: testBackups(() => directory).restic(target, new AbortController().signal),
     stage: join(directory, 'stage'),
     manifest: sampleManifest(size / 1_048_576),
-    images: [{ pooled: pooledFile(path), bytes: size, data }],
+    images: async () => [{ pooled: pooledFile(path), bytes: size, data }],
     facts: { cluster: 'c', schedule: null },
-    parent: undefined,
-    source: undefined,
+    isForOldHosts,
     count: () => undefined,
   });
   return target;

@@ -16,22 +16,20 @@ t.test('members reach only the backups that this cluster has made of their proje
   const restic = testBackups(() => directory).restic({ name: 'vault', settings }, new AbortController().signal);
   await restic.run(['init']);
   lab.must({ type: 'backupTargetAdd', name: 'vault', settings });
-  const writes = [0, 1_000_000].map((offset) => ({ offset, data: randomBytes(100) }));
+  const writes = [0, 5_000_000].map((offset) => ({ offset, data: randomBytes(100) }));
   const store = async (cluster: string | undefined, stepBytes: number) =>
     await upload({
       restic,
       stage: join(directory, 'stage'),
-      manifest: sampleManifest(1, 'shop.db', cluster),
-      images: [await sampleImage(join(directory, 'image'), 1, writes)],
+      manifest: sampleManifest(8, 'shop.db', cluster),
+      images: async () => [await sampleImage(join(directory, 'image'), 8, writes)],
       facts: { cluster: 'c', schedule: null, order: lab.one.host.state()?.index },
-      parent: undefined,
-      source: undefined,
       count: () => undefined,
       stepBytes,
     });
-  const own = await store(lab.one.host.state()?.cluster?.id, 4096);
+  const own = await store(lab.one.host.state()?.cluster?.id, 100);
   t.ok(own.hasSteps, 'a backup that is larger than a step leaves a step, which no list shows');
-  await store('another', 1e6);
+  await store('another', 1e7);
   const slow = { 'n3x-timeout-ms': '300000' };
   const shop = lab.user('shop', { role: 'member', project: 'shop' });
   const blog = lab.user('blog', { role: 'owner', project: 'blog' });

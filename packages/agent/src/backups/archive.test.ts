@@ -68,13 +68,16 @@ t.test('archives of VMs', async (t) => {
     const all = await listOf(piecesOf(image, 0, {}, () => undefined));
     const earlier = Object.fromEntries(all.map(({ name, length }) => [name, length]));
     let bytes = 0;
-    const changed = { ...image, changes: [{ offset: 2 * WINDOW, length: 1 }] };
+    const changed = { ...image, changes: [{ offset: 2 * WINDOW, length: WINDOW / 2 }] };
     const again = await listOf(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
     t.same(
       again.map(({ name }) => name),
       all.map(({ name }) => name),
     );
     t.equal(bytes, 300);
+    const beside = { ...image, data: [], changes: [{ offset: 2 * WINDOW, length: 1 }] };
+    const kept = await listOf(piecesOf(beside, 0, earlier, () => undefined));
+    t.equal(kept.at(-1)?.name, all.at(-1)?.name, 'outside of the changes, the earlier pieces say where data is');
     const trimmed = await listOf(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));
     t.equal(trimmed.length, all.length - 1, 'a window that became a hole has no pieces');
   });

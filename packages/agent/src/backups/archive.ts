@@ -1,4 +1,4 @@
-/** Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup. */
+/** Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup in format 1. */
 
 import { createHash } from 'node:crypto';
 import { INDEX_FILE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
@@ -6,6 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
+import { z } from 'zod';
 import { type FileHandle, open } from '../base/disk.ts';
 import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 
@@ -19,9 +20,12 @@ const LIST_START = '"pieces":{';
 const SYNC_BYTES = 64 * 1_048_576;
 const MIB = 1_048_576;
 
+/** The formats differ only in their pieces. So the number in `vm.json` stays in this file, and a manifest always has 1. */
+const secondFormatSchema = z.looseObject({ format: z.literal(2) });
+
 /** The content of `vm.json`. */
-export function manifestFile(manifest: Manifest): Buffer {
-  return Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`);
+export function manifestFile(manifest: Manifest, format: 1 | 2): Buffer {
+  return Buffer.from(`${JSON.stringify({ ...manifest, format }, null, 2)}\n`);
 }
 
 /** The stream of an export. */
@@ -34,7 +38,7 @@ export async function* writeArchive(
     [tarHeader(name, data.length, manifest.atMs), data, new Uint8Array(tarPadding(data.length))].filter(
       ({ length }) => length > 0,
     );
-  const first = manifestFile(manifest);
+  const first = manifestFile(manifest, 1);
   const index: Index = { manifest: await sha256(first), pieces: {} };
   yield* entry(MANIFEST_FILE, first);
   for (const [position, image] of images.entries()) {
@@ -47,7 +51,8 @@ export async function* writeArchive(
   yield new Uint8Array(2 * TAR_BLOCK);
 }
 
-function damaged(what: string, how: string): N3xError {
+/** The error for a backup or a file, which `what` names. */
+export function damaged(what: string, how: string): N3xError {
   return new N3xError('N3X_CORRUPT', `${what} is damaged: ${how}`);
 }
 
@@ -55,7 +60,7 @@ function damaged(what: string, how: string): N3xError {
  * The list that `whole.json` must have for the pieces so far. A user's file is only compared with it: to parse a long
  * text would stop n3xd for longer than its lease.
  */
-class PieceList {
+class ExpectedList {
   readonly #hash = createHash('sha256');
   bytes = 0;
 
@@ -77,7 +82,7 @@ class PieceList {
 }
 
 /** The plain files of a tar stream. Its end is an error, because the reader stops at the last file. */
-async function* filesIn(
+export async function* filesIn(
   stream: AsyncIterable<Uint8Array>,
   what: string,
   bytesMax: (name: string) => number,
@@ -109,9 +114,16 @@ async function* filesIn(
   }
 }
 
+/** The format of the backup with this `vm.json`. */
+export function formatOf(text: string): 1 | 2 {
+  return secondFormatSchema.safeParse(parseJson(text)).success ? 2 : 1;
+}
+
 /** Reads `vm.json`. Throws `N3X_CORRUPT`. `what` names the backup or the file. */
 export function parseManifest(text: string, what: string): Manifest {
-  const parsed = manifestSchema.safeParse(parseJson(text));
+  const json = parseJson(text);
+  const second = secondFormatSchema.safeParse(json).data;
+  const parsed = manifestSchema.safeParse(second === undefined ? json : { ...second, format: 1 });
   if (parsed.success) return parsed.data;
   throw damaged(what, `its ${MANIFEST_FILE} is not valid, or is from a newer n3x`);
 }
@@ -123,9 +135,17 @@ export interface Sink {
   piece(position: number, offset: number, data: Buffer): Promise<void> | void;
 }
 
-/** Reads a saved VM, and checks every byte. Rejects with `N3X_CORRUPT` unless it is whole. The stream stays open. */
-export async function readArchive(stream: AsyncIterable<Uint8Array>, what: string, sink: Sink): Promise<void> {
-  const list = new PieceList();
+/**
+ * Reads a saved VM, and checks every byte. Rejects with `N3X_CORRUPT` unless it is whole. The stream stays open.
+ * `readSecond` reads what follows `vm.json` in format 2, which no export has.
+ */
+export async function readArchive(
+  stream: AsyncIterable<Uint8Array>,
+  what: string,
+  sink: Sink,
+  readSecond?: (manifest: Manifest, files: ReturnType<typeof filesIn>) => Promise<void>,
+): Promise<void> {
+  const list = new ExpectedList();
   const files = filesIn(stream, what, (name) => {
     if (name === INDEX_FILE) return Math.min(list.bytes, LIST_BYTES_MAX) + INDEX_REST_BYTES;
     return name === MANIFEST_FILE ? MANIFEST_BYTES_MAX : WINDOW;
@@ -134,6 +154,7 @@ export async function readArchive(stream: AsyncIterable<Uint8Array>, what: strin
   if (firstName !== MANIFEST_FILE) throw damaged(what, `it does not begin with ${MANIFEST_FILE}`);
   const manifest = parseManifest(first.toString(), what);
   sink.begin?.(manifest);
+  if (readSecond !== undefined && formatOf(first.toString()) === 2) return await readSecond(manifest, files);
   let end = { position: 0, offset: 0 };
   for await (const [name, data] of files) {
     if (name === INDEX_FILE) {

@@ -18,6 +18,7 @@ import { checkRepository, forget, isAppendOnly } from './repository.ts';
 import { Restic, ResticError } from './restic.ts';
 import { type ResticHost, resticHost } from './restic-host.ts';
 import { save, sendFile } from './save.ts';
+import { MEMORY_DIRECTORY } from './tree-stage.ts';
 import type { Work } from './work.ts';
 
 /** Fewest ms between two reports of an action's progress. */
@@ -43,7 +44,7 @@ async function act(work: Work, action: BackupAction): Promise<BackupResult> {
   if (action.type === 'copy') return await copy(work, action);
   if (action.type === 'verify') return await verify(work, action);
   if (action.type === 'saveState')
-    return { state: await saveState(work, action.target, await work.stage(undefined, action.target.name)) };
+    return { state: await saveState(work, action.target, await work.stage(action.target.name)) };
   if (action.type === 'list') {
     if (action.checks) await checkRepository(work.restic(action.target), false);
     return { listing: await listStored(work.restic(action.target)) };
@@ -100,7 +101,7 @@ export class BackupDriver implements BackupPort {
   start(): void {
     const { loop, store } = this.#options;
     this.#unsubscribe = loop().subscribe({ changed: () => this.clients.sweep(), reset: () => this.clients.sweep() });
-    for (const directory of [this.#home, ...store.pools.map(({ path }) => path)]) {
+    for (const directory of [this.#home, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
       this.#sweeps.set(directory, this.#sweep(directory));
     }
   }
@@ -153,7 +154,7 @@ export class BackupDriver implements BackupPort {
 
   async #sweep(directory: string): Promise<void> {
     try {
-      // Earlier builds had one stage for all targets.
+      // Earlier builds had their stages in the pools, and at first one for all targets.
       const stages = (await readdir(directory)).filter((name) => `${name}-`.startsWith(this.#stagePrefix));
       for (const name of stages) await rm(join(directory, name), { recursive: true, force: true });
     } catch (error) {
@@ -181,10 +182,9 @@ export class BackupDriver implements BackupPort {
       loop,
       restic: (target) => this.restic(target, signal),
       client: () => this.clients.wait(action.job, signal),
-      stage: async (pool, target) => {
-        const directory = pool === undefined ? this.#home : store.pool(pool);
-        await this.#sweeps.get(directory);
-        return join(directory, `${this.#stagePrefix}${target}-${action.job}`);
+      stage: async (target) => {
+        await Promise.all([this.#home, MEMORY_DIRECTORY].map((directory) => this.#sweeps.get(directory)));
+        return join(this.#home, `${this.#stagePrefix}${target}-${action.job}`);
       },
       count: (more) => {
         signal.throwIfAborted();

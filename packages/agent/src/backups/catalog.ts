@@ -42,6 +42,11 @@ export function tagsOf({ name, uid, cluster, consistency, volumes }: Manifest, f
   return Object.entries(tags).flatMap(([key, value]) => ((value ?? null) === null ? [] : `n3x-${key}=${value}`));
 }
 
+/** The further tags of a step. Those of one backup have the same time, so a number orders them. */
+export function stepTags(number: number): string[] {
+  return [STEP_TAG, `n3x-number=${number}`];
+}
+
 /** The tags that describe a state. */
 export function stateTags({ clusterId, index, madeOn }: BackupHeader, recoveries: readonly Recovery[]): string[] {
   const formerly = recoveries.map(({ fromClusterId, atMs }) => `n3x-formerly=${fromClusterId}@${Math.round(atMs)}`);
@@ -83,6 +88,23 @@ async function readSnapshots(restic: Restic, words: readonly string[]): Promise<
     return { snapshots: [], isClean: false, refused: request.id };
   }
   throw new N3xError('N3X_DRIVER', `restic's list of target ${restic.target.name} is not readable`);
+}
+
+/** The newest step of a VM, unless a backup has followed it. Rejects when the repository cannot be listed. */
+export async function lastStep(
+  restic: Restic,
+  { uid, cluster }: Manifest,
+): Promise<{ readonly id: string; readonly number: number } | undefined> {
+  const { snapshots } = await readSnapshots(restic, ['--tag', `n3x-uid=${uid},n3x-cluster=${cluster}`]);
+  const own = snapshots.map(({ id, time, tags }) => {
+    const fact = (key: string) => Number(tags?.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1]) || 1;
+    const isStep = tags?.includes(STEP_TAG) === true;
+    return { id, isStep, order: fact('order'), atMs: Date.parse(time), number: fact('number') };
+  });
+  const last = own
+    .sort((a, b) => a.order - b.order || a.atMs - b.atMs || Number(b.isStep) - Number(a.isStep) || a.number - b.number)
+    .at(-1);
+  return last?.isStep === true ? last : undefined;
 }
 
 function gapText({ target }: Restic, unread: readonly string[]): string {

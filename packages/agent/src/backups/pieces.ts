@@ -1,12 +1,15 @@
-/** Cuts images into pieces that are named by their content, and leaves out the zeros. */
+/** Images, and their pieces in format 1. These are named by their content, and leave out the zeros. */
 import { subtle } from 'node:crypto';
 import { z } from 'zod';
 import { ImageFile } from '../drivers/storage/copy/image-file.ts';
+import { common, endOf, span, union, without } from '../drivers/storage/copy/ranges.ts';
 import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
 import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
 
 /** Images are read in windows of this many bytes. No piece crosses the edge of one. */
 export const WINDOW = 16 * 1_048_576;
+/** The time of a piece's file, or the earliest one. */
+export const PIECE_TIME_MS = 1e12;
 /** Zeros are found in blocks of this many bytes. */
 const BLOCK = 4096;
 /** Fewer zero bytes than this do not end a piece, so that a fragmented image has few pieces. */
@@ -37,7 +40,7 @@ export interface Piece {
 export interface Image {
   readonly pooled: PooledImage;
   readonly bytes: number;
-  /** The ranges that may hold data. */
+  /** The ranges that may hold data. With `changes`, this needs to be right only inside those. */
   readonly data: readonly ByteRange[];
   /** The ranges that may differ from the earlier backup. Absent when that is not known. */
   readonly changes?: readonly ByteRange[] | undefined;
@@ -72,21 +75,35 @@ export function filled(data: Buffer, gap: number): ByteRange[] {
   return found;
 }
 
-/** The ranges by the number of their window, cut at its edges. */
-function byWindow(ranges: readonly ByteRange[], bytes: number): Map<number, ByteRange[]> {
-  const windows = new Map<number, ByteRange[]>();
-  for (const range of ranges) {
-    const end = Math.min(bytes, range.offset + range.length);
-    for (let offset = range.offset; offset < end; ) {
-      const number = Math.floor(offset / WINDOW);
-      const length = Math.min(end, (number + 1) * WINDOW) - offset;
-      const found = windows.get(number) ?? [];
-      found.push({ offset, length });
-      windows.set(number, found);
-      offset += length;
-    }
+/** `data` up to its last block that is not zeros. */
+export function withoutZeroEnd(data: Buffer): Buffer {
+  for (let end = data.length; end > 0; ) {
+    const start = Math.floor((end - 1) / BLOCK) * BLOCK;
+    if (data.compare(ZEROS, 0, end - start, start, end) !== 0) return data.subarray(0, end);
+    end = start;
   }
-  return windows;
+  return data.subarray(0, 0);
+}
+
+/** The ranges in a window that may hold data. `earlier` has its pieces in the backup that the changes refer to. */
+export function mayHoldData(image: Image, window: readonly ByteRange[], earlier: readonly ByteRange[]): ByteRange[] {
+  const changed = image.changes === undefined ? window : common(window, image.changes);
+  return union(common(changed, image.data), without(common(window, earlier), changed));
+}
+
+/** The windows of the volume at `position`. Each has either the pieces that it keeps from `earlier`, or ranges to read. */
+export function* windowsOf(image: Image, position: number, earlier: Index['pieces']) {
+  const pieces = Object.entries(earlier).flatMap(([name, length]) => {
+    const place = placeOf(name);
+    return place?.position === position ? { name, offset: place.offset, length } : [];
+  });
+  const known = Map.groupBy(pieces, ({ offset }) => offset - (offset % WINDOW));
+  for (let start = 0; start < image.bytes; start += WINDOW) {
+    const window = span(start, Math.min(image.bytes, start + WINDOW));
+    const old = known.get(start) ?? [];
+    const isSame = image.changes !== undefined && common(window, image.changes).length === 0;
+    yield { start, kept: isSame ? old : [], ranges: isSame ? [] : mayHoldData(image, window, old) };
+  }
 }
 
 /**
@@ -98,25 +115,14 @@ export async function* piecesOf(
   position: number,
   earlier: Index['pieces'],
   count: (bytes: number) => void,
-): AsyncGenerator<Piece> {
-  const data = byWindow(image.data, image.bytes);
-  const changed = image.changes && byWindow(image.changes, image.bytes);
-  const known = Map.groupBy(Object.entries(earlier), ([name]) => {
-    const place = placeOf(name);
-    return place?.position === position ? Math.floor(place.offset / WINDOW) : -1;
-  });
+): AsyncGenerator<Piece, void> {
   await using file = await ImageFile.open(image.pooled, 'r');
-  for (let number = 0; number * WINDOW < image.bytes; number++) {
-    if (changed?.has(number) === false) {
-      for (const [name, length] of known.get(number) ?? []) yield { name, length };
-      continue;
-    }
-    const ranges = data.get(number);
-    if (ranges === undefined) continue;
-    const start = number * WINDOW;
+  for (const { start, kept, ranges } of windowsOf(image, position, earlier)) {
+    for (const { name, length } of kept) yield { name, length };
+    if (ranges.length === 0) continue;
     const window = Buffer.alloc(Math.min(WINDOW, image.bytes - start));
     for (const range of ranges) {
-      await file.read([range], window.subarray(range.offset - start));
+      await file.read([range], window.subarray(range.offset - start, endOf(range) - start));
       count(range.length);
     }
     for (const { offset, length } of filled(window, GAP)) {

@@ -1,17 +1,16 @@
 /** Actions that read a backup or a file. */
-import { PassThrough } from 'node:stream';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import { copyMib } from '@n3x/core/model/mirror';
-import { shortId } from '@n3x/core/model/vm-backups';
 import type { BackupActionOf, BackupResult, FilledVolume } from '@n3x/core/ports/backups';
 import { z } from 'zod';
 import { MIB } from '../drivers/storage/mirrors/engine.ts';
 import type { RawImage } from '../drivers/storage/mirrors/held-device.ts';
 import { intoImages, readArchive, type Sink } from './archive.ts';
+import { readBackup } from './download.ts';
 import { checkRepository, checkSlice } from './repository.ts';
-import { type Restic, ResticError } from './restic.ts';
+import type { Restic } from './restic.ts';
 import type { Work } from './work.ts';
 
 /** Work that is over after this many ms needs no estimate, which costs a run of restic. */
@@ -35,33 +34,6 @@ async function withEstimate(work: Work, restic: Restic, id: string, read: () => 
     await read();
   } finally {
     clearTimeout(timer);
-  }
-}
-
-/** Reads a whole backup. Rejects with `N3X_CORRUPT` if the repository opens, but the backup cannot be read. */
-export async function readBackup(restic: Restic, id: string, sink: Sink): Promise<void> {
-  const output = new PassThrough();
-  let failure: unknown;
-  const dumping = restic
-    .run(['dump', '--no-lock', '--archive', 'tar', id, '/'], { output })
-    .catch((error: unknown) => {
-      failure = error;
-    })
-    .finally(() => output.end());
-  try {
-    await readArchive(output, `backup ${shortId(id)}`, sink);
-  } catch (error) {
-    // When restic has given up, its reason is the better one.
-    if (!(failure instanceof ResticError) || failure.problem !== 'other') throw failure ?? error;
-    // A refused login or certificate is no damage.
-    await restic.open();
-    throw new N3xError(
-      'N3X_CORRUPT',
-      `backup ${shortId(id)} cannot be read from ${restic.target.name}: ${failure.said}`,
-    );
-  } finally {
-    output.destroy();
-    await dumping;
   }
 }
 

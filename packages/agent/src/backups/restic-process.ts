@@ -10,7 +10,7 @@ import { type Finding, findingOf, losesLock, mayLeaveLock, type Retry, retryIn }
 import { Stall } from './stall.ts';
 
 /** restic must end with n3xd, because the next n3xd clears the files that it reads. */
-const PREFIX = ['setpriv', '--pdeathsig', 'KILL', 'nice', '-n', '10', 'restic'] as const;
+const PREFIX = ['setpriv', '--pdeathsig', 'KILL', 'nice', '-n', '10'] as const;
 /** Time limit in ms of a run that keeps moving. */
 const RUN_MS = 21 * 86_400_000;
 /** In ms: the time that an interrupted restic gets to remove its lock, and the time after which nobody waits for it. */
@@ -38,6 +38,10 @@ export interface ResticRun {
   readonly isImpatient?: true | 'forLock';
   /** Another exit code that counts as success. */
   readonly alsoFine?: number;
+  /** A program with its arguments that replaces itself with restic. */
+  readonly prefix?: readonly string[];
+  /** Called when restic has got SIGKILL. */
+  readonly onKilled?: () => void;
 }
 
 /** What a process needs. */
@@ -95,14 +99,14 @@ class ResticProcess {
   }
 
   async run(): Promise<Ended> {
-    const { host, access, args, signal, cwd = '/', output } = this.#launch;
+    const { host, access, args, signal, cwd = '/', output, prefix = [] } = this.#launch;
     const cache = join(host.directory, 'cache');
     const fromMs = Date.now();
     // Deleting files moves few bytes, so restic's counters must show that it goes on.
     const showsCounters = this.#isExclusive || this.#launch.onLine !== undefined;
     const env = showsCounters ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
     let watching: Promise<OwnRun[]> | undefined;
-    const running = exec([...PREFIX, '--cache-dir', cache, ...access.options, ...args], {
+    const running = exec([...PREFIX, ...prefix, 'restic', '--cache-dir', cache, ...access.options, ...args], {
       env,
       timeoutMs: RUN_MS,
       keepBytes: OUTPUT_BYTES_MAX,
@@ -214,8 +218,12 @@ class ResticProcess {
   #end(pid: number): void {
     if (this.#timers.length > 0) return;
     if (this.#locks) signalProcess(pid, 'SIGINT');
+    const kill = (): void => {
+      signalGroup(pid, 'SIGKILL');
+      this.#launch.onKilled?.();
+    };
     this.#timers.push(
-      setTimeout(() => signalGroup(pid, 'SIGKILL'), this.#locks ? UNLOCK_MS : 0),
+      setTimeout(kill, this.#locks ? UNLOCK_MS : 0),
       setTimeout(() => this.#abandoned.resolve(ABANDONED), ABANDON_MS),
     );
   }

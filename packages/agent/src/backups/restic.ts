@@ -37,6 +37,11 @@ export class Restic {
     this.#signal = signal;
   }
 
+  /** The same repository, for runs that this signal ends too. */
+  until(signal: AbortSignal): Restic {
+    return new Restic(this.target, this.host, AbortSignal.any([this.#signal, signal]));
+  }
+
   /** Runs a command and returns its output. It removes dead locks, and waits a limited time for all others. */
   async run(args: readonly string[], run: Run = {}): Promise<RunResult> {
     const { lockWaitMs } = this.host.limits;

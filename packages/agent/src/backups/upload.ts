@@ -1,28 +1,30 @@
 /**
- * Stores a VM in a repository. restic reads files, so the pieces of the images are staged in a folder. A piece that the
- * parent snapshot has is only a hole with the right name, size and time: restic takes its content from the parent. New
- * pieces go in steps, after which they become holes too. So the folder stays small, whatever the size of the volumes.
+ * Stores a VM in a repository. restic reads only files, so it gets the pieces of the images as a file tree. A long backup
+ * takes several runs. Each but the last leaves a step: a snapshot that the next run builds on, and so does the next attempt.
  */
 
-import { join } from 'node:path';
-import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
-import { N3xError } from '@n3x/core/base/errors';
+import { describeError, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import type { Manifest } from '@n3x/core/model/backup-job';
 import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
-import { mkdir, open, rm, statfs, writeFile } from '../base/disk.ts';
-import { manifestFile } from './archive.ts';
-import { listStored, STEP_TAG, tagsOf, WHOLE_TAG } from './catalog.ts';
-import { folderOf, type Image, type Index, type Piece, piecesOf, sha256 } from './pieces.ts';
-import type { Restic } from './restic.ts';
+import type { RunResult } from '../base/exec.ts';
+import { lastStep, stepTags, tagsOf, WHOLE_TAG } from './catalog.ts';
+import { type FileTree, folderWith, newFile, ParentLost } from './file-tree.ts';
+import { planHashed } from './hashed-plan.ts';
+import type { Plan, Source } from './plan.ts';
+import { keepReserve } from './reserve.ts';
+import { type Restic, ResticError } from './restic.ts';
+import { hasProblem } from './restic-error.ts';
+import type { ResticRun } from './restic-process.ts';
+import { type Pace, stepBytes } from './step-size.ts';
+import { TreeMount } from './tree-mount.ts';
+import { stageBytes, withStage } from './tree-stage.ts';
+import { planWindows } from './window-plan.ts';
 
-/** Most bytes of new pieces in one step. A step also takes at most a quarter of the free space. */
-const STEP_BYTES = 2 * 1024 ** 3;
-/** The time of every piece, in seconds. Its name already says what it contains. */
-const PIECE_TIME = 1_000_000_000;
 /** restic's exit code for a snapshot that it has made although a file gave trouble. */
 const INCOMPLETE = 3;
+/** Without this feature of restic 0.17, each folder has the number of the mount's device, which may differ next time. */
+const NO_DEVICE_IDS = 'device-id-for-hardlinks';
 
 const summarySchema = z.object({
   message_type: z.literal('summary'),
@@ -32,19 +34,17 @@ const summarySchema = z.object({
 });
 
 /** One backup. */
-export interface Upload {
-  readonly restic: Restic;
-  /** A folder that it may create and delete. */
-  readonly stage: string;
-  readonly manifest: Manifest;
+export interface Upload extends Source {
   readonly facts: BackupFacts;
-  readonly images: readonly Image[];
-  /** The earlier backup that the `changes` of the images refer to. */
-  readonly parent: { readonly id: string; readonly index: Index } | undefined;
-  readonly source: Index['source'];
-  /** Is told of bytes that were read, and throws when the job has ended. */
-  readonly count: (bytes: number) => void;
+  /** Whether it must be in format 1. */
+  readonly isForOldHosts?: boolean | undefined;
+  /** A path whose last name marks the stages of this host. */
+  readonly stage: string;
+  /** Is told how many bytes it will have read at its end. */
+  readonly expect?: (bytes: number) => void;
+  /** For tests: the size of all steps, and whether to act like a host that cannot mount. */
   readonly stepBytes?: number;
+  readonly isStaged?: boolean;
 }
 
 /** A finished backup. */
@@ -56,124 +56,139 @@ export interface Uploaded {
   readonly hasSteps: boolean;
 }
 
-/** restic has read a hole, because the repository has lost the data of the parent. */
-class ParentLost extends N3xError {
-  constructor(target: string) {
-    super('N3X_CORRUPT', `backup target ${target} loses data: run \`n3xctl backup verify --target ${target}\``);
+async function canMount(restic: Restic): Promise<boolean> {
+  const lastFile = newFile('', 0, () => Buffer.alloc(0));
+  try {
+    await (await TreeMount.of({ root: folderWith('', []), lastFile, newFiles: 0, knownFiles: 0 }, restic)).close();
+    return true;
+  } catch (error) {
+    restic.host.journal.log('warn', 'backup.cannotMount', { error: describeError(error) });
+    return false;
   }
 }
 
-/** The folder of one attempt. */
-class Stage {
+/** The variables for `restic backup`. restic refuses a feature that it does not know. */
+async function variablesFor(restic: Restic): Promise<string[]> {
+  const features = await restic.run(['features', '--no-lock']).catch((error: unknown) => {
+    if (error instanceof ResticError) return undefined;
+    throw error;
+  });
+  // restic records this path, and its users group snapshots by it. A mount without a mount point has no other.
+  const path = 'PWD=/proc/self/cwd';
+  return features?.stdout.includes(NO_DEVICE_IDS) ? [path, `RESTIC_FEATURES=${NO_DEVICE_IDS}`] : [path];
+}
+
+/** The runs of one backup. */
+class Uploader {
   readonly #upload: Upload;
-  /** Names of the pieces that are holes. */
-  readonly #holes = new Set<string>();
-  #fresh: Piece[] = [];
-  #parentId: string | undefined;
-  freshBytes = 0;
-  addedBytes = 0;
+  readonly #variables: readonly string[];
+  readonly #isStaged: boolean;
+  /** The number of the VM's last step. */
+  #steps: number;
+  #addedBytes = 0;
 
-  constructor(upload: Upload) {
+  constructor(upload: Upload, variables: readonly string[], isStaged: boolean, steps: number) {
     this.#upload = upload;
-    this.#parentId = upload.parent?.id;
+    this.#variables = variables;
+    this.#isStaged = isStaged;
+    this.#steps = steps;
   }
 
-  /** Stages a piece, as a hole if it has no data. Does nothing if it is a hole already. */
-  async put({ name, length, data }: Piece): Promise<void> {
-    if (this.#holes.has(name)) return;
-    await using file = await open(join(this.#upload.stage, name), 'w', 0o600);
-    if (data === undefined) {
-      await file.truncate(length);
-      this.#holes.add(name);
-    } else {
-      await file.writeFile(data);
-      this.#fresh.push({ name, length });
-      this.freshBytes += length;
+  async follow(plan: Plan): Promise<Uploaded> {
+    const { restic } = this.#upload;
+    const totalBytes = plan.leftBytes;
+    let parentId = plan.parentId;
+    for (let pace: Pace | undefined; ; ) {
+      const { leftBytes } = plan;
+      const fromMs = performance.now();
+      const newBytes = this.#upload.stepBytes ?? stepBytes(totalBytes, leftBytes, pace);
+      const { tree, isWhole } = await plan.next({
+        newBytes,
+        stagedBytes: this.#isStaged ? await stageBytes() : undefined,
+      });
+      const made = await this.#store(tree, isWhole ? [WHOLE_TAG] : stepTags(++this.#steps), parentId);
+      parentId = made.snapshot_id;
+      this.#addedBytes += made.data_added;
+      pace = { ms: performance.now() - fromMs, readBytes: leftBytes - plan.leftBytes, addedBytes: made.data_added };
+      if (!isWhole) continue;
+      // Old versions of restic report only the first digits.
+      const ids = parentId.length === 64 ? [parentId] : await restic.list('snapshots');
+      const id = ids.find((one) => one.startsWith(made.snapshot_id));
+      if (id === undefined) throw new ParentLost(restic.target.name);
+      return { id, addedBytes: this.#addedBytes, hasSteps: this.#steps > 0 };
     }
-    await file.utimes(PIECE_TIME, PIECE_TIME);
   }
 
-  /** Removes the pieces of the parent that the new backup does not have. */
-  async keepOnly(pieces: Index['pieces']): Promise<void> {
-    for (const name of [...this.#holes].filter((one) => !(one in pieces))) {
-      await rm(join(this.#upload.stage, name));
-      this.#holes.delete(name);
-    }
-  }
-
-  /** Makes a snapshot of the folder, and returns the first digits of its id. */
-  async store(tag: string): Promise<string> {
+  async #store(tree: FileTree, tags: readonly string[], parentId: string | undefined) {
     const { restic, stage, manifest, facts } = this.#upload;
     const args = [
       ...['backup', '--json', '--quiet', '--ignore-inode', '--ignore-ctime', '--host', facts.cluster],
       ...['--time', new Date(manifest.atMs).toISOString().slice(0, 19).replace('T', ' ')],
-      ...['--tag', [tag, ...tagsOf(manifest, facts)].join(',')],
-      ...(this.#parentId === undefined ? ['--force'] : ['--parent', this.#parentId]),
+      ...['--tag', [...tags, ...tagsOf(manifest, facts)].join(',')],
+      ...(parentId === undefined ? ['--force', '.'] : ['--parent', parentId, '.']),
     ];
-    const { code, stdout } = await restic.run([...args, '.'], { cwd: stage, alsoFine: INCOMPLETE });
+    const { code, stdout } = this.#isStaged
+      ? await withStage(tree, stage, (path) => restic.run(args, this.#runIn(path)))
+      : await this.#runMounted(tree, args);
     const summary = stdout
       .split('\n')
       .flatMap((line) => summarySchema.safeParse(parseJson(line)).data ?? [])
       .at(-1);
     if (summary === undefined) throw new N3xError('N3X_DRIVER', 'restic has not said which snapshot it has made');
-    if (code === INCOMPLETE || summary.files_unmodified !== this.#holes.size) {
-      await restic.run(['forget', summary.snapshot_id]);
-      throw new ParentLost(restic.target.name);
+    if (code !== INCOMPLETE && summary.files_unmodified === tree.knownFiles) return summary;
+    await restic.run(['forget', summary.snapshot_id]);
+    throw new ParentLost(restic.target.name);
+  }
+
+  /** `env` enters the tree. Node would wait for that in its main thread, which must answer the kernel meanwhile. */
+  #runIn(path: string): ResticRun {
+    return { prefix: ['env', '-C', path, ...this.#variables], alsoFine: INCOMPLETE };
+  }
+
+  async #runMounted(tree: FileTree, args: readonly string[]): Promise<RunResult> {
+    const { restic } = this.#upload;
+    await using mount = await TreeMount.of(tree, restic);
+    try {
+      return await restic.until(mount.failure).run(args, { ...this.#runIn(mount.path), onKilled: () => mount.close() });
+    } catch (error) {
+      if (!hasProblem(error, 'silent') || !mount.isLoading) throw error;
+      throw new N3xError('N3X_DRIVER', `a pool of host ${restic.host.name} does not answer: check its disks`);
     }
-    this.#parentId = summary.snapshot_id;
-    this.addedBytes += summary.data_added;
-    for (const piece of this.#fresh.splice(0)) await this.put(piece);
-    this.freshBytes = 0;
-    return summary.snapshot_id;
   }
 }
 
-async function attempt(upload: Upload): Promise<Uploaded> {
-  const { restic, manifest, images, source, count } = upload;
-  const earlier = upload.parent?.index.pieces ?? {};
-  await rm(upload.stage, { recursive: true, force: true });
-  await mkdir(upload.stage, { recursive: true, mode: 0o700 });
-  for (const position of images.keys()) await mkdir(join(upload.stage, folderOf(position)), { recursive: true });
-  const { bavail, bsize } = await statfs(upload.stage);
-  const stepBytes = upload.stepBytes ?? Math.min(STEP_BYTES, (bavail * bsize) / 4);
-  const stage = new Stage(upload);
-  // Each step is the parent of the next, so it must have all earlier pieces that may still be needed.
-  for (const [name, length] of Object.entries(earlier)) {
-    if (images.some((_, position) => name.startsWith(folderOf(position)))) await stage.put({ name, length });
-  }
-  const first = manifestFile(manifest);
-  const index: Index = { manifest: await sha256(first), pieces: {}, ...(source === undefined ? {} : { source }) };
-  let hasSteps = false;
-  for (const [position, image] of images.entries()) {
-    for await (const piece of piecesOf(image, position, earlier, count)) {
-      if (stage.freshBytes > 0 && stage.freshBytes + piece.length > stepBytes) {
-        await stage.store(STEP_TAG);
-        hasSteps = true;
-      }
-      index.pieces[piece.name] = piece.length;
-      await stage.put(piece);
-    }
-  }
-  await stage.keepOnly(index.pieces);
-  await writeFile(join(upload.stage, MANIFEST_FILE), first);
-  await writeFile(join(upload.stage, INDEX_FILE), JSON.stringify(index));
-  const digits = await stage.store(WHOLE_TAG);
-  // Old versions of restic report only the first digits.
-  const id =
-    digits.length === 64 ? digits : (await listStored(restic)).stored.find((one) => one.id.startsWith(digits))?.id;
-  if (id === undefined) throw new ParentLost(restic.target.name);
-  return { id, addedBytes: stage.addedBytes, hasSteps };
-}
-
-/** Makes one backup. If the repository has lost data of the parent, it stores everything again. */
+/**
+ * Makes one backup. If the repository has lost data that it builds on, it stores everything again. It leaves no snapshot
+ * with the tag of a backup when an image cannot be read.
+ */
 export async function upload(asked: Upload): Promise<Uploaded> {
+  const { restic, manifest, isForOldHosts } = asked;
+  let readBytes = 0;
+  const count = (bytes: number): void => {
+    readBytes += bytes;
+    asked.count(bytes);
+  };
+  const planOf = async (parent: Source['parent'], stepId: Promise<string | undefined>): Promise<Plan> => {
+    const source = { ...asked, parent, count };
+    const before = readBytes;
+    const plan = await (isForOldHosts === true ? stepId.then(() => planHashed(source)) : planWindows(source, stepId));
+    asked.expect?.(before + plan.readBytes);
+    return plan;
+  };
+  // This also finds out whether the repository can be used at all.
+  const step = lastStep(restic, manifest);
+  await using plan = await planOf(
+    asked.parent,
+    step.then((found) => found?.id),
+  );
+  await keepReserve(restic);
+  const [variables, mounts] = await Promise.all([variablesFor(restic), asked.isStaged !== true && canMount(restic)]);
+  const uploader = new Uploader(asked, variables, !mounts, (await step)?.number ?? 0);
   try {
-    return await attempt(asked);
+    return await uploader.follow(plan);
   } catch (error) {
-    if (!(error instanceof ParentLost) || asked.parent === undefined) throw error;
-    const images = asked.images.map((image) => ({ ...image, changes: undefined }));
-    return { ...(await attempt({ ...asked, images, parent: undefined })), hasSteps: true };
-  } finally {
-    await rm(asked.stage, { recursive: true, force: true });
+    if (!(error instanceof ParentLost) || plan.parentId === undefined) throw error;
+    await using again = await planOf(undefined, Promise.resolve(undefined));
+    return { ...(await uploader.follow(again)), hasSteps: true };
   }
 }

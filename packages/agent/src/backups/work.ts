@@ -17,7 +17,7 @@ export interface Work {
   loop(): { readonly state: ClusterState; readonly status: { readonly term: number } };
   restic(target: Restic['target']): Restic;
   /** The folder in which this job may stage files. */
-  stage(pool: string | undefined, target: string): Promise<string>;
+  stage(target: string): Promise<string>;
   /** Waits for the client of an export or import. */
   client(): Promise<Duplex>;
   /** Adds to the progress. Throws when the signal has aborted. */

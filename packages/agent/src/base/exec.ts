@@ -1,6 +1,11 @@
 /** The only module that starts other programs: argument arrays (never a shell), time limits, output limits. */
 
-import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import {
+  type ChildProcess,
+  type ChildProcessByStdio,
+  type ChildProcessWithoutNullStreams,
+  spawn,
+} from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { constants, setPriority } from 'node:os';
@@ -264,6 +269,16 @@ export function execPiped(argv: readonly [string, ...string[]]): ChildProcessWit
   const [command, ...args] = argv;
   const stdio = covering(['pipe', 'pipe', 'pipe']);
   return spawn(command, args, { env: childEnvironment(), stdio }) as ChildProcessWithoutNullStreams;
+}
+
+/** A program of {@link execReading}. */
+export type Reading = ChildProcessByStdio<null, Readable, Readable>;
+
+/** Starts a tool with a descriptor as its input. Its output is a socket, which closes at the latest when the daemon ends. */
+export function execReading(argv: readonly [string, ...string[]], input: number | undefined): Reading {
+  const [command, ...args] = argv;
+  const stdio = covering<number | 'ignore' | 'pipe'>([input ?? 'ignore', 'pipe', 'pipe']);
+  return spawn(command, args, { cwd: '/', env: toolEnvironment(), stdio, detached: true }) as Reading;
 }
 
 /** Signals the process group led by `pid`. False when the group no longer exists. */

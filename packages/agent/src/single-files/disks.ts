@@ -10,7 +10,9 @@ import type { Snapshot } from '@n3x/core/model/snapshot';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
 import type { VmVolume } from '@n3x/core/model/volume';
-import { parseManifest } from '../backups/archive.ts';
+import { formatOf, parseManifest } from '../backups/archive.ts';
+import { isPieceOf, loadList } from '../backups/download.ts';
+import { PIECE_BYTES, piecePath, windowAt } from '../backups/piece-list.ts';
 import { indexSchema, placeOf, sha256, WINDOW } from '../backups/pieces.ts';
 import type { Restic } from '../backups/restic.ts';
 import { open } from '../base/disk.ts';
@@ -42,8 +44,13 @@ interface StoredPiece {
   readonly name: string;
   readonly offset: number;
   readonly length: number;
-  readonly hash: string;
+  /** Pieces with the same key have the same content. */
+  readonly key: string;
+  isRight(data: Buffer): Promise<boolean> | boolean;
 }
+
+/** The pieces of the volume at `position` that may have bytes between two offsets. */
+type PiecesIn = (position: number, from: number, to: number) => StoredPiece[];
 
 type Declared = readonly Pick<VmVolume, 'name' | 'declared'>[];
 
@@ -80,19 +87,19 @@ class PieceCache {
 
   get(piece: StoredPiece): Promise<Buffer> {
     return this.#turn.run(async () => {
-      const data = this.#kept.get(piece.hash) ?? (await this.#fetch(piece));
-      if (!this.#kept.delete(piece.hash)) this.#bytes += data.length;
-      this.#kept.set(piece.hash, data);
-      for (const [hash, { length }] of this.#kept) {
+      const data = this.#kept.get(piece.key) ?? (await this.#fetch(piece));
+      if (!this.#kept.delete(piece.key)) this.#bytes += data.length;
+      this.#kept.set(piece.key, data);
+      for (const [key, { length }] of this.#kept) {
         if (this.#bytes <= CACHE_BYTES) break;
-        this.#kept.delete(hash);
+        this.#kept.delete(key);
         this.#bytes -= length;
       }
       return data;
     });
   }
 
-  async #fetch({ name, offset, length, hash }: StoredPiece): Promise<Buffer> {
+  async #fetch({ name, offset, length, isRight }: StoredPiece): Promise<Buffer> {
     const data = Buffer.alloc(length);
     let filled = 0;
     const output = new Writable({
@@ -102,23 +109,50 @@ class PieceCache {
       },
     });
     await this.#restic.run(['dump', '--no-lock', this.#id, `/${name}`], { output, isImpatient: true });
-    if ((await sha256(data)) !== hash) throw damaged(this.#id, `a volume has wrong data after byte ${offset}`);
+    if (!(await isRight(data))) throw damaged(this.#id, `a volume has wrong data after byte ${offset}`);
     return data;
   }
+}
+
+/** The starts of the windows of this size between two offsets. */
+function windowStarts(from: number, to: number, bytes: number): number[] {
+  const first = Math.floor(from / bytes);
+  return Array.from({ length: Math.ceil(to / bytes) - first }, (_, at) => (first + at) * bytes);
+}
+
+/** For format 1. `manifest` is the text of its `vm.json`. */
+async function hashedPieces(restic: Restic, id: string, manifest: string): Promise<PiecesIn> {
+  const index = indexSchema.safeParse(parseJson(await restic.file(id, INDEX_FILE))).data;
+  if (index?.manifest !== (await sha256(Buffer.from(manifest))))
+    throw damaged(id, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
+  const pieces = Object.entries(index.pieces).flatMap(([name, length]) => {
+    const place = placeOf(name);
+    if (place === undefined) return [];
+    const isRight = async (data: Buffer) => (await sha256(data)) === place.hash;
+    return { ...place, name, length, key: place.hash, isRight };
+  });
+  const windows = Map.groupBy(pieces, ({ position, offset }) => `${position}/${offset - (offset % WINDOW)}`);
+  return (position, from, to) =>
+    windowStarts(from, to, WINDOW).flatMap((start) => windows.get(`${position}/${start}`) ?? []);
+}
+
+/** For format 2. */
+async function listedPieces(restic: Restic, id: string): Promise<PiecesIn> {
+  const { list } = await loadList(restic, id, true);
+  return (position, from, to) =>
+    windowStarts(from, to, PIECE_BYTES).map((offset) => {
+      const window = windowAt(position, offset);
+      const name = piecePath(window);
+      const isRight = (data: Buffer) => isPieceOf(list, window, data);
+      return { name, offset, length: list.get(window).length, key: name, isRight };
+    });
 }
 
 /** The disks of a backup. They fetch only the pieces that are read. */
 export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
   const text = await restic.file(id, MANIFEST_FILE);
   const { spec, volumes, declared } = parseManifest(text, `backup ${shortId(id)}`);
-  const index = indexSchema.safeParse(parseJson(await restic.file(id, INDEX_FILE))).data;
-  if (index?.manifest !== (await sha256(Buffer.from(text))))
-    throw damaged(id, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
-  const pieces = Object.entries(index.pieces).flatMap(([name, length]) => {
-    const place = placeOf(name);
-    return place === undefined ? [] : { ...place, name, length };
-  });
-  const windows = Map.groupBy(pieces, ({ position, offset }) => `${position}/${Math.floor(offset / WINDOW)}`);
+  const piecesIn = await (formatOf(text) === 1 ? hashedPieces(restic, id, text) : listedPieces(restic, id));
   const cache = new PieceCache(restic, id);
   const disks = volumes.map(
     ({ name, sizeMib }, position): Disk => ({
@@ -127,12 +161,10 @@ export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
       mountPoint: mountPointOf(spec, name, declared),
       read: async (offset, length) => {
         const data = Buffer.alloc(length);
-        for (let number = Math.floor(offset / WINDOW); number * WINDOW < offset + length; number++) {
-          for (const piece of windows.get(`${position}/${number}`) ?? []) {
-            const from = Math.max(offset, piece.offset);
-            const to = Math.min(offset + length, piece.offset + piece.length);
-            if (from < to) (await cache.get(piece)).copy(data, from - offset, from - piece.offset, to - piece.offset);
-          }
+        for (const piece of piecesIn(position, offset, offset + length)) {
+          const from = Math.max(offset, piece.offset);
+          const to = Math.min(offset + length, piece.offset + piece.length);
+          if (from < to) (await cache.get(piece)).copy(data, from - offset, from - piece.offset, to - piece.offset);
         }
         return data;
       },

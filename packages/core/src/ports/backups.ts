@@ -31,6 +31,8 @@ export type BackupAction = { readonly job: string } & (
       readonly facts: BackupFacts;
       /** Whether the cluster's state follows the VM. */
       readonly withState?: boolean;
+      /** Whether hosts of earlier releases must be able to restore it. */
+      readonly isForOldHosts?: true;
       /** An earlier backup, and the snapshot from which it was made. Either may be gone. */
       readonly parent?: { readonly id: string; readonly base: Snapshot | undefined };
     } & Saved)

@@ -128,6 +128,7 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
       ...save,
       facts: factsOf(begun),
       withState: savesState(state, job),
+      ...(!inForce(state, 8) && { isForOldHosts: true }),
       ...(job.full || parent === undefined ? {} : { parent }),
     };
   }

@@ -1,0 +1,186 @@
+/** Reads backups of both formats from a repository. */
+import { PassThrough } from 'node:stream';
+import { crc32 } from 'node:zlib';
+import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
+import { N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
+import type { Manifest } from '@n3x/core/model/backup-job';
+import { shortId } from '@n3x/core/model/vm-backups';
+import { damaged, filesIn, formatOf, parseManifest, readArchive, type Sink } from './archive.ts';
+import {
+  FACTS_FILE,
+  type Facts,
+  factsSchema,
+  folderAt,
+  folderNames,
+  LIST_FILE,
+  LIST_FOLDER,
+  PIECE_BYTES,
+  PieceList,
+  piecePath,
+  startOf,
+  windowAt,
+} from './piece-list.ts';
+import { type Restic, ResticError } from './restic.ts';
+
+const MIB = 1_048_576;
+/** Enough for 160 TiB of data. */
+const LIST_BYTES_MAX = 512 * MIB;
+/** restic may get this many bytes ahead of the writes. */
+const AHEAD_BYTES = 16 * MIB;
+
+/** A byte of a backup: the position of its volume, and its offset there. */
+export interface Place {
+  readonly position: number;
+  readonly offset: number;
+}
+
+/** The folder `whole` of a backup in format 2. */
+export interface Listed {
+  readonly facts: Facts;
+  readonly list: PieceList;
+}
+
+const nameOf = (id: string): string => `backup ${shortId(id)}`;
+
+/** Gives `read` a folder as a tar stream. When restic has given up, it rejects with restic's reason, which is the better one. */
+async function dump<T>(
+  restic: Restic,
+  id: string,
+  { path, isImpatient = false }: { readonly path: string; readonly isImpatient?: boolean },
+  read: (stream: PassThrough) => Promise<T>,
+): Promise<T> {
+  const output = new PassThrough({ writableHighWaterMark: AHEAD_BYTES });
+  let failure: unknown;
+  const dumping = restic
+    .run(['dump', '--no-lock', '--archive', 'tar', id, path], { output, ...(isImpatient && { isImpatient }) })
+    .catch((error: unknown) => {
+      failure = error;
+    })
+    .finally(() => output.end());
+  try {
+    return await read(output);
+  } catch (error) {
+    throw failure ?? error;
+  } finally {
+    output.destroy();
+    await dumping;
+  }
+}
+
+/** Rejects with a `ResticError` for a backup in format 1. */
+export function loadList(restic: Restic, id: string, isImpatient: boolean): Promise<Listed> {
+  return dump(restic, id, { path: `/${LIST_FOLDER}`, isImpatient }, async (stream) => {
+    const files = filesIn(stream, nameOf(id), (name) => (name.endsWith(FACTS_FILE) ? MIB : LIST_BYTES_MAX));
+    const [, text] = (await files.next()).value;
+    const [name, bytes] = (await files.next()).value;
+    const facts = factsSchema.safeParse(parseJson(text.toString())).data;
+    const list = name.endsWith(LIST_FILE) ? PieceList.decode(bytes) : undefined;
+    if (facts === undefined || list === undefined) throw damaged(nameOf(id), 'its list of pieces is not valid');
+    return { facts, list };
+  });
+}
+
+/** Whether this is the piece that the list has for a window. */
+export function isPieceOf(list: PieceList, window: number, data: Buffer): boolean {
+  const { length, crc } = list.get(window);
+  return data.length === length && crc32(data) === crc;
+}
+
+/** One reading of a backup in format 2. */
+interface Reading {
+  readonly what: string;
+  readonly manifest: Manifest;
+  readonly list: PieceList;
+  readonly sink: Sink;
+}
+
+/** Reads the pieces of these folders. Only the list shows a missing one: restic ends a dump silently at a damaged folder. */
+async function readPieces(
+  files: ReturnType<typeof filesIn>,
+  folders: readonly number[],
+  { what, manifest, list, sink }: Reading,
+): Promise<void> {
+  for (const window of list.pieces(folders)) {
+    let [name, data] = (await files.next()).value;
+    // A window of zeros leaves an empty file.
+    while (data.length === 0) [name, data] = (await files.next()).value;
+    const { position, offset } = startOf(window);
+    const volume = manifest.volumes[position];
+    if (volume === undefined || name !== piecePath(window) || offset + data.length > volume.sizeMib * MIB)
+      throw damaged(what, 'its pieces are not those in its list');
+    if (!isPieceOf(list, window, data))
+      throw damaged(what, `volume ${volume.name} has wrong data after byte ${offset}`);
+    await sink.piece(position, offset, data);
+  }
+}
+
+/** The folders from the one with `from` on, by the fewest paths that have them and no earlier ones. */
+function pathsFrom(list: PieceList, from: Place): Map<string, number[]> {
+  const first = folderAt(windowAt(from.position, from.offset));
+  const all = list.folders();
+  const before = all.findLast((folder) => folder < first);
+  const skipped = before === undefined ? [] : folderNames(before);
+  return Map.groupBy(
+    all.filter((folder) => folder >= first),
+    (folder) => {
+      const names = folderNames(folder);
+      return ['/volumes', ...names.slice(0, names.findIndex((name, at) => name !== skipped[at]) + 1)].join('/');
+    },
+  );
+}
+
+async function readFrom(restic: Restic, id: string, sink: Sink, from: Place, listed: Promise<Listed>): Promise<void> {
+  const what = nameOf(id);
+  const text = await restic.file(id, MANIFEST_FILE);
+  if (formatOf(text) === 1) return await dump(restic, id, { path: '/' }, (stream) => readArchive(stream, what, sink));
+  const reading = { what, sink, manifest: parseManifest(text, what), list: (await listed).list };
+  sink.begin?.(reading.manifest);
+  for (const [path, folders] of pathsFrom(reading.list, from)) {
+    await dump(restic, id, { path }, (stream) =>
+      readPieces(
+        filesIn(stream, what, () => PIECE_BYTES),
+        folders,
+        reading,
+      ),
+    );
+  }
+}
+
+function readAll(restic: Restic, id: string, sink: Sink, listed: Promise<Listed>): Promise<void> {
+  const what = nameOf(id);
+  return dump(restic, id, { path: '/' }, (stream) =>
+    readArchive(stream, what, sink, async (manifest, files) => {
+      const { list } = await listed;
+      await readPieces(files, list.folders(), { what, manifest, list, sink });
+    }),
+  );
+}
+
+/**
+ * Gives `sink` the pieces of a backup in their order, each after its check. With `from`, it leaves out those that end before
+ * that byte, and in format 2 it fetches at most a GiB of them. Rejects with `N3X_CORRUPT` if the repository opens, but the
+ * backup cannot be read.
+ */
+export async function readBackup(restic: Restic, id: string, sink: Sink, from?: Place): Promise<void> {
+  const over = new AbortController();
+  // The format is not known yet. But each run of restic takes a while to start, so the two start together.
+  const listed = loadList(restic.until(over.signal), id, false);
+  const settled = Promise.allSettled([listed]);
+  try {
+    if (from === undefined) return await readAll(restic, id, sink, listed);
+    const piece: Sink['piece'] = (position, offset, data) => {
+      const isDue = position === from.position ? offset + data.length > from.offset : position > from.position;
+      return isDue ? sink.piece(position, offset, data) : undefined;
+    };
+    await readFrom(restic, id, { begin: (manifest) => sink.begin?.(manifest), piece }, from, listed);
+  } catch (error) {
+    if (!(error instanceof ResticError) || error.problem !== 'other') throw error;
+    // A refused login or certificate is no damage.
+    await restic.open();
+    throw new N3xError('N3X_CORRUPT', `${nameOf(id)} cannot be read from ${restic.target.name}: ${error.said}`);
+  } finally {
+    over.abort();
+    await settled;
+  }
+}

@@ -1,0 +1,48 @@
+/** The files that one run of `restic backup` sees. They exist only as a description. */
+import { N3xError } from '@n3x/core/base/errors';
+
+/** One file. restic takes it from the parent snapshot if that has it with the same size and time. */
+export interface TreeFile {
+  readonly name: string;
+  /** Its content may turn out to be shorter. restic stores what it has read. */
+  readonly bytes: number;
+  readonly timeMs: number;
+  /**
+   * Absent if the parent snapshot has the file. Files are read one at a time, in the order of their paths. The result may
+   * be a part of `buffer`, which has `bytes` or more.
+   */
+  readonly read?: (buffer: Buffer) => Promise<Buffer>;
+}
+
+/** One folder. */
+export interface TreeFolder {
+  readonly name: string;
+  /** Sorted by name, and the same at each call. */
+  entries(): readonly (TreeFile | TreeFolder)[];
+}
+
+/** The files of one snapshot. The last one can be read, and describes the others. */
+export interface FileTree {
+  readonly root: TreeFolder;
+  /** The numbers of the files with and without `read`. */
+  readonly newFiles: number;
+  readonly knownFiles: number;
+  readonly lastFile: TreeFile;
+}
+
+/** restic has not taken from the parent snapshot exactly the files that it should have. */
+export class ParentLost extends N3xError {
+  constructor(target: string) {
+    super('N3X_CORRUPT', `backup target ${target} loses data: run \`n3xctl backup verify --target ${target}\``);
+  }
+}
+
+/** A folder with these entries. */
+export function folderWith(name: string, entries: readonly (TreeFile | TreeFolder)[]): TreeFolder {
+  return { name, entries: () => entries };
+}
+
+/** A file that restic always reads, because it has the present time. */
+export function newFile(name: string, bytes: number, content: () => Buffer): TreeFile {
+  return { name, bytes, timeMs: Date.now(), read: async () => content() };
+}

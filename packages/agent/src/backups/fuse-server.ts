@@ -1,0 +1,300 @@
+/**
+ * Answers the kernel's requests for a read-only file tree. Sources: fuse(4) and `linux/fuse.h`, protocol 7.28.
+ *
+ * restic leaves out a file that it cannot read, and still makes its snapshot. But it cannot finish without the last file.
+ * So that one is never answered, not even with an error, unless all others are in memory or delivered.
+ */
+import { constants } from 'node:os';
+import type { FileTree, TreeFile, TreeFolder } from './file-tree.ts';
+
+const OPCODE = {
+  lookup: 1,
+  forget: 2,
+  getattr: 3,
+  open: 14,
+  read: 15,
+  release: 18,
+  init: 26,
+  opendir: 27,
+  releasedir: 29,
+  interrupt: 36,
+  batchForget: 42,
+  readdirplus: 44,
+} as const;
+/** `FUSE_DO_READDIRPLUS`, `FUSE_PARALLEL_DIROPS` and `FUSE_MAX_PAGES`. */
+const INIT_FLAGS = (1 << 13) | (1 << 18) | (1 << 22);
+/** `FOPEN_DIRECT_IO`: reads bypass the page cache, and end where the server says. */
+const DIRECT_IO = 1;
+/** Sizes of `fuse_in_header`, `fuse_entry_out`, and `fuse_dirent` without its name. */
+const HEADER_BYTES = 40;
+const ENTRY_BYTES = 128;
+const DIRENT_BYTES = 24;
+/** For how many seconds the kernel may keep names and attributes. They never change. */
+const VALID_SECONDS = 1e8;
+const FOLDER_TIME_MS = 1e12;
+/** A node's id is the number of its folder times this, plus its position there. Both count from 1, apart from the root's folder. */
+const FOLDER_IDS = 2 ** 28;
+/** Maximum numbers of listings in memory, and of open files. restic has about three open. */
+const LISTINGS_MAX = 16;
+const OPEN_MAX = 64;
+const EMPTY = Buffer.alloc(0);
+const { EBADF, EIO, EMFILE, ENOENT, ENOSYS } = constants.errno;
+
+type TreeNode = TreeFile | TreeFolder;
+
+interface Listing {
+  readonly entries: readonly TreeNode[];
+  positions?: ReadonlyMap<string, number>;
+}
+
+interface OpenFile {
+  readonly file: TreeFile;
+  /** Undefined after a failure. */
+  readonly loaded: Promise<{ readonly buffer: Buffer; readonly content: Buffer } | undefined>;
+}
+
+/** What a server tells its owner. */
+export interface FuseLink {
+  /** Writes one reply to the device. */
+  send(parts: readonly Buffer[]): void;
+  /** The tree cannot be delivered. The reader must be ended. */
+  fail(error: unknown): void;
+  /** The error for a reader that opens other files than the new ones. */
+  mismatch(): Error;
+}
+
+const readNumber = (buffer: Buffer, at: number): number => Number(buffer.readBigUInt64LE(at));
+
+function writeNumber(buffer: Buffer, value: number, at: number): void {
+  buffer.writeUInt32LE(value % 2 ** 32, at);
+  buffer.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
+}
+
+/** Writes a `fuse_attr`. restic stores all of it, so it has nothing that differs between two mounts. */
+function writeAttributes(buffer: Buffer, node: TreeNode, at: number): void {
+  const isFile = 'bytes' in node;
+  const timeMs = isFile ? node.timeMs : FOLDER_TIME_MS;
+  // The inode number stays 0. An old `restic stats` takes files with any other equal number for hard links.
+  writeNumber(buffer, isFile ? node.bytes : 0, at + 8);
+  for (let time = 0; time < 3; time++) {
+    writeNumber(buffer, Math.floor(timeMs / 1000), at + 24 + 8 * time);
+    buffer.writeUInt32LE((timeMs % 1000) * 1e6, at + 48 + 4 * time);
+  }
+  buffer.writeUInt32LE(isFile ? 0o100600 : 0o040700, at + 60);
+  buffer.writeUInt32LE(1, at + 64);
+}
+
+/** Writes a `fuse_entry_out`. */
+function writeEntry(buffer: Buffer, id: number, node: TreeNode, at: number): void {
+  writeNumber(buffer, id, at);
+  writeNumber(buffer, VALID_SECONDS, at + 16);
+  writeNumber(buffer, VALID_SECONDS, at + 24);
+  writeAttributes(buffer, node, at + 40);
+}
+
+/** A `fuse_init_out`. */
+function initReply(request: Buffer): Buffer {
+  const reply = Buffer.alloc(64);
+  reply.writeUInt32LE(7, 0);
+  reply.writeUInt32LE(28, 4);
+  reply.writeUInt32LE(request.readUInt32LE(12) & INIT_FLAGS, 12);
+  // The largest write, the resolution of times in ns, and the pages of the largest read.
+  reply.writeUInt32LE(4096, 20);
+  reply.writeUInt32LE(1, 24);
+  reply.writeUInt16LE(256, 28);
+  return reply;
+}
+
+/** The server of one mount. Its memory grows with the folders, and not with the files. */
+export class FuseServer {
+  readonly #tree: FileTree;
+  readonly #link: FuseLink;
+  /** By their numbers. The first has only the root. */
+  readonly #folders: TreeFolder[];
+  /** The numbers of folders by their ids. */
+  readonly #numbers = new Map<number, number>();
+  /** By the numbers of their folders, in the order of their last use. */
+  readonly #listings = new Map<number, Listing>();
+  readonly #open = new Map<number, OpenFile>();
+  readonly #spare: Buffer[] = [];
+  #opened = 0;
+  /** Whether all loads so far have gone well. */
+  #loads = Promise.resolve(true);
+  #rest: Buffer = EMPTY;
+  /** Whether it waits for the content of a file. */
+  isLoading = false;
+
+  constructor(tree: FileTree, link: FuseLink) {
+    this.#tree = tree;
+    this.#link = link;
+    this.#folders = [{ name: '', entries: () => [tree.root] }];
+  }
+
+  /** Takes the next bytes of the requests. */
+  receive(chunk: Buffer): void {
+    let rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    while (rest.length >= HEADER_BYTES && rest.length >= rest.readUInt32LE(0)) {
+      const request = rest.subarray(0, rest.readUInt32LE(0));
+      rest = rest.subarray(request.length);
+      const reply = this.#answer(request);
+      if (reply !== undefined) this.#reply(request, reply);
+    }
+    this.#rest = rest;
+  }
+
+  /** A number is an errno. */
+  #reply(request: Buffer, reply: Buffer | number): void {
+    const body = typeof reply === 'number' ? EMPTY : reply;
+    const header = Buffer.allocUnsafe(16);
+    header.writeUInt32LE(header.length + body.length, 0);
+    header.writeInt32LE(typeof reply === 'number' ? -reply : 0, 4);
+    request.copy(header, 8, 8, 16);
+    this.#link.send([header, body]);
+  }
+
+  /** Undefined if the request has no reply, or gets it later. */
+  #answer(request: Buffer): Buffer | number | undefined {
+    const id = readNumber(request, 16);
+    const body = request.subarray(HEADER_BYTES);
+    switch (request.readUInt32LE(4)) {
+      case OPCODE.init:
+        return initReply(body);
+      case OPCODE.lookup:
+        return this.#lookup(id, body.toString('latin1', 0, body.indexOf(0)));
+      case OPCODE.getattr:
+        return this.#attributes(id);
+      case OPCODE.opendir:
+        return Buffer.alloc(16);
+      case OPCODE.readdirplus:
+        return this.#list(id, readNumber(body, 8), body.readUInt32LE(16));
+      case OPCODE.releasedir:
+        return EMPTY;
+      case OPCODE.open:
+        return this.#openFile(id);
+      case OPCODE.read:
+        return this.#read(request, readNumber(body, 0), readNumber(body, 8), body.readUInt32LE(16));
+      case OPCODE.release:
+        return this.#release(readNumber(body, 0));
+      case OPCODE.forget:
+      case OPCODE.batchForget:
+      case OPCODE.interrupt:
+        return undefined;
+      default:
+        return ENOSYS;
+    }
+  }
+
+  #listing(number: number): Listing {
+    const listing = this.#listings.get(number) ?? { entries: this.#folders[number]?.entries() ?? [] };
+    this.#listings.delete(number);
+    this.#listings.set(number, listing);
+    const [oldest = number] = this.#listings.keys();
+    if (this.#listings.size > LISTINGS_MAX) this.#listings.delete(oldest);
+    return listing;
+  }
+
+  #node(id: number): TreeNode | undefined {
+    return this.#listing(Math.floor(id / FOLDER_IDS)).entries[(id % FOLDER_IDS) - 1];
+  }
+
+  /** The number of the folder with this id. */
+  #numberOf(id: number): number | undefined {
+    const known = this.#numbers.get(id);
+    const node = known === undefined ? this.#node(id) : undefined;
+    if (node === undefined || 'bytes' in node) return known;
+    this.#numbers.set(id, this.#folders.length);
+    return this.#folders.push(node) - 1;
+  }
+
+  #lookup(folderId: number, name: string): Buffer | number {
+    const number = this.#numberOf(folderId);
+    if (number === undefined) return ENOENT;
+    const listing = this.#listing(number);
+    listing.positions ??= new Map(listing.entries.map((node, position) => [node.name, position]));
+    const position = listing.positions.get(name) ?? -1;
+    const node = listing.entries[position];
+    if (node === undefined) return ENOENT;
+    const reply = Buffer.alloc(ENTRY_BYTES);
+    writeEntry(reply, number * FOLDER_IDS + position + 1, node, 0);
+    return reply;
+  }
+
+  #attributes(id: number): Buffer | number {
+    const node = this.#node(id);
+    if (node === undefined) return ENOENT;
+    const reply = Buffer.alloc(104);
+    writeNumber(reply, VALID_SECONDS, 0);
+    writeAttributes(reply, node, 16);
+    return reply;
+  }
+
+  /** As many `fuse_direntplus` as fit into `bytes`. They spare the kernel a request for each file. */
+  #list(folderId: number, from: number, bytes: number): Buffer | number {
+    const number = this.#numberOf(folderId);
+    if (number === undefined) return ENOENT;
+    const { entries } = this.#listing(number);
+    const reply = Buffer.alloc(from < entries.length ? bytes : 0);
+    let at = 0;
+    for (let position = from; ; position++) {
+      const node = entries[position];
+      const end = at + ENTRY_BYTES + DIRENT_BYTES + Math.ceil((node?.name.length ?? 0) / 8) * 8;
+      if (node === undefined || end > bytes) return reply.subarray(0, at);
+      writeEntry(reply, number * FOLDER_IDS + position + 1, node, at);
+      const dirent = at + ENTRY_BYTES;
+      writeNumber(reply, 1, dirent);
+      writeNumber(reply, position + 1, dirent + 8);
+      reply.writeUInt32LE(node.name.length, dirent + 16);
+      reply.writeUInt32LE('bytes' in node ? 8 : 4, dirent + 20);
+      reply.write(node.name, dirent + DIRENT_BYTES, 'latin1');
+      at = end;
+    }
+  }
+
+  /** restic opens a file while it still reads the ones before, so loading it now is reading ahead. */
+  #openFile(id: number): Buffer | number {
+    const file = this.#node(id);
+    if (file === undefined || !('bytes' in file)) return ENOENT;
+    if (this.#open.size >= OPEN_MAX) return EMFILE;
+    const handle = ++this.#opened;
+    const loaded = this.#loads.then((isSound) => (isSound ? this.#load(file, handle) : undefined));
+    this.#loads = loaded.then((result) => result !== undefined);
+    this.#open.set(handle, { file, loaded });
+    const reply = Buffer.alloc(16);
+    writeNumber(reply, handle, 0);
+    reply.writeUInt32LE(DIRECT_IO, 8);
+    return reply;
+  }
+
+  /** `count` is the number of files that were opened up to this one. */
+  async #load(file: TreeFile, count: number): OpenFile['loaded'] {
+    const { lastFile, newFiles } = this.#tree;
+    this.isLoading = true;
+    try {
+      if (file.read === undefined || (file === lastFile && count !== newFiles)) throw this.#link.mismatch();
+      const spare = this.#spare.pop();
+      const buffer = spare !== undefined && spare.length >= file.bytes ? spare : Buffer.allocUnsafeSlow(file.bytes);
+      return { buffer, content: await file.read(buffer) };
+    } catch (error) {
+      this.#link.fail(error);
+      return undefined;
+    } finally {
+      this.isLoading = false;
+    }
+  }
+
+  #read(request: Buffer, handle: number, offset: number, bytes: number): number | undefined {
+    const open = this.#open.get(handle);
+    if (open === undefined) return EBADF;
+    void open.loaded.then((result) => {
+      if (result !== undefined) this.#reply(request, result.content.subarray(offset, offset + bytes));
+      else if (open.file !== this.#tree.lastFile) this.#reply(request, EIO);
+    });
+    return undefined;
+  }
+
+  #release(handle: number): Buffer {
+    void this.#open.get(handle)?.loaded.then((result) => result && this.#spare.push(result.buffer));
+    this.#open.delete(handle);
+    return EMPTY;
+  }
+}

@@ -1,0 +1,220 @@
+/**
+ * Writes a backup in format 2. A piece's time is its stamp, so restic reads a piece exactly when its stamp has risen.
+ * Everything else in a folder stays the same, so restic stores only the folders with such a piece.
+ */
+import { crc32 } from 'node:zlib';
+import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
+import { assert } from '@n3x/core/base/assert';
+import { N3xError } from '@n3x/core/base/errors';
+import { ImageFile } from '../drivers/storage/copy/image-file.ts';
+import { manifestFile } from './archive.ts';
+import { type Listed, loadList } from './download.ts';
+import { type Due, DueWindows, dueSlices, findDue } from './due-windows.ts';
+import { folderWith, newFile, type TreeFile, type TreeFolder } from './file-tree.ts';
+import {
+  FACTS_FILE,
+  type Facts,
+  FOLDER_PIECES,
+  folderNames,
+  LIST_FILE,
+  LIST_FOLDER,
+  PieceList,
+  pieceName,
+  startOf,
+} from './piece-list.ts';
+import { PIECE_TIME_MS, withoutZeroEnd } from './pieces.ts';
+import type { Plan, Run, RunLimits, Source } from './plan.ts';
+import { ResticError } from './restic.ts';
+
+/** A restic snapshot that a backup can build on. */
+type Parent = Listed & { readonly id: string };
+
+/** The folders of the volumes, with `filesOf` in the innermost ones. */
+function nested(folders: readonly number[], filesOf: (folder: number) => TreeFile[], depth = 0): TreeFolder[] {
+  return Array.from(
+    Map.groupBy(folders, (folder) => folderNames(folder)[depth] ?? ''),
+    ([name, inside]) => ({
+      name,
+      entries: () => (depth === 2 ? inside.flatMap(filesOf) : nested(inside, filesOf, depth + 1)),
+    }),
+  );
+}
+
+/** What {@link WindowPlan} begins with. */
+interface Planned {
+  readonly parentId: string | undefined;
+  readonly list: PieceList;
+  readonly due: DueWindows;
+  /** Of its steps, and of the whole backup. */
+  readonly facts: Readonly<Record<'step' | 'whole', Facts>>;
+  readonly files: readonly ImageFile[];
+}
+
+class WindowPlan implements Plan {
+  readonly parentId: string | undefined;
+  readonly #source: Source;
+  readonly #planned: Planned;
+  /** The list of the last run. */
+  #list: PieceList;
+  /** The first window that no run has taken. */
+  #from = 0;
+  readBytes = 0;
+  leftBytes = 0;
+
+  constructor(source: Source, planned: Planned) {
+    this.parentId = planned.parentId;
+    this.#source = source;
+    this.#planned = planned;
+    this.#list = planned.list;
+    for (const [, { start, end, isCheck }] of this.#dueWindows()) {
+      this.readBytes += end - start;
+      if (!isCheck) this.leftBytes += end - start;
+    }
+  }
+
+  async next({ newBytes, stagedBytes }: RunLimits): Promise<Run> {
+    const { due, facts } = this.#planned;
+    const from = this.#from;
+    const before = this.#list;
+    const after = before.copy();
+    const taken = { files: 0, replaced: 0, newBytes: 0, bytes: 0 };
+    let to = Number.POSITIVE_INFINITY;
+    for (const [window, { start, end, isCheck }] of this.#dueWindows()) {
+      const more = isCheck ? 0 : end - start;
+      const isFull = stagedBytes !== undefined && taken.bytes + end > stagedBytes;
+      if (taken.files > 0 && (isFull || taken.newBytes + more > newBytes)) {
+        to = window;
+        break;
+      }
+      const entry = before.get(window);
+      // This gives the list its final size.
+      after.set(window, entry);
+      taken.files += 1;
+      taken.replaced += Number(entry.length > 0);
+      taken.newBytes += more;
+      taken.bytes += end;
+    }
+    this.#from = to;
+    this.#list = after;
+    this.leftBytes -= taken.newBytes;
+
+    // Windows of later runs keep their old pieces, so that the newest step has all that was ever sent.
+    const fileOf = (window: number): TreeFile | [] => {
+      const part = window >= from && window < to ? due.get(window) : undefined;
+      const { length, stamp } = part === undefined ? before.get(window) : { length: part.end, stamp: facts.step.stamp };
+      if (length === 0) return [];
+      const file = { name: pieceName(window), bytes: length, timeMs: PIECE_TIME_MS + 1000 * stamp };
+      return part === undefined ? file : { ...file, read: (buffer) => this.#read(window, part, buffer, after) };
+    };
+    const filesOf = (folder: number) => Array.from({ length: FOLDER_PIECES }, (_, at) => fileOf(folder + at)).flat();
+    const isWhole = to === Number.POSITIVE_INFINITY;
+    // n3xd may die before it has checked that restic read no hole of a stage. So such a step vouches for nothing.
+    const ofStep = stagedBytes === undefined ? facts.step : { volumes: facts.step.volumes, stamp: facts.step.stamp };
+    const text = Buffer.from(JSON.stringify(isWhole ? facts.whole : ofStep));
+    const manifest = manifestFile(this.#source.manifest, 2);
+    const lastFile = newFile(LIST_FILE, after.bytes, () => after.encode());
+    const root = folderWith('', [
+      newFile(MANIFEST_FILE, manifest.length, () => manifest),
+      folderWith('volumes', nested(after.folders(), filesOf)),
+      folderWith(LIST_FOLDER, [newFile(FACTS_FILE, text.length, () => text), lastFile]),
+    ]);
+    const knownFiles = before.count() - taken.replaced;
+    return { isWhole, tree: { root, lastFile, newFiles: taken.files + 3, knownFiles } };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const file of this.#planned.files) await file[Symbol.asyncDispose]();
+  }
+
+  /** Those that no run has taken. */
+  *#dueWindows(): Generator<readonly [number, Due]> {
+    const { due } = this.#planned;
+    for (const folder of due.folders()) {
+      for (let window = Math.max(folder, this.#from); window < folder + FOLDER_PIECES; window++) {
+        const part = due.get(window);
+        if (part !== undefined) yield [window, part];
+      }
+    }
+  }
+
+  async #read(window: number, { start, end }: Due, buffer: Buffer, list: PieceList): Promise<Buffer> {
+    const { position, offset } = startOf(window);
+    const file = this.#planned.files[position];
+    assert(file !== undefined, 'a due window has an image');
+    await file.read([{ offset: offset + start, length: end - start }], buffer.fill(0, 0, start).subarray(start));
+    this.#source.count(end - start);
+    const piece = withoutZeroEnd(buffer.subarray(0, end));
+    list.set(window, { length: piece.length, stamp: this.#planned.facts.step.stamp, crc: crc32(piece) });
+    return piece;
+  }
+}
+
+/** Undefined if the repository has no such snapshot in this format. */
+async function parentIn({ restic }: Source, id: string | undefined): Promise<Parent | undefined> {
+  if (id === undefined) return undefined;
+  try {
+    return { id, ...(await loadList(restic, id, true)) };
+  } catch (error) {
+    if (error instanceof ResticError || (error instanceof N3xError && error.code === 'N3X_CORRUPT')) return undefined;
+    throw error;
+  }
+}
+
+/** The facts of the snapshot that the changes of the images would refer to, if this parent has them. */
+function baseIn(parent: Parent | undefined, source: Source): Facts['base'] {
+  const base = parent?.facts.base;
+  return base?.cluster === source.manifest.cluster && base.snapshot === source.parent?.base ? base : undefined;
+}
+
+/** Without a base, an earlier backup saves no reading. Its folders are reused better when the stamps begin again. */
+async function bestParent(source: Source, stepId: Promise<string | undefined>): Promise<Parent | undefined> {
+  const [step, whole] = await Promise.all([
+    stepId.then((id) => parentIn(source, id)),
+    parentIn(source, source.parent?.id),
+  ]);
+  return [step, whole].find((one) => baseIn(one, source) !== undefined) ?? step;
+}
+
+/** Plans a backup. It goes on after the step of an earlier attempt, if there is one. */
+export async function planWindows(source: Source, stepId: Promise<string | undefined>): Promise<Plan> {
+  const { cluster, atMs } = source.manifest;
+  const { snapshot } = source;
+  const parent = await bestParent(source, stepId);
+  const base = baseIn(parent, source);
+  const slices = base === undefined ? new Set<number>() : dueSlices(base.readAtMs, base.atMs, atMs);
+  const given = await source.images(base !== undefined);
+  const volumes = given.map(({ bytes }) => bytes);
+  const fits = (position: number): boolean => volumes[position] === parent?.facts.volumes[position];
+  // Once in each round of slices, it also looks for data where it has never seen any.
+  const hasAllData = given.some(({ changes }, position) => changes !== undefined && (slices.has(0) || !fits(position)));
+  const exact = hasAllData ? await source.images(false) : given;
+  const images = exact.map((image, position) => ({
+    ...image,
+    changes: fits(position) ? given[position]?.changes : undefined,
+  }));
+
+  const earlier = parent?.facts.source;
+  const goesOn = earlier?.cluster === cluster && earlier.snapshot === snapshot;
+  const fitsAll = volumes.length === parent?.facts.volumes.length && volumes.every((_, position) => fits(position));
+  const stamp = (parent?.facts.stamp ?? 0) + (goesOn && fitsAll ? 0 : 1);
+  const list = parent?.list.copy(fits) ?? new PieceList();
+  const due = new DueWindows();
+  const known = { stamp, baseStamp: base?.stamp ?? 0, slices, hasAllData };
+  for (const [position, image] of images.entries()) await findDue(image, position, { list, due }, known);
+
+  const own = snapshot === undefined ? undefined : { cluster, snapshot };
+  const readAtMs = base !== undefined && images.some(({ changes }) => changes !== undefined) ? base.readAtMs : atMs;
+  const facts = {
+    step: { volumes, stamp, source: own, base: fitsAll ? base : undefined },
+    whole: { volumes, stamp, base: own && { ...own, stamp, atMs, readAtMs } },
+  };
+  const files: ImageFile[] = [];
+  const plan = new WindowPlan(source, { parentId: parent?.id, list, due, facts, files });
+  try {
+    for (const { pooled } of images) files.push(await ImageFile.open(pooled, 'r'));
+    return plan;
+  } catch (error) {
+    await plan[Symbol.asyncDispose]();
+    throw error;
+  }
+}
