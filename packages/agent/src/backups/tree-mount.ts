@@ -100,7 +100,7 @@ export class TreeMount implements AsyncDisposable {
       return this.#ready([...IN_UNIT, '--pipe', `--setenv=PATH=${toolEnvironment()['PATH']}`, '--', ...words], fd);
     });
     const relay = this.#start(RELAY, fd);
-    relay.child.stdout.on('data', (chunk: Buffer) => this.#server.receive(chunk));
+    relay.child.stdout.on('data', (chunk: Buffer) => this.#receive(chunk));
     void relay.ended.then((error) => this.#failed.abort(error));
     const holder = await this.#ready(['sh', '-c', `cd -P "$0" || exit; ${STAY}`, `/proc/${mounter.pid}/root${point}`]);
     void holder.ended.then((error) => this.#failed.abort(error));
@@ -128,6 +128,14 @@ export class TreeMount implements AsyncDisposable {
     const first = await Promise.race([once(child.stdout, 'data', { signal }), ended]);
     if (first instanceof Error) throw first;
     return { child, ended, pid: Number.parseInt(String(first[0]), 10) };
+  }
+
+  #receive(chunk: Buffer): void {
+    try {
+      this.#server.receive(chunk);
+    } catch (error) {
+      this.#failed.abort(error);
+    }
   }
 
   /** The kernel takes a reply without waiting. */

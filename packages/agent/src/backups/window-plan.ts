@@ -27,7 +27,9 @@ import type { Plan, Run, RunLimits, Source } from './plan.ts';
 import { ResticError } from './restic.ts';
 
 /** A restic snapshot that a backup can build on. */
-type Parent = Listed & { readonly id: string };
+export type Parent = Listed & { readonly id: string };
+
+type Vm = Omit<Source, 'restic'>;
 
 /** The folders of the volumes, with `filesOf` in the innermost ones. */
 function nested(folders: readonly number[], filesOf: (folder: number) => TreeFile[], depth = 0): TreeFolder[] {
@@ -52,7 +54,7 @@ interface Planned {
 
 class WindowPlan implements Plan {
   readonly parentId: string | undefined;
-  readonly #source: Source;
+  readonly #source: Vm;
   readonly #planned: Planned;
   /** The list of the last run. */
   #list: PieceList;
@@ -61,7 +63,7 @@ class WindowPlan implements Plan {
   readBytes = 0;
   leftBytes = 0;
 
-  constructor(source: Source, planned: Planned) {
+  constructor(source: Vm, planned: Planned) {
     this.parentId = planned.parentId;
     this.#source = source;
     this.#planned = planned;
@@ -161,25 +163,26 @@ async function parentIn({ restic }: Source, id: string | undefined): Promise<Par
 }
 
 /** The facts of the snapshot that the changes of the images would refer to, if this parent has them. */
-function baseIn(parent: Parent | undefined, source: Source): Facts['base'] {
+function baseIn(parent: Parent | undefined, source: Vm): Facts['base'] {
   const base = parent?.facts.base;
   return base?.cluster === source.manifest.cluster && base.snapshot === source.parent?.base ? base : undefined;
 }
 
-/** Without a base, an earlier backup saves no reading. Its folders are reused better when the stamps begin again. */
-async function bestParent(source: Source, stepId: Promise<string | undefined>): Promise<Parent | undefined> {
+/** Plans a backup. It goes on after the step of an earlier attempt, if there is one. */
+export async function planWindows(source: Source, stepId: Promise<string | undefined>): Promise<Plan> {
   const [step, whole] = await Promise.all([
     stepId.then((id) => parentIn(source, id)),
     parentIn(source, source.parent?.id),
   ]);
-  return [step, whole].find((one) => baseIn(one, source) !== undefined) ?? step;
+  return await planAfter(source, step, whole);
 }
 
-/** Plans a backup. It goes on after the step of an earlier attempt, if there is one. */
-export async function planWindows(source: Source, stepId: Promise<string | undefined>): Promise<Plan> {
+/** The same, with the newest step and the earlier backup as far as the repository has them. */
+export async function planAfter(source: Vm, step: Parent | undefined, whole: Parent | undefined): Promise<Plan> {
   const { cluster, atMs } = source.manifest;
   const { snapshot } = source;
-  const parent = await bestParent(source, stepId);
+  // Without a base, an earlier backup saves no reading. Its folders are reused better when the stamps begin again.
+  const parent = [step, whole].find((one) => baseIn(one, source) !== undefined) ?? step;
   const base = baseIn(parent, source);
   const slices = base === undefined ? new Set<number>() : dueSlices(base.readAtMs, base.atMs, atMs);
   const given = await source.images(base !== undefined);
