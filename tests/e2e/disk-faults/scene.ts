@@ -39,8 +39,7 @@ export class Scene {
     for (const host of cluster.hosts.slice(0, 2)) {
       const disk = await LossyDisk.create(join(directory, host.name), type);
       disks.set(host, disk);
-      await host.configure(`labels = { name = "${host.name}" }
-pools = [{ name = "lossy", path = "${disk.path}", reserve = "1M" }]\n${settings}`);
+      await host.configure(`pools = [{ name = "lossy", path = "${disk.path}", reserve = "1M" }]\n${settings}`);
     }
     await prepare?.(scene);
     await cluster.form();
@@ -69,11 +68,11 @@ pools = [{ name = "lossy", path = "${disk.path}", reserve = "1M" }]\n${settings}
   /** Creates a VM on n1, whose volume is `data`. */
   async create(name: string, sizeMib: number, flags: string): Promise<void> {
     await this.cluster.takesVms();
+    await this.ctl('host cordon n2');
     const module = join(this.cluster.directory, 'watch.nix');
     const volume = `name=data,size=${sizeMib}M,mount=/data,pool=lossy`;
-    await this.ctl(
-      `vm create ${name} --memory 64M --no-ssh --module ${module} --volume ${volume} --prefer name=n1:1000 ${flags} --wait`,
-    );
+    await this.ctl(`vm create ${name} --memory 64M --no-ssh --module ${module} --volume ${volume} ${flags} --wait`);
+    await this.ctl('host uncordon n2');
   }
 
   async vmWhen(name: string, what: string, fits: (vm: VmView) => boolean): Promise<VmView> {

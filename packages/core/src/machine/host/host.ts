@@ -7,7 +7,7 @@ import { type Host, type HostFacts, hostLabels, SET_ASIDE_MAX } from '../../mode
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf } from '../../model/lease-timing.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
-import { poolFailure } from '../../model/pool.ts';
+import { poolFailure, poolHealth } from '../../model/pool.ts';
 import { setAsideText } from '../../model/set-aside-text.ts';
 import { aboutHost } from '../about.ts';
 import { reads } from '../format-range.ts';
@@ -208,7 +208,14 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
   }
   noteLateFreeze(tx, host, command.facts);
   noteSetAside(tx, host, command.facts.setAside ?? []);
-  for (const { name, failure } of command.facts.pools ?? []) {
+  for (const { name, failure, health } of command.facts.pools ?? []) {
+    for (const [key, reason] of [
+      ['degraded', 'PoolDegraded'],
+      ['keptSpace', 'PoolSpaceKept'],
+    ] as const) {
+      if (health?.[key] !== undefined && poolHealth(host, name)?.[key] === undefined)
+        tx.event(aboutHost(host), reason, `its pool ${name}: ${health[key]}`, 'warning');
+    }
     const hadFailed = poolFailure(host, name) !== undefined;
     if (failure === undefined && hadFailed) tx.event(aboutHost(host), 'PoolBack', `its pool ${name} works again`);
     if (failure === undefined || hadFailed) continue;

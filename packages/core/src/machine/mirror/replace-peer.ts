@@ -51,7 +51,7 @@ export function applyVolumeReplacePeer(tx: Transaction, { uid, host }: MirrorCom
   const refuse = (why: string) =>
     no(ERROR_CODES.refused, `volume ${volume.name} cannot get another peer: ${why}`, { uid });
   const { peer } = volume.mirror ?? {};
-  if (peer === undefined) return refuse('only volumes in a DRBD pool have one');
+  if (peer === undefined) return refuse('only volumes that exist in a DRBD pool have one');
   const named = host === undefined ? undefined : state.hostByName(host);
   if (host !== undefined && named === undefined)
     return notFound('host', host, '`n3xctl host list` shows those that do');

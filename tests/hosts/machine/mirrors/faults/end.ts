@@ -21,7 +21,8 @@ export class End {
   /** Runs after each program of its driver, which waits for it. */
   afterProgram: ((line: string) => Promise<void>) | undefined;
   #driver: MirrorDriver | undefined;
-  readonly #isCached: boolean;
+  /** Whether its driver leaves the writes in the page cache. */
+  isCached: boolean;
   #name = 'none';
   #running = 0;
 
@@ -29,7 +30,7 @@ export class End {
     this.host = new MirrorHost(id, mirrorSample('drbd', 3, sizeMib), { perform: (...call) => this.#perform(...call) });
     this.disk = new PoolDisk(`n${id}`, kind);
     this.minor = FIRST_MINOR + id;
-    this.#isCached = kind === 'ext4-cached';
+    this.isCached = kind === 'ext4-cached';
   }
 
   get isUp(): boolean {
@@ -55,7 +56,7 @@ export class End {
     const worker = this.host.restart();
     const exec: Exec = async (argv, options) => {
       if (this.#driver !== driver) return await run(['false'], options);
-      if (this.#isCached && /^chattr|--direct-io/.test(argv.join(' ')))
+      if (this.isCached && /^chattr|--direct-io/.test(argv.join(' ')))
         return await run(['sh', '-c', 'echo Operation not supported >&2; exit 1'], options);
       if (argv[0] === 'drbdadm') this.#shareSecret();
       this.#running++;
@@ -106,8 +107,18 @@ export class End {
     await this.disk.release();
   }
 
-  async boot(): Promise<void> {
-    await this.disk.powerOn();
+  /** Replaces its daemon by one that must apply its settings again, while DRBD goes on. */
+  async upgrade(): Promise<void> {
+    this.#driver?.close();
+    this.#driver = undefined;
+    await until('its programs have ended', () => this.#running === 0);
+    this.isCached = false;
+    await sh(`rm ${DRBD_DIRECTORY}/${this.#name}.json`);
+    this.start();
+  }
+
+  async boot(hasNewDisk = false): Promise<void> {
+    await (hasNewDisk ? this.disk.create() : this.disk.powerOn());
     await this.cable(true);
     this.start();
   }

@@ -112,12 +112,12 @@ export class Scene {
   }
 
   /** Cuts the power of a host. Its lease ends, and then it returns. */
-  async crash(end: End): Promise<void> {
+  async crash(end: End, getsNewDisk = false): Promise<void> {
     note(`n${end.host.id} loses its power`);
     await end.crash(() => this.killGuest(end));
     this.cluster.failOver(end.host.id);
     this.cluster.place();
-    await end.boot();
+    await end.boot(getsNewDisk);
     this.cluster.hear(end.host.id, true);
   }
 

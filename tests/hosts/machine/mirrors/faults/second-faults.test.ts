@@ -19,6 +19,12 @@ const TRIALS = [
   ),
   ...['ext4-cached/resync/crash/target', 'ext4-cached/resync/errors/target', 'ext4-cached/move/errors/source'],
   ...['ext4-4k/move/errors/source', 'ext4/growth/none', 'xfs/damage/running', 'ext4/damage/kept'],
+  ...[
+    'ext4-cached/upgrade/crash/target',
+    'ext4/full-pool/crash/target',
+    'ext4/rest/new-disk/source',
+    'ext4/rest/new-disk/target',
+  ],
 ];
 
 for (const name of TRIALS) {

@@ -1,5 +1,7 @@
 /** The trials, as a program for their machine: `trials.ts NAME`. It fails unless the trial passes. */
 import { equal, ok } from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { End } from './end.ts';
 import type { DiskKind } from './pool-disk.ts';
@@ -53,6 +55,20 @@ const RECOVERIES: Record<string, Recovery> = {
     await halfCopied(peer);
     await strike(owner, peer);
   },
+  upgrade: async (scene, strike) => {
+    for (const end of [scene.owner, scene.peer]) {
+      await end.upgrade();
+      await until('it writes through', () => existsSync(join(dirname(end.image), 'write-through')));
+    }
+    await RECOVERIES['resync']?.(scene, strike);
+  },
+  'full-pool': async (scene, strike) => {
+    for (const { disk } of [scene.owner, scene.peer])
+      await sh(`rm ${disk.path}/*/write-through; size=512M; while [ $size != 0 ]; do
+        n=$((n + 1)); fallocate -l $size ${disk.path}/filler$n || size=0; done; cat /dev/zero >${disk.path}/rest || :`);
+    await RECOVERIES['resync']?.(scene, strike);
+  },
+  rest: (scene, strike) => strike(scene.owner, scene.peer),
   enlargement: growth(/^losetup --set-capacity/),
   growth: growth(/--size=.* resize/),
   'new-peer': async (scene, strike) => {
@@ -77,6 +93,7 @@ const FAULTS: Record<string, (scene: Scene, end: End) => Promise<void>> = {
     hasBegun = true;
     return crashed;
   },
+  'new-disk': (scene, end) => scene.crash(end, true),
   errors: async (scene, end) => {
     await end.disk.refuseWrites(end.image);
     note(`the disk of n${end.host.id} refuses writes`);

@@ -29,7 +29,7 @@ await t.test('a RAID 1 with checksum errors or without a disk is degraded', asyn
     t.match(await directoryHealth(exec, pool), {
       degraded: `errors on its disk 2: run \`btrfs scrub start ${pool}\``,
     });
-    await sh(`btrfs device stats -z ${pool}`);
+    await sh((await directoryHealth(exec, pool)).degraded?.split('`')[3] ?? '');
     t.same(await directoryHealth(exec, pool), {});
     await sh(`umount ${pool}; wipefs -q -a ${b}; btrfs device scan --forget ${b}; mount -o degraded ${a} ${pool}`);
     t.match(await directoryHealth(exec, pool), { degraded: /lost its disk 2: .*btrfs replace start -r 2/ });

@@ -37,6 +37,6 @@ export async function btrfsDegradation({ source, point }: Mount, root = '/sys/fs
     if (/_errs [1-9]/.test(errors)) failing.push(id);
   }
   if (failing.length === 0) return await unmirroredText(directory, point);
-  const advice = `run \`btrfs scrub start ${point}\`. Then replace the disk, or reset the counters with \`btrfs device stats -z\``;
+  const advice = `run \`btrfs scrub start ${point}\`. Then replace the disk, or reset the counters with \`btrfs device stats -z ${point}\``;
   return `btrfs has counted errors on its disk ${failing.join(' and ')}: ${advice}`;
 }

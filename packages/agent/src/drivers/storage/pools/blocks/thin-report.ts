@@ -104,19 +104,22 @@ function missingDiskText({ row, group }: PoolRows): string | undefined {
 
 function metadataText({ row, place }: PoolRows): string {
   const full = `the metadata of the thin pool ${place} is ${Math.floor(Number(row.metadata_percent))} % full`;
-  return `${full}: enlarge it with lvextend --poolmetadatasize`;
+  return `${full}: enlarge it with lvextend --poolmetadatasize +256M ${place}`;
 }
 
 /** In the ninth letter of a RAID, `r` means that a disk has had an error, and `m` that a scrub has found a difference. */
 function degradationOf(pool: PoolRows): string | undefined {
   const { row, parts, group } = pool;
   const missing = missingDiskText(pool);
-  if (missing !== undefined) return missing;
+  const isShort = Number(row.metadata_percent) >= METADATA_PERCENT_SHORT;
+  // LVM enlarges nothing while a disk is missing.
+  const also = isShort ? `. Its metadata is ${Math.floor(Number(row.metadata_percent))} % full too` : '';
+  if (missing !== undefined) return missing + also;
   const partWith = (letter: string) => parts.find(({ lv_attr }) => lv_attr[8] === letter)?.lv_name.slice(1, -1);
   const failed = partWith('r');
   if (failed !== undefined)
-    return `a disk of the RAID ${group}/${failed} has failed: replace it as lvmraid(7) describes, or run lvchange --refresh if it works again`;
-  if (Number(row.metadata_percent) >= METADATA_PERCENT_SHORT) return metadataText(pool);
+    return `a disk of the RAID ${group}/${failed} has failed: replace it as lvmraid(7) describes, or run lvchange --refresh if it works again${also}`;
+  if (isShort) return metadataText(pool);
   const differing = partWith('m');
   return (
     differing && `the disks of the RAID ${group}/${differing} differ: check them, and run lvchange --syncaction repair`
