@@ -11,6 +11,7 @@ import { describeError } from '@n3x/core/base/errors';
 import { ROOT } from '../architecture/sources.ts';
 import { Cluster } from '../e2e/cluster.ts';
 import { benchAccess } from './access.ts';
+import { benchAging } from './aging.ts';
 import { benchApply } from './apply.ts';
 import { benchBackups } from './backups.ts';
 import { benchBoot } from './boot.ts';
@@ -68,6 +69,7 @@ function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise
 
 const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   access: benchAccess,
+  aging: benchAging,
   apply: onCluster(benchApply),
   backups: benchBackups,
   boot: onCluster(benchBoot),

@@ -76,6 +76,12 @@ export const SECTIONS = {
     hidden: /by chunks|^cp |^rsync |p50|^resident/,
   },
   replicas: { title: 'Replicas', about: 'A snapshot is fetched in full, and then with changes. XFS in a loop file.' },
+  aging: {
+    title: 'Replicas of aged disks',
+    about:
+      'One block of a running guest changes, which also has the small volume of UEFI. Each figure covers a whole round on both hosts, without the cluster and without encryption. An aged disk has had a snapshot, and 40 scattered writes for each MiB. "By reflinks" is what other hypervisors get. QEMU alone copies into a local file, and has no snapshots to keep.',
+    hidden: /^\w+, 256 MiB|: (?:read|sent)$/,
+  },
   zfs: {
     title: 'Replicas on ZFS',
     about:

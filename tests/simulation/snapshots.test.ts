@@ -17,6 +17,11 @@ t.test('VMs continue from their replicas', async (t) => {
   holds(t, 'replica-returns', ['calm'], { reinstalled: 1 }, 30_000);
 });
 
+t.test('so they do from views, which end with their guests', async (t) => {
+  holds(t, 'aged-replicas', ['calm', 'calm', 'default'], { fetchesByBase: 20, failoversByThemselves: 1 }, 30_000);
+  holds(t, 'aged-backups', ['calm', 'default'], { snapshotsTaken: 10 }, 30_000);
+});
+
 t.test('a VM fails visibly when the last host with its replica is removed during a failover', async (t) => {
   const request = { seed: 700_512, hosts: 3, durationMs: 30_000, profile: 'default', workload: 'replica-returns' };
   t.equal(simulate(resolveRequest(request)).violation, undefined);

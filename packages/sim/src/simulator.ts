@@ -187,6 +187,7 @@ class Run {
       formats: profile.upgradesFrom ?? COMMAND_FORMATS,
       stateCodec: this.#stateCodec,
       snapshots: (host) => poolsOf(options.workload, seed, host),
+      hasViews: options.workload.views === true,
       hasSources: options.workload.sources === true,
       clocksAgree: clocksAgree(options.workload, this.#random.fork('wall clocks')),
       observer: new Observers([

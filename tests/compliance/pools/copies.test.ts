@@ -225,7 +225,7 @@ t.test('an error in a base does not live on', async (t) => {
   if (receipt === undefined) throw new Error('no receipt');
   await writeReceipt(join(target.path, 's3'), {
     ...receipt,
-    compared: { atMs: Date.now() - TRUST_MS.replica, copies: 1 },
+    compared: { atMs: Date.now() - TRUST_MS.snapshot, copies: 1 },
   });
   t.match(await next('s4', 's3'), { way: 'compared', sentBytes: 64 * KIB, warned: true }, 'a week finds a small one');
   t.match(await next('s5', 's4'), { way: 'changes', warned: false });

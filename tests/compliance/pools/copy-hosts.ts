@@ -69,6 +69,14 @@ export class CopyPool implements SnapshotImages {
     return (await exists(directory)) ? { directory, driver: this.driver } : undefined;
   }
 
+  partOrView(ref: PartRef): Promise<PooledImage | undefined> {
+    return this.part(ref);
+  }
+
+  viewedVolume(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
   async receive(id: string): Promise<PooledImage[] | undefined> {
     if (await exists(join(this.path, id))) return undefined;
     const directory = join(this.path, `${id}.part`);

@@ -54,7 +54,7 @@ class RealHost implements PoolHost {
       onObserved: (found) => Object.assign(this.reported, found),
       source: (id) => ({ name: `n${id}`, open: () => this.#open() }),
     });
-    const guests: Guests = { isRunning: async () => this.#guest !== undefined, hold: (_, work) => work(this.#guest) };
+    const guests: Guests = { hold: (_, work) => work(this.#guest) };
     const snapshots = new SnapshotDriver({
       volumes: volumes.store,
       snapshots: volumes.snapshots,

@@ -70,7 +70,7 @@ async function hostOf(t: Test, secondPool = 'default') {
     journal,
     onDone,
     onObserved: () => undefined,
-    guests: { isRunning: async () => true, hold: (_name, work) => fire('ready').then(() => work(guest)) },
+    guests: { hold: (_name, work) => fire('ready').then(() => work(guest)) },
     copying: async () => (guest.notes.has('copying') ? [guest] : []),
     fetch: () => Promise.reject(new Error('nothing is fetched')),
   });

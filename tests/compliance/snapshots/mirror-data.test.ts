@@ -107,9 +107,9 @@ async function hostOf(t: Test) {
     },
     take(taken: readonly Taken[], guest?: RunningGuest, abort = signal) {
       const hold = <T>(_: string, work: (found: RunningGuest | undefined) => Promise<T>) => work(guest);
-      const context = { volumes: store, snapshots, mirrors, guests: { isRunning: async () => false, hold } };
+      const context = { volumes: store, snapshots, mirrors, guests: { hold } };
       const action = { type: 'take', id: 's2', vm: 'db', volumes: taken } as const;
-      return takeSnapshot(context, action, { copies: new LiveCopies(journal), signal: abort });
+      return takeSnapshot(context, action, { copies: new LiveCopies(journal), fragmented: new Set(), signal: abort });
     },
     copyOf: async (uid: string) => (await volumes.mirrorSource({ snapshot: 's2', uid })).path,
   };

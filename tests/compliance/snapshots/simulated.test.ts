@@ -39,6 +39,7 @@ function hosts(seed: number, can: 'instant' | 'copy'): PoolHosts {
       read,
       wallMs: () => time.nowMs,
       runs: () => runs,
+      viewer: () => undefined,
       happened: () => undefined,
     });
     const reported: Reported = { volumes: [], copies: [], snapshots: [] };

@@ -71,7 +71,9 @@ export class Scene {
     await this.ctl('host cordon n2');
     const module = join(this.cluster.directory, 'watch.nix');
     const volume = `name=data,size=${sizeMib}M,mount=/data,pool=lossy`;
-    await this.ctl(`vm create ${name} --memory 64M --no-ssh --module ${module} --volume ${volume} ${flags} --wait`);
+    await this.ctl(
+      `vm create ${name} --memory 64M --no-ssh --net none --module ${module} --volume ${volume} ${flags} --wait`,
+    );
     await this.ctl('host uncordon n2');
   }
 

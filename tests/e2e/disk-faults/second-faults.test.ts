@@ -21,7 +21,7 @@ async function holdRestic({ cluster }: Scene): Promise<void> {
   const restic = (await tool('sh', '-c', 'command -v restic')).trim();
   const held = `head -c ${(STRIKE_MIB + 10) * MIB}; while [ -e ${cluster.directory}/hold ]; do sleep 0.1; done`;
   const script = `#!/bin/sh
-case " $* " in *" dump "*) [ ! -e ${cluster.directory}/hold ] || { ${restic} "$@" | { ${held}; }; exit 1; } ;; esac
+case " $* " in *" --archive "*) [ ! -e ${cluster.directory}/hold ] || { ${restic} "$@" | { ${held}; }; exit 1; } ;; esac
 exec ${restic} "$@"\n`;
   await mkdir(bin);
   await writeFile(join(bin, 'restic'), script, { mode: 0o755 });
@@ -137,12 +137,13 @@ let trials = 0;
 for (const [what, work] of Object.entries(WORKS)) {
   for (const side of what === 'restore' ? ['target'] : ['source', 'target']) {
     for (const [does, fault] of Object.entries(FAULTS)) {
+      // Each trial needs a sound cluster.
+      if (!t.passing()) break;
       await t.test(`${what}: the ${side} ${does}`, { timeout: 4 * PATIENCE_MS }, async (t) => {
         const name = `db${++trials}`;
         await work(t, name, (source, target) => fault(side === 'source' ? source : target));
         await scene.ctl(`vm delete ${name} --yes --wait`);
       });
-      if (!t.passing()) t.bailout('each trial needs a sound cluster');
     }
   }
 }

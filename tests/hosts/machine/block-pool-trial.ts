@@ -43,7 +43,10 @@ async function write(image: string, offset: number, data: Buffer): Promise<void>
 }
 
 async function holds(image: string, bytes: Buffer, what: string): Promise<void> {
-  assert.ok((await readFile(await pool.open(image))).equals(bytes), what);
+  const found = await readFile(await pool.open(image));
+  if (found.equals(bytes)) return;
+  const at = bytes.findIndex((byte, offset) => byte !== found[offset]);
+  assert.fail(`${what}: it has ${found.length} of ${bytes.length} bytes, and differs at ${at}`);
 }
 
 async function filled(bytes: Buffer, image?: string): Promise<string> {

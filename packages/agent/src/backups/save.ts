@@ -3,6 +3,7 @@ import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Snapshot } from '@n3x/core/model/snapshot';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
+import { surveyImage } from '../drivers/storage/copy/image-survey.ts';
 import { writeArchive } from './archive.ts';
 import { saveState } from './cluster-state.ts';
 import type { Image } from './pieces.ts';
@@ -15,16 +16,15 @@ const MIB = 1_048_576;
 async function imagesOf({ images, signal }: Work, snapshot: Snapshot | undefined, base?: Snapshot): Promise<Image[]> {
   const found: Image[] = [];
   for (const [position, { uid, name, sizeMib }] of (snapshot?.parts ?? []).entries()) {
-    const part = await images.part({ snapshot: snapshot?.id ?? '', uid });
-    if (part === undefined) throw new N3xError('N3X_DRIVER', `the snapshot of volume ${name} is gone from its pool`);
-    const { driver, directory } = part;
+    const pooled = await images.partOrView({ snapshot: snapshot?.id ?? '', uid });
+    if (pooled === undefined) throw new N3xError('N3X_DRIVER', `the snapshot of volume ${name} is gone from its pool`);
     const was = base?.parts[position];
     const isSame = base !== undefined && was?.uid === uid && was.sizeMib === sizeMib;
-    const old = isSame ? await images.part({ snapshot: base.id, uid }) : undefined;
+    const old = isSame ? await images.partOrView({ snapshot: base.id, uid }) : undefined;
+    const { bytes, data, base: since } = await surveyImage(pooled, old, true, signal);
     // A volume that was grown has its new size in the log before its image has it.
-    const bytes = Math.min(sizeMib * MIB, (await driver.size(directory))?.bytes ?? sizeMib * MIB);
-    const changes = old && (await driver.changes(old.directory, directory, signal));
-    found.push({ pooled: part, bytes, data: await driver.data(directory, signal), changes });
+    const changes = since?.bytes === bytes ? since.changes : undefined;
+    found.push({ pooled, bytes: Math.min(sizeMib * MIB, bytes), data, changes });
   }
   return found;
 }

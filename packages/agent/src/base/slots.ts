@@ -1,3 +1,5 @@
+import { pause } from './waiting.ts';
+
 /** Limits how much work runs at the same time. */
 export class Slots {
   #free: number;
@@ -19,6 +21,25 @@ export class Slots {
       if (next === undefined) this.#free += 1;
       else next();
     }
+  }
+
+  /** Like {@link run}. But after `afterMs`, the work changes to a slot of `slow` as soon as one is free, and makes way. */
+  runOrMakeWay<T>(work: () => Promise<T>, slow: Slots, afterMs: number, signal?: AbortSignal): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.run(async () => {
+        const running = work();
+        resolve(running);
+        const ended = new AbortController();
+        const end = running.catch(() => undefined).then(() => ended.abort());
+        await pause(afterMs, ended.signal);
+        const { promise: hasChanged, resolve: change } = Promise.withResolvers<void>();
+        const keep = () => {
+          change();
+          return end;
+        };
+        await Promise.race([hasChanged, slow.run(keep, ended.signal).catch(() => undefined)]);
+      }, signal).catch(reject);
+    });
   }
 
   #turn(signal: AbortSignal | undefined): Promise<void> {

@@ -26,7 +26,9 @@ function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts']
   };
   if (isPending(snapshot)) return [row(snapshot.hostId, 'taking')];
   return [
-    ...snapshot.holders.map(({ hostId, host, missing }) => row(hostId, missing ? 'missing' : 'whole', host)),
+    ...snapshot.holders.flatMap(({ hostId, host, missing, isView }) =>
+      missing && isView ? [] : row(hostId, missing ? 'missing' : 'whole', host),
+    ),
     ...snapshot.targets.map(({ hostId, problem }) => row(hostId, 'copying', undefined, problem)),
   ];
 }
@@ -34,7 +36,7 @@ function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts']
 function stateOf(snapshot: Snapshot, hosts: SnapshotView['hosts']): SnapshotView['state'] {
   if (snapshot.moment === undefined) return isPending(snapshot) ? 'pending' : 'failed';
   const whole = hosts.filter(({ state }) => state === 'whole');
-  if (whole.length === 0) return 'lost';
+  if (whole.length === 0) return snapshot.holders.every(({ isView }) => isView) ? 'ended' : 'lost';
   return whole.some(({ reachable }) => reachable) ? 'ready' : 'unreachable';
 }
 

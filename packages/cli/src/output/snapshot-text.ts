@@ -12,6 +12,7 @@ const TONES: Readonly<Record<SnapshotView['state'], Tone>> = {
   failed: 'bad',
   unreachable: 'bad',
   lost: 'bad',
+  ended: 'good',
 };
 
 const GUEST = {

@@ -23,8 +23,11 @@ export const snapshotViewSchema = z.object({
   /** The name that a user gave it, or else its id. */
   name: z.string(),
   purpose: snapshotPurposeSchema,
-  /** `pending`: its host has yet to take it. `unreachable`: no host that has it is up. `lost`: no host has it. */
-  state: z.enum(['pending', 'ready', 'failed', 'unreachable', 'lost']),
+  /**
+   * `pending`: its host has yet to take it. `unreachable`: no host that has it is up. `lost`: no host has it.
+   * `ended`: it was a view for a backup or a replica, and now only marks the moment since which changes are recorded.
+   */
+  state: z.enum(['pending', 'ready', 'failed', 'unreachable', 'lost', 'ended']),
   /** The VM of its volumes, or their last VM. */
   vm: z.string(),
   project: z.string(),

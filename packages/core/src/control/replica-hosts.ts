@@ -14,7 +14,7 @@ import { isDraining } from '../model/drain.ts';
 import { type Host, hostZone } from '../model/host.ts';
 import { poolFailure } from '../model/pool.ts';
 import { isTaken } from '../model/rollout-host.ts';
-import { holds } from '../model/snapshot.ts';
+import { hasViewed, holds } from '../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../model/vm.ts';
 import type { Effort } from '../scheduler/effort.ts';
 
@@ -69,7 +69,7 @@ function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
         !wasFull,
         couldRun,
         hostZone(host) !== hostZone(from),
-        rounds.some((round) => holds(round, host.id)),
+        rounds.some((round) => holds(round, host.id) || hasViewed(round, host.id)),
       ];
       const merit = merits.reduce((sum, has) => 2 * sum + Number(has), 0);
       return { host, merit, free: freeMib(state, host, vmVolumes(vm)[0]?.pool ?? '') ?? 0 };

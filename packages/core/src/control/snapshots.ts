@@ -8,7 +8,7 @@ import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import { moveSnapshotStep } from '../machine/snapshot/before-move.ts';
 import { automaticFailover } from '../machine/snapshot/failover.ts';
-import { holdersOf, type OwnedVolume, snapshotsOf } from '../machine/snapshot/find.ts';
+import { type OwnedVolume, snapshotsOf, sourcesOf } from '../machine/snapshot/find.ts';
 import { isNeeded, spread } from '../machine/snapshot/keeping.ts';
 import type { AgeOf } from '../machine/snapshot/patience.ts';
 import { dataHostId, isUnchangedSince, replicaPlan } from '../machine/snapshot/replicas.ts';
@@ -40,13 +40,15 @@ function due(purpose: 'replica' | 'move' | 'schedule', uid: string, last: Snapsh
 
 /** Whether the interval has passed since `last`. A snapshot from the future means that a clock was set back. */
 function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
-  const everyMs = last.failure === undefined ? everySeconds * 1000 : Math.min(everySeconds * 1000, RETRY_MS);
+  const hasEndedUnsent = last.targets.length > 0 && last.holders.some(({ isView, missing }) => isView && missing);
+  const hasFailed = last.failure !== undefined || hasEndedUnsent;
+  const everyMs = hasFailed ? Math.min(everySeconds * 1000, RETRY_MS) : everySeconds * 1000;
   return Math.abs(wallMs - last.atMs) >= everyMs;
 }
 
 /** Whether a host is still fetching the last round. A new round would make it begin again. */
 function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolean {
-  if (!holdersOf(state, last).some(({ reachable }) => reachable)) return false;
+  if (!sourcesOf(state, last).some(({ reachable }) => reachable)) return false;
   // A host that cannot fetch gets some time, unless another one has the round and waits for the next.
   const isPatient = last.holders.length === 1 && Math.abs(wallMs - last.atMs) < RETRY_MS;
   return last.targets.some(({ hostId, problem }) => {
@@ -62,6 +64,7 @@ function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, eve
   if (isUnderWay(state, last, wallMs) || spread(state, last, state.index) !== last) return false;
   const uids = (volumes: readonly { uid: string }[]): string => volumes.map(({ uid }) => uid).join();
   if (uids(last.parts) !== uids(vmVolumes(vm))) return true;
+  if (last.holders.some(({ hostId, isView }) => isView && hostId !== dataHostId(vm))) return true;
   if (isUnchangedSince(vm, last) && holds(last, dataHostId(vm) ?? 0)) return false;
   return isOld(last, everySeconds, wallMs);
 }

@@ -59,6 +59,11 @@ export const holderSchema = z.strictObject({
   host: nameSchema,
   /** Set while the host does not find it, for example because a disk is not mounted. */
   missing: z.literal(true).optional(),
+  /**
+   * Set if this host has taken it as a view of the volumes. That is no copy: it only serves a replica or a backup, and is
+   * missing afterwards. The host may still know what has changed since.
+   */
+  isView: z.literal(true).optional(),
 });
 /** A host that has a snapshot. */
 export type Holder = z.infer<typeof holderSchema>;
@@ -132,5 +137,15 @@ export function isPending({ moment, failure }: Snapshot): boolean {
 
 /** Whether a host has the whole snapshot, as far as the log knows. */
 export function holds({ holders }: Snapshot, hostId: number): boolean {
+  return holders.some((holder) => holder.hostId === hostId && holder.missing !== true && holder.isView !== true);
+}
+
+/** Whether a host can read a snapshot: it holds it, or has a view that has not ended. */
+export function canRead({ holders }: Snapshot, hostId: number): boolean {
   return holders.some((holder) => holder.hostId === hostId && holder.missing !== true);
+}
+
+/** Whether a host has taken a snapshot as a view, which may have ended. */
+export function hasViewed({ holders }: Snapshot, hostId: number): boolean {
+  return holders.some((holder) => holder.hostId === hostId && holder.isView === true);
 }

@@ -47,6 +47,8 @@ export type SnapshotAction =
       readonly late?: readonly string[];
       /** Set if the VM should run. If it does not, a full copy would delay its start, so the take fails instead. */
       readonly shouldRun?: true;
+      /** Set if the snapshot is read once, and soon. It may then be a view, which takes no space, and can end at any time. */
+      readonly mayStayView?: true;
     }
   /**
    * Copy a snapshot from `sourceId`. An interrupted attempt is resumed. `base` is an older state of the volume that both
@@ -57,7 +59,11 @@ export type SnapshotAction =
       readonly id: string;
       readonly volumes: readonly (SnapshotVolume & { readonly base?: PartRef })[];
       readonly sourceId: NodeId;
+      /** For a replica: the time in ms that it may spend on comparing data that has not changed. */
+      readonly compareMs?: number;
     }
+  /** End a view. Its host can then no longer read it, but may still know what has changed since. */
+  | { readonly type: 'release'; readonly id: string }
   /** Delete a snapshot, whole or not. It first aborts a `fetch` or `take` of it. Volumes that were made from it stay. */
   | { readonly type: 'drop'; readonly id: string };
 
@@ -66,6 +72,8 @@ export interface ObservedSnapshot {
   readonly id: string;
   /** Whether all its volumes are here, complete and durable. */
   readonly isWhole: boolean;
+  /** Set for a view until its `release`. It is whole only while it can be read, and is never durable. */
+  readonly isView?: true;
   /** Bytes of an unfinished fetch that are durable. It only has to grow while a fetch makes progress. */
   readonly copiedBytes: number;
   /** Present when it is whole and this host took it. */

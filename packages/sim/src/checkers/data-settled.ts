@@ -2,6 +2,7 @@
  * L1 for snapshots and replicas. Once faults stop, replicas are fresh, snapshots are with their volumes, and nothing is
  * left over on a disk or in the log.
  */
+import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import { poolAbilities, poolFailure } from '@n3x/core/model/pool';
@@ -67,7 +68,8 @@ function whySnapshot({ state, living }: Scene, snapshot: Snapshot): string | und
   if (purpose === 'move' || purpose === 'clone') return `snapshot ${id} has outlived its ${purpose}`;
   if (volumes.length === 0) return `snapshot ${id} has outlived its volumes`;
   const missing = holders.find(
-    ({ hostId, missing }) => missing === true && living.get(hostId)?.volumes.disk.snapshots.has(id),
+    ({ hostId, missing, isView }) =>
+      missing === true && isView !== true && living.get(hostId)?.volumes.disk.snapshots.has(id),
   );
   if (missing !== undefined) return `${missing.host} has snapshot ${id}, but counts as missing it`;
   if (purpose === 'replica' || !holders.some(({ hostId }) => living.has(hostId) && holds(snapshot, hostId)))
@@ -87,6 +89,9 @@ function whyDisk({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost)
     return `the pool of ${name} counts as failed`;
   return first(volumes.disk.snapshots.keys(), (id) => {
     const known = state.table('snapshot').get(id);
+    const isRead = (known?.targets.length ?? 0) > 0 || activeJobs(state).some(({ snapshot }) => snapshot === id);
+    if (volumes.disk.snapshots.get(id)?.view?.isReleased === false && !isRead)
+      return `${name} keeps the view ${id}, which nobody reads`;
     const wanted = [...(known?.holders ?? []), ...(known?.targets ?? [])];
     return wanted.some((one) => one.hostId === hostId) ? undefined : `snapshot ${id} is left over on ${name}`;
   });

@@ -167,8 +167,8 @@ export class SnapshotRules implements WorldObserver {
   }
 
   #checkHolders({ id, holders }: Snapshot, was: Snapshot | undefined): void {
-    for (const { hostId, host, missing } of holders) {
-      if (missing === true || was?.holders.some((old) => old.hostId === hostId && old.missing !== true)) continue;
+    for (const { hostId, host, missing, isView } of holders) {
+      if (missing === true || isView === true || (was !== undefined && holds(was, hostId))) continue;
       const machine = this.#view.hosts().find((one) => one.id === hostId);
       if (machine === undefined || machine.isRetired || machine.volumes.disk.snapshots.get(id)?.isWhole === true)
         continue;

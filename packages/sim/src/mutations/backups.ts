@@ -90,7 +90,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: 'false',
   }),
   bug('lost-snapshot-is-final', 'a backup fails when its snapshot vanishes', BACKUPS, {
-    find: 'return isPending(snapshot) || holds(snapshot, hostId) ? undefined : vm;',
+    find: 'return isPending(snapshot) || canRead(snapshot, hostId) ? undefined : vm;',
     replace: 'return undefined;',
   }),
   bug('first-slice-passes', 'a check passes after its first slice', BACKUPS, {

@@ -17,7 +17,7 @@ export const POOL_MUTATIONS: readonly Mutation[] = [
     'failed-pool-gets-volumes',
     'placement ignores that a pool has failed',
     { budget: 40, ...MOVES },
-    { find: 'const failure = poolFailure(host, pool)?.message;', replace: 'const failure = undefined;' },
+    { find: 'const failure = poolFailure(host, pool)?.message ??', replace: 'const failure =' },
   ),
   bug(
     'pool-stays-failed',

@@ -15,6 +15,24 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
     { find: 'of replicaRounds(state, vm)) {', replace: 'of replicaRounds(state, vm).reverse()) {' },
   ),
   bug(
+    'view-counts-as-copy',
+    'the log takes the view of a running VM for a snapshot on the disk',
+    { budget: 10, ...REPLICAS, workload: 'aged-replicas' },
+    { find: 'host: host.name, ...(isView && { isView }) }', replace: 'host: host.name }' },
+  ),
+  bug(
+    'view-ends-unread',
+    'a view ends before the host of its replica has read it',
+    { budget: 10, ...REPLICAS, workload: 'aged-replicas' },
+    { find: 'targets.some((target) => target.hostId !== hostId) ||', replace: '' },
+  ),
+  bug(
+    'view-never-ends',
+    'a view that was read goes on saving the old data of its guest',
+    { budget: 10, ...REPLICAS, workload: 'aged-replicas' },
+    { find: '!(isLogged && isWhole && isWanted)', replace: '!(isLogged && isWhole)' },
+  ),
+  bug(
     'restored-from-first-volume',
     'all volumes of a VM are restored from the first one in the snapshot',
     { budget: 40, ...REPLICAS },

@@ -137,6 +137,8 @@ export interface Workload {
   readonly collections?: true;
   /** Pools can take snapshots. Adds users who mostly work with those, with replicas or clones, or against protected VMs. */
   readonly data?: 'snapshots' | 'replicas' | 'protected' | 'clones';
+  /** With `data`: the disks are fragmented, so the replicas and backups of running VMs are views. */
+  readonly views?: true;
   /** The cluster's setting. Without it, failovers lose writes at once, as in an upgraded cluster. */
   readonly replicaWaitSeconds?: number;
   /** With `data`: adds backup targets that fail, users of backups, and wall clocks that jump by years. */

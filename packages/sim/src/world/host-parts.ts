@@ -62,6 +62,8 @@ export interface HostParts<Host> {
   readonly sources: SimulatedSources | undefined;
   /** What its pools can do. Without it, the host knows no snapshots. */
   readonly snapshots: PoolAbilities['snapshots'] | undefined;
+  /** Whether the replicas and backups of its running VMs are views. */
+  readonly hasViews: boolean;
   /** Whether its wall clock begins less than a second from the other wall clocks. */
   readonly clocksAgree: boolean;
   /** Reads a volume of another machine, or one in its snapshot, on behalf of this one. */

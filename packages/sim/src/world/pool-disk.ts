@@ -43,6 +43,13 @@ export interface StoredSnapshot {
   pieces: number;
   isWhole: boolean;
   moment?: Moment;
+  /** Set for a view, which is never whole on the disk. It ends with the process of its guest, and so does its record of changes. */
+  view?: { isReleased: boolean; isAlive(): boolean };
+}
+
+/** Whether a snapshot is a view that can be read. */
+export function isOpenView({ view }: Pick<StoredSnapshot, 'view'>): boolean {
+  return view?.isReleased === false && view.isAlive();
 }
 
 /** The content of an image that mixes several states. It never existed. */
@@ -72,6 +79,18 @@ export class Directory {
   part({ snapshot, uid }: PartRef): Frozen | undefined {
     const found = this.snapshots.get(snapshot);
     return found?.isWhole === true ? found.volumes.get(uid) : undefined;
+  }
+
+  /** The same, or a view that can be read. */
+  partOrView(ref: PartRef): Frozen | undefined {
+    const found = this.snapshots.get(ref.snapshot);
+    return found !== undefined && isOpenView(found) ? found.volumes.get(ref.uid) : this.part(ref);
+  }
+
+  /** A snapshot since which this host knows the changes. */
+  base(ref: PartRef): Frozen | undefined {
+    const found = this.snapshots.get(ref.snapshot);
+    return found?.view?.isAlive() === true ? found.volumes.get(ref.uid) : this.part(ref);
   }
 
   /** Takes over the content of another directory, and sorts it by its owner. */

@@ -212,9 +212,9 @@ export class SimulatedBackups {
     const earlier = repository.snapshots.get(parent?.id ?? '');
     const contents = (snapshot?.parts ?? []).flatMap(({ uid }, position) => {
       const isSame = earlier !== undefined && parent?.base?.parts[position]?.uid === uid;
-      const base = isSame ? visible.part({ snapshot: parent?.base?.id ?? '', uid }) : undefined;
+      const base = isSame ? visible.base({ snapshot: parent?.base?.id ?? '', uid }) : undefined;
       if (base !== undefined && base.content !== earlier?.contents[position]) return TORN;
-      return visible.part({ snapshot: snapshot?.id ?? '', uid })?.content ?? [];
+      return visible.partOrView({ snapshot: snapshot?.id ?? '', uid })?.content ?? [];
     });
     return contents.length === (snapshot?.parts.length ?? 0) ? contents : undefined;
   }

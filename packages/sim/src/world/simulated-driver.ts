@@ -272,6 +272,11 @@ export class SimulatedDriver {
     return this.#vms.get(name)?.process !== undefined;
   }
 
+  /** Tells the present process of a VM from all others. Undefined when it has none. */
+  processOf(name: string): object | undefined {
+    return this.#vms.get(name)?.process;
+  }
+
   /** Adopts an existing VM without touching its process. */
   adopt(vm: DriverVm): void {
     const { name, uid, epoch, generation } = vm;

@@ -125,6 +125,7 @@ export class SimulatedHost implements ObservedHost {
         can: parts.snapshots,
         wallMs: () => this.clock.wallMs,
         runs: (vm) => this.driver.runs(vm),
+        viewer: (vm) => (parts.hasViews ? this.driver.processOf(vm) : undefined),
         read: (sourceId, part, base) => parts.read(this, sourceId, part, base),
         happened: (event) => parts.observer.snapshot?.(this, event),
       });

@@ -3,7 +3,7 @@
  * between two of them, a part of a snapshot stays on the disk.
  *
  * Only the VM that an action names is paused. Any other writer continues, so the volumes may be of different moments.
- * The full copy of a running VM has the data of its end, and fails if the guest ends before that.
+ * The full copy of a running VM has the data of its end, and fails if the guest ends before that. A view ends with its guest.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -16,7 +16,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
 import type { DriverTime } from './driver-parts.ts';
 import type { SnapshotEvent } from './observer.ts';
-import { NO_ROOM, received, type Source, type StoredSnapshot, TORN } from './pool-disk.ts';
+import { isOpenView, NO_ROOM, received, type Source, type StoredSnapshot, TORN } from './pool-disk.ts';
 import type { SimulatedVolumes } from './simulated-volumes.ts';
 
 /** Callbacks to the loop. */
@@ -35,6 +35,8 @@ export interface SnapshotMachine {
   wallMs(): number;
   /** Whether the VM with this name has a process. */
   runs(vm: string): boolean;
+  /** The process of a VM, if it makes views. */
+  viewer(vm: string): object | undefined;
   /** Asks another host for one volume of a snapshot. */
   read(sourceId: NodeId, part: PartRef, base: PartRef | undefined): Source;
   happened(event: SnapshotEvent): void;
@@ -102,13 +104,18 @@ export class SimulatedSnapshots {
   #report(): void {
     const { snapshots, others } = this.#machine.volumes.visible;
     this.#listener?.observed(
-      [...snapshots.values(), ...others.snapshots].map(({ id, mark, isWhole, pieces, moment }) => ({
-        id,
-        mark,
-        isWhole,
-        copiedBytes: pieces,
-        ...(isWhole && moment !== undefined ? { moment } : {}),
-      })),
+      [...snapshots.values(), ...others.snapshots].map((snapshot) => {
+        const { id, mark, pieces, moment, view } = snapshot;
+        const isWhole = snapshot.isWhole || isOpenView(snapshot);
+        return {
+          id,
+          mark,
+          isWhole,
+          copiedBytes: pieces,
+          ...(isWhole && moment !== undefined ? { moment } : {}),
+          ...(view?.isReleased === false && { isView: true }),
+        };
+      }),
     );
   }
 
@@ -131,6 +138,8 @@ export class SimulatedSnapshots {
         return this.#abortable(action.id, (work) => this.#take(action, work));
       case 'fetch':
         return this.#abortable(action.id, (work) => this.#fetch(action, work));
+      case 'release':
+        return this.#release(action);
       case 'drop':
         return this.#drop(action);
     }
@@ -144,7 +153,7 @@ export class SimulatedSnapshots {
   }
 
   #finish(snapshot: StoredSnapshot, type: 'taken' | 'fetched'): VolumeOutcome {
-    snapshot.isWhole = true;
+    snapshot.isWhole = snapshot.view === undefined;
     const contents = new Map([...snapshot.volumes].map(([uid, { content }]) => [uid, content]));
     this.#machine.happened({ type, id: snapshot.id, contents });
     return DONE;
@@ -196,6 +205,9 @@ export class SimulatedSnapshots {
     yield CLONE_MS;
     if (volumes.failure !== undefined) return volumes.failure;
     if (volumes.visible.snapshots.get(id)?.isWhole === true) return DONE;
+    const viewer = vm !== undefined && action.mayStayView === true ? this.#machine.viewer(vm) : undefined;
+    if (vm !== undefined && viewer !== undefined)
+      return yield* this.#view(action, () => this.#machine.viewer(vm) === viewer);
     const isLiveCopy = can === 'copy' && this.#isUp(vm);
     if (can === 'copy' && !isLiveCopy && action.shouldRun === true) return refusal('HostError', 'it is about to start');
     const snapshot = this.#begin(id);
@@ -219,6 +231,28 @@ export class SimulatedSnapshots {
     return this.#finish(snapshot, 'taken');
   }
 
+  *#view(action: Action<'take'>, isAlive: () => boolean): Steps {
+    const obstacle = this.#obstacle(action);
+    if (obstacle !== undefined) return obstacle;
+    const snapshot = this.#begin(action.id);
+    for (const volume of action.volumes) {
+      const image = this.#dataOf(volume, undefined);
+      if (image !== undefined) snapshot.volumes.set(volume.uid, { content: image.content, sizeMib: image.sizeMib });
+    }
+    snapshot.moment = { atMs: this.#machine.wallMs(), consistency: action.quiesce === true ? 'quiesced' : 'running' };
+    yield CLONE_MS;
+    if (!isAlive()) return refusal('HostError', 'it has stopped');
+    snapshot.view = { isReleased: false, isAlive };
+    return this.#finish(snapshot, 'taken');
+  }
+
+  *#release({ id }: Action<'release'>): Steps {
+    yield CLONE_MS;
+    const { view } = this.#machine.volumes.visible.snapshots.get(id) ?? {};
+    if (view !== undefined) view.isReleased = true;
+    return DONE;
+  }
+
   *#abortable(id: string, steps: (work: Work) => Steps): Steps {
     const work = { isAborted: false };
     this.#running.set(id, work);
@@ -233,7 +267,8 @@ export class SimulatedSnapshots {
       yield PIECE_MS;
       if (fetch.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
       if (volumes.failure !== undefined) return volumes.failure;
-      const snapshot = volumes.visible.snapshots.get(id) ?? this.#begin(id);
+      const found = volumes.visible.snapshots.get(id);
+      const snapshot = found === undefined || found.view !== undefined ? this.#begin(id) : found;
       if (snapshot.isWhole) return DONE;
       const next = wanted.find(({ uid }) => !snapshot.volumes.has(uid));
       if (next === undefined) return this.#finish(snapshot, 'fetched');
@@ -258,7 +293,7 @@ export class SimulatedSnapshots {
     const snapshot = snapshots.get(id);
     if (snapshot === undefined) return DONE;
     const wasWhole = snapshot.isWhole;
-    Object.assign(snapshot, { isWhole: false, pieces: 0 });
+    Object.assign(snapshot, { isWhole: false, pieces: 0, view: undefined });
     snapshot.volumes.clear();
     if (wasWhole) this.#machine.happened({ type: 'dropped', id });
     yield CLONE_MS;

@@ -199,10 +199,10 @@ export class SimulatedVolumes {
   /** What another host gets of the volume with this uid, or of one in a snapshot. */
   send(what: string | PartRef, base: PartRef | undefined): Source {
     const { visible } = this;
-    const image = typeof what === 'string' ? visible.images.get(what) : visible.part(what);
+    const image = typeof what === 'string' ? visible.images.get(what) : visible.partOrView(what);
     if (image === undefined)
       return { refusal: `${this.tenant.mark.host} does not have volume ${typeof what === 'string' ? what : what.uid}` };
-    return { epoch: 0, ...image, base: base && visible.part(base)?.content };
+    return { epoch: 0, ...image, base: base && visible.base(base)?.content };
   }
 
   /** The current state of a volume. */

@@ -45,6 +45,8 @@ export interface WorldOptions {
   readonly hasSources?: boolean;
   /** What the pools of the host with this name can do. By default, hosts know no snapshots. */
   readonly snapshots?: (host: string) => HostParts<SimulatedHost>['snapshots'];
+  /** Whether the replicas and backups of running VMs are views. */
+  readonly hasViews?: boolean;
   /** Whether the wall clocks begin less than a second apart. By default they differ by hours. */
   readonly clocksAgree?: boolean;
   /** See the network's option. */
@@ -268,6 +270,7 @@ export class World {
       onViolation,
       attachPorts,
       snapshots: this.#options.snapshots?.(name),
+      hasViews: this.#options.hasViews === true,
       sources: this.#options.hasSources === true ? new SimulatedSources(this.timeline, name) : undefined,
       clocksAgree: this.#options.clocksAgree === true,
       read: (reader, sourceId, what, base) => this.#read(reader, sourceId, what, base),

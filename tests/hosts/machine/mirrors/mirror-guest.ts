@@ -1,5 +1,6 @@
 /** A guest with KVM in the mirrored pool `safe`, on two hosts with real n3xd. Only n1 votes, so n2 can lose its power. */
 import { join } from 'node:path';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
 import type { Test } from 'tap';
 import type { Row } from '../../cluster-test/scene.ts';
 import { CHECKOUT, type Files, unitFiles } from '../../host-root.ts';
@@ -66,6 +67,11 @@ const STEPS: Readonly<Record<string, (t: Test, scene: RecordScene, engine: Engin
     await scene.cluster.shows('host show n2', /Fence: +works/);
     await scene.moveLive(t, 'db', 'n2');
     await scene.waitFor('n1 cannot write', () => engine.hasLetGo('n1'));
+    // On a slow machine, n1 has reported that its QEMU kept the device open.
+    await scene.waitFor('no host has a problem', async () => {
+      const { mirror } = JSON.parse(await scene.ctl('volume show db/root -o json')) as VolumeView;
+      return mirror?.problems.length === 0;
+    });
   },
 
   async 'its disk grows while it writes'(t, scene) {

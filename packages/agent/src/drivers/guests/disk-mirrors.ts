@@ -155,8 +155,8 @@ export async function removeMirrors(guest: RunningGuest): Promise<void> {
   }
   await withControl(guest, async (control) => {
     for (const { device: id } of await endedJobs(control)) await control.execute('job-dismiss', { id });
-    for (const node of await control.execute('query-named-block-nodes')) {
-      if (node['node-name'].startsWith(PREFIX)) await control.execute('blockdev-del', node);
+    for (const { 'node-name': name } of await control.execute('query-named-block-nodes', { flat: true })) {
+      if (name.startsWith(PREFIX)) await control.execute('blockdev-del', { 'node-name': name });
     }
   });
 }

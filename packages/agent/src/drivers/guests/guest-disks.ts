@@ -3,21 +3,22 @@
 import { realpath } from '../../base/disk.ts';
 import { pathOf } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
+import { endViews } from './disk-views.ts';
 import { withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
-/** The name of the drive that has an image, and the size that the guest sees. Undefined when there is none. */
+/** The name of the drive that has an image, its name for that file, and the size that the guest sees. Undefined when there is none. */
 export async function findDisk(
   control: Qmp,
   guest: Pick<RunningGuest, 'pid'>,
   image: string,
-): Promise<{ readonly device: string; readonly bytes: number } | undefined> {
+): Promise<{ readonly device: string; readonly file: string; readonly bytes: number } | undefined> {
   const target = await realpath(image);
   for (const { device, inserted } of await control.execute('query-block')) {
     if (inserted === undefined) continue;
     // The runner knows the image by a link, whose name may be an earlier name of the volume.
     const file = await realpath(pathOf(guest.pid, inserted.file)).catch(() => undefined);
-    if (file === target) return { device, bytes: inserted.image['virtual-size'] };
+    if (file === target) return { device, file: inserted.file, bytes: inserted.image['virtual-size'] };
   }
   return undefined;
 }
@@ -27,6 +28,9 @@ export async function announceSize(guest: RunningGuest, image: string, bytes: nu
   if (guest.hypervisor !== 'qemu') return;
   await withControl(guest, async (control) => {
     const disk = await findDisk(control, guest, image);
-    if (disk !== undefined) await control.execute('block_resize', { device: disk.device, size: bytes });
+    if (disk === undefined) return;
+    // A view may last for hours, and a guest with a full disk cannot wait. Its backup or replica begins again.
+    await endViews(control);
+    await control.execute('block_resize', { device: disk.device, size: bytes });
   });
 }

@@ -32,7 +32,6 @@ export interface RunningGuest {
 
 /** The guests of a host. */
 export interface Guests {
-  isRunning(name: string): Promise<boolean>;
   /**
    * Runs `work` with the guest, or with undefined if it does not run. Starts and stops of the VM wait for it, and it
    * waits for them. Rejects if somebody else has started the VM meanwhile.
@@ -52,10 +51,6 @@ export class RunningGuests implements Guests {
     this.#agents = agents;
     this.#layout = layout;
     this.#supervisorOf = supervisorOf;
-  }
-
-  async isRunning(name: string): Promise<boolean> {
-    return (await this.#pid(name)) !== undefined;
   }
 
   hold<T>(name: string, work: (guest: RunningGuest | undefined) => Promise<T>): Promise<T> {

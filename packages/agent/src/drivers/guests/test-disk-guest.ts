@@ -29,7 +29,7 @@ export async function diskGuest(images: readonly string[], wrapper: readonly str
   const directory = await mkdtemp(join(tmpdir(), 'n3x-guest-'));
   const child = execPiped([
     'sh',
-    ...['-c', 'chmod 777 "$0" && exec "$@"', directory, ...wrapper, `qemu-system-${machine()}`],
+    ...['-c', 'chmod 777 "$0" && cd "$0" && exec "$@"', directory, ...wrapper, `qemu-system-${machine()}`],
     ...['-M', 'none', '-nodefaults', '-display', 'none', '-sandbox', 'on'],
     ...['control', 'watch'].flatMap((name) => ['-qmp', `unix:${directory}/${name},server=on,wait=off`]),
     ...images.flatMap((image, at) => [

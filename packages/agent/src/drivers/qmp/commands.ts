@@ -48,6 +48,14 @@ const medium = z.object({
   'node-name': z.string(),
   image: z.object({ 'virtual-size': z.number() }),
 });
+const bitmap = z.object({ name: z.string().optional(), granularity: z.number(), recording: z.boolean() });
+const blockNode = z.object({
+  'node-name': z.string(),
+  drv: z.string(),
+  file: z.string(),
+  ro: z.boolean(),
+  'dirty-bitmaps': z.array(bitmap).optional(),
+});
 const blockJob = z.object({
   /** The id of the job. */
   device: z.string(),
@@ -68,7 +76,7 @@ const migration = z.object({
 
 const TABLE = {
   qmp_capabilities: plain,
-  'query-version': plain.returns(z.object({ qemu: z.object({ major: z.number() }) })),
+  'query-version': plain.returns(z.object({ qemu: z.object({ major: z.number(), minor: z.number() }) })),
   'query-commands': plain.returns(names),
   'human-monitor-command': takes<{ 'command-line': string }>().returns(z.string()),
 
@@ -86,12 +94,15 @@ const TABLE = {
   device_del: takes<Id>(),
 
   'query-block': plain.returns(z.array(z.object({ device: z.string(), inserted: medium.optional() }))),
-  'query-named-block-nodes': plain.returns(z.array(z.object({ 'node-name': z.string() }))),
+  'query-named-block-nodes': takes<{ flat: true }>().returns(z.array(blockNode)),
   block_resize: takes<{ device: string; size: number }>(),
   'blockdev-add': takes<{ driver: string; 'node-name': string } & Options>(),
   'blockdev-del': takes<{ 'node-name': string }>(),
   'blockdev-change-medium': takes<Id & { filename: string; format: 'raw'; force: boolean }>(),
   eject: takes<Id & { force: boolean }>(),
+
+  transaction: takes<{ actions: readonly { type: string; data: Options }[] }>(),
+  'block-dirty-bitmap-remove': takes<{ node: string; name: string }>(),
 
   'query-block-jobs': plain.returns(z.array(blockJob)),
   'blockdev-mirror': takes<Mirror>(),
@@ -105,7 +116,11 @@ const TABLE = {
 
   'nbd-server-start': takes<{ addr: { type: 'unix' | 'inet'; data: Options } }>(),
   'nbd-server-stop': plain,
-  'block-export-add': takes<Id & { type: 'nbd'; 'node-name': string; name: string; writable: boolean }>(),
+  'block-export-add': takes<
+    Id & { type: 'nbd'; 'node-name': string; name: string; writable: boolean; bitmaps?: string[] }
+  >(),
+  'block-export-del': takes<Id & { mode: 'hard' }>(),
+  'query-block-exports': plain.returns(z.array(z.object({ id: z.string() }))),
 
   'query-migrate': plain.returns(migration),
   'migrate-set-capabilities': takes<{ capabilities: readonly { capability: string; state: boolean }[] }>(),

@@ -44,7 +44,7 @@ async function hostOf(t: Test, limitMs?: number) {
     fetch: async () => undefined,
     onObserved: () => undefined,
     onDone: (_: number, outcome: VolumeOutcome) => onDone(outcome),
-    guests: { isRunning: async () => false, hold: (_, work) => work(undefined) },
+    guests: { hold: (_, work) => work(undefined) },
   });
   t.teardown(() => taker.close());
   const take = (id: string, volume: typeof GOOD | typeof BAD, promisedMib = 0) =>

@@ -46,6 +46,8 @@ import { VolumeStore } from './volumes/volume-store.ts';
 const POLL_MS = 5_000;
 /** Maximum number of concurrent copies of volumes into one pool, and of snapshots. Others wait. */
 const MAX_COPIES = 2;
+/** A first replica or a comparison can take hours. So many of them go on beside the others, once they have taken so long. */
+const LONG_FETCH = { maximum: 8, afterMs: 10_000 } as const;
 
 /** Options of the driver. */
 export interface VolumeDriverOptions {
@@ -99,6 +101,7 @@ export class VolumeDriver implements VolumePort {
     pollMs: POLL_MS,
   });
   readonly #slots = new Map<string, Slots>();
+  readonly #longFetches = new Slots(LONG_FETCH.maximum);
   /** By pool. */
   readonly #admissions = new KeyedQueue();
   readonly #copies = new Set<Promise<void>>();
@@ -230,7 +233,8 @@ export class VolumeDriver implements VolumePort {
     const isForMove = member?.()?.state.table('snapshot').get(action.id)?.purpose === 'move';
     const options = { action, signal, journal, pools, isForMove, images: this.snapshots, admissions: this.#admissions };
     const slots = this.#slotsOf('snapshots', action.volumes);
-    return slots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
+    const work = () => fetchSnapshot({ ...options, source: source(action.sourceId) });
+    return slots.runOrMakeWay(work, this.#longFetches, LONG_FETCH.afterMs, signal);
   }
 
   /** Measures pools. Where that fails, later polls repeat it, and report the result. */
@@ -329,6 +333,8 @@ export class VolumeDriver implements VolumePort {
       case 'grow':
         return await this.#grow(action);
       case 'remove':
+        // This only saves time later, and a full pool must not keep its volume for it.
+        await this.snapshots.keepViewed(action.volume).catch(() => undefined);
         return await this.store.remove(action.volume);
       case 'copy':
         return await this.#copy(action);

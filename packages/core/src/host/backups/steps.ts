@@ -13,7 +13,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob, Manifest, Replaces } from '../../model/backup-job.ts';
 import type { BackupTarget } from '../../model/backup-target.ts';
 import { poolAbilities } from '../../model/pool.ts';
-import { holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import { canRead, hasViewed, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
 import type { Stored } from '../../model/stored-backup.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
 import { shortId } from '../../model/vm-backups.ts';
@@ -135,7 +135,8 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
   const saved = results[0]?.state;
   const unsaved = saved?.failure === undefined ? '' : `; the cluster's state is not saved: ${saved.failure}`;
   const host = state.host(job.hostId);
-  const isBase = snapshot?.parts.every(({ pool }) => host && poolAbilities(host, pool)?.changes) === true;
+  const isViewed = snapshot !== undefined && hasViewed(snapshot, job.hostId);
+  const isBase = isViewed || snapshot?.parts.every(({ pool }) => host && poolAbilities(host, pool)?.changes) === true;
   return {
     ...succeeded(
       `read ${sizeText(bytes)}, stored ${sizeText(made.addedBytes)} of new data${noteOf(snapshot)}${unsaved}`,
@@ -161,7 +162,7 @@ function withSnapshot(begun: Begun, step: (begun: Begun, snapshot: Snapshot | un
   if (snapshot === undefined) return { ...failed('its snapshot was deleted'), ...mayGetOther };
   if (snapshot.failure !== undefined) return { ...failed(`its snapshot failed: ${snapshot.failure}`), ...mayGetOther };
   if (isPending(snapshot)) return { type: 'wait', what: 'the snapshot was not taken', limitMs: SNAPSHOT_MS };
-  if (begun.results.length === 0 && !holds(snapshot, begun.job.hostId))
+  if (begun.results.length === 0 && !canRead(snapshot, begun.job.hostId))
     return { ...failed(`its snapshot is gone from ${begun.job.host}`), ...mayGetOther };
   return step(begun, snapshot);
 }

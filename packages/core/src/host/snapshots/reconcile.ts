@@ -3,16 +3,26 @@
  * deletes a snapshot only when the log no longer wants it here. Pure and level-triggered.
  */
 
+import { activeJobs } from '../../machine/backup/queue.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { SnapshotCommand } from '../../machine/snapshot/commands.ts';
-import { commonBase, holdersOf, snapshotsOf } from '../../machine/snapshot/find.ts';
+import { commonBase, holdersOf, snapshotsOf, sourcesOf, volumesOf } from '../../machine/snapshot/find.ts';
 import { canBeTaken } from '../../machine/snapshot/keeping.ts';
+import { replicaPlan } from '../../machine/snapshot/replicas.ts';
 import { holderRecord } from '../../machine/snapshot/snapshot.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { promisedMib } from '../../machine/volume/room.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { lateVolumes } from '../../model/hot-plug.ts';
-import { holds, isPending, type Snapshot, type SnapshotTarget, snapshotIndex } from '../../model/snapshot.ts';
+import {
+  canRead,
+  hasViewed,
+  holds,
+  isPending,
+  type Snapshot,
+  type SnapshotTarget,
+  snapshotIndex,
+} from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { unusedVolumes } from '../../model/vm-data.ts';
 import { lineOf, type VmVolume } from '../../model/volume.ts';
@@ -25,6 +35,8 @@ import type { VolumeHold } from '../volumes/start-hold.ts';
 
 /** Attempts without progress after which a target reports its problem. */
 const QUIET_ATTEMPTS = 3;
+/** The part of its interval that a replica may spend on comparing data that has not changed. */
+const COMPARED_SHARE = 0.2;
 
 /** The last failure of an action on a snapshot. */
 export interface SnapshotTrouble {
@@ -95,6 +107,11 @@ function volumesToTake(input: SnapshotInput, snapshot: Snapshot): Taken[] | stri
   return volumes;
 }
 
+/** Whether nobody needs a snapshot on its own host once it was read. Nothing takes a replica of a stopped VM again. */
+function mayStayView(state: ClusterState, { purpose, of }: Snapshot): boolean {
+  return inForce(state, 8) && (purpose === 'backup' || (purpose === 'replica' && of?.stopped !== true));
+}
+
 function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
   const { state, hostId, observed, running, trouble } = input;
   const { id, parts, quiesce } = snapshot;
@@ -103,8 +120,15 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
   const failed = trouble(id);
   const [wrongDisk] = parts.flatMap(({ uid }) => input.wrongDisk?.(uid) ?? []);
   if (moment !== undefined) {
-    const used = observed.get(id)?.used;
-    steps.reports.push({ type: 'snapshotTaken', hostId, id, moment, ...(used && { used: [...used] }) });
+    const { used, isView } = observed.get(id) ?? {};
+    steps.reports.push({
+      type: 'snapshotTaken',
+      hostId,
+      id,
+      moment,
+      ...(used && { used: [...used] }),
+      ...(isView && { isView }),
+    });
   } else if (wrongDisk !== undefined) {
     steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: wrongDisk.slice(0, 256) });
   } else if (failed?.type === 'take') {
@@ -131,6 +155,7 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
       ...(vm === undefined ? {} : { vm }),
       ...(quiesce && { quiesce }),
       ...(shouldRun && { shouldRun }),
+      ...(mayStayView(state, snapshot) && { mayStayView: true }),
       ...(late.length > 0 && { late }),
     });
   }
@@ -156,7 +181,7 @@ function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction |
   const { state, hostId, trouble } = input;
   const { id, parts } = snapshot;
   const failed = trouble(id);
-  const sources = holdersOf(state, snapshot).filter((host) => host.reachable && host.id !== hostId);
+  const sources = sourcesOf(state, snapshot).filter((host) => host.reachable && host.id !== hostId);
   // After a failure, the next holder gets its turn.
   const sourceId = sources[(failed?.attempts ?? 0) % sources.length]?.id;
   if (sourceId === undefined || failed?.isDue === false) return undefined;
@@ -164,7 +189,15 @@ function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction |
     const base = commonBase(state, part.line, [hostId, sourceId], snapshotIndex(id));
     return { ...hostVolume(part), ...promised(input, snapshot, part.pool), ...(base === undefined ? {} : { base }) };
   });
-  return { type: 'fetch', id, volumes, sourceId };
+  const vm = snapshot.purpose === 'replica' ? volumesOf(state, snapshot)[0]?.vm : undefined;
+  const plan = vm && replicaPlan(state, vm);
+  return {
+    type: 'fetch',
+    id,
+    volumes,
+    sourceId,
+    ...(plan && { compareMs: plan.everySeconds * 1000 * COMPARED_SHARE }),
+  };
 }
 
 /** Whether the log wants a snapshot on this host. */
@@ -206,6 +239,23 @@ function beginFetch(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<str
   for (const line of lines) busyLines.add(line);
 }
 
+/** Ends this host's view once nobody reads it, and reports its end. False when nothing is left to do for that. */
+function endView(
+  { state, hostId, observed, running, trouble }: SnapshotInput,
+  snapshot: Snapshot,
+  steps: SnapshotSteps,
+) {
+  const { id, targets } = snapshot;
+  const { isView = false, isWhole = false } = observed.get(id) ?? {};
+  const isLogged = canRead(snapshot, hostId);
+  if (isLogged && !(isView && isWhole)) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere: false });
+  const isWanted =
+    targets.some((target) => target.hostId !== hostId) || activeJobs(state).some((job) => job.snapshot === id);
+  const mayTry = !running.has(id) && (trouble(id)?.type !== 'release' || trouble(id)?.isDue === true);
+  if (isView && !(isLogged && isWhole && isWanted) && mayTry) steps.actions.push({ type: 'release', id });
+  return isView || isLogged;
+}
+
 /** Reports whether this host has a snapshot that was taken, and fetches it if this host is one of its targets. */
 function keep(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, steps: SnapshotSteps): void {
   const { hostId, observed } = input;
@@ -213,6 +263,8 @@ function keep(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, 
   const found = observed.get(id);
   const isThere = found?.isWhole === true;
   const target = snapshot.targets.find((one) => one.hostId === hostId);
+  // This host fetches its own snapshot only for a restore.
+  if (hasViewed(snapshot, hostId) && (endView(input, snapshot, steps) || target === undefined)) return;
   if (target === undefined) {
     if (holds(snapshot, hostId) !== isThere) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere });
   } else if (isThere) {

@@ -6,7 +6,7 @@ import { backoffDelay } from '../../base/backoff.ts';
 import type { BackupJob } from '../../model/backup-job.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, streamOf } from '../../model/move.ts';
-import { holds, isPending } from '../../model/snapshot.ts';
+import { canRead, isPending } from '../../model/snapshot.ts';
 import { isRenaming, type Vm } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -28,7 +28,7 @@ export function awaitedVm(state: ClusterState, job: BackupJob): Vm | undefined {
   if (snapshot === undefined || (hasLeft && state.host(hostId)?.reachable !== true)) return vm;
   // When the first snapshot fails where the VM still is, its user must hear why.
   if (snapshot.failure !== undefined) return hasLeft || snapshots > 0 ? vm : undefined;
-  return isPending(snapshot) || holds(snapshot, hostId) ? undefined : vm;
+  return isPending(snapshot) || canRead(snapshot, hostId) ? undefined : vm;
 }
 
 /** The VM of which a job gets a new snapshot at the wall-clock time `nowMs`. */

@@ -71,6 +71,8 @@ export const SNAPSHOT_COMMANDS = [
     hostId,
     id,
     moment: momentSchema,
+    /** Set if it is only a view. */
+    isView: since(8, 'refuse', z.literal(true).optional()),
     used: since(
       6,
       'omit',

@@ -1,7 +1,14 @@
 /** Finds the snapshots of volumes, and the volumes of snapshots. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
-import { holds, isPending, type Snapshot, type SnapshotPurpose, snapshotIndex } from '../../model/snapshot.ts';
+import {
+  hasViewed,
+  holds,
+  isPending,
+  type Snapshot,
+  type SnapshotPurpose,
+  snapshotIndex,
+} from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { lineOf, type VmVolume } from '../../model/volume.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -29,6 +36,11 @@ export function volumesOf(state: ClusterState, { parts }: Snapshot): OwnedVolume
 
 /** The members of the cluster that have the whole snapshot. */
 export function holdersOf(state: ClusterState, snapshot: Snapshot): Host[] {
+  return sourcesOf(state, snapshot).filter(({ id }) => holds(snapshot, id));
+}
+
+/** The members that can send a snapshot: its holders, and a host whose view has not ended. */
+export function sourcesOf(state: ClusterState, snapshot: Snapshot): Host[] {
   return snapshot.holders.flatMap(({ hostId, missing }) => (missing === true ? [] : (state.host(hostId) ?? [])));
 }
 
@@ -49,7 +61,7 @@ export function originProblem(
 
 /**
  * A snapshot of the line that both hosts hold, so that they need to send only the difference. It is the nearest one to
- * the Raft index `near`.
+ * the Raft index `near`. A view counts too. But the first host, which receives, would have to compare all of its volume.
  */
 export function commonBase(
   state: ClusterState,
@@ -62,8 +74,11 @@ export function commonBase(
   const stored = state.table('volume').get(state.indexes.snapshots.volumeOfLine(line) ?? '');
   const split = state.table('snapshot').get(stored?.replaced?.snapshot ?? '');
   const [base] = [...snapshotsOf(state, { uid: line }), ...(split === undefined ? [] : [split])]
-    .filter((snapshot) => distance(snapshot) > 0 && hostIds.every((hostId) => holds(snapshot, hostId)))
-    .sort((a, b) => distance(a) - distance(b));
+    .filter(
+      (snapshot) =>
+        distance(snapshot) > 0 && hostIds.every((hostId) => holds(snapshot, hostId) || hasViewed(snapshot, hostId)),
+    )
+    .sort((a, b) => Number(hasViewed(a, hostIds[0])) - Number(hasViewed(b, hostIds[0])) || distance(a) - distance(b));
   const part = base?.parts.find((one) => one.line === line) ?? base?.parts.find(({ name }) => name === stored?.name);
   return base === undefined || part === undefined ? undefined : { snapshot: base.id, uid: part.uid };
 }

@@ -5,7 +5,7 @@
 import { moveOf } from '../../model/move.ts';
 import { DEFAULT_RETENTION } from '../../model/protection.ts';
 import { retained } from '../../model/retention.ts';
-import { holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import { hasViewed, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
 import { lineOf } from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -19,10 +19,12 @@ function keptReplicas(state: ClusterState, { volume, vm }: OwnedVolume): (Snapsh
   const isOther = (hostId: number): boolean => hostId !== volume.place?.hostId;
   const whole = rounds.find((round) => holdersOf(state, round).some(({ id }) => isOther(id)));
   // A holder that has lost its disk or left the cluster may come back.
-  const hoped = rounds.find(({ holders }) => holders.some(({ hostId }) => isOther(hostId)));
+  const hoped = rounds.find(({ holders }) => holders.some(({ hostId, isView }) => isOther(hostId) && isView !== true));
   if (vm === undefined) return [whole, hoped];
   // The next round goes to each host as the difference to the last round it has.
-  const bases = (vm.replication?.hostIds ?? []).map((hostId) => rounds.find((round) => holds(round, hostId)));
+  const bases = (vm.replication?.hostIds ?? []).map(
+    (hostId) => rounds.find((round) => holds(round, hostId)) ?? rounds.find((round) => hasViewed(round, hostId)),
+  );
   // The next round takes over from this one since when a host has been full.
   const taken = rounds.find(({ moment }) => moment !== undefined);
   if (taken?.targets.some(({ fullSinceMs }) => fullSinceMs !== undefined) === true) bases.push(taken);
@@ -73,7 +75,9 @@ function hostsFor(state: ClusterState, snapshot: Snapshot, { volume, vm }: Owned
     }
     case 'replica': {
       const newest = snapshotsOf(state, volume, 'replica').find(({ moment }) => moment !== undefined);
-      return newest?.id === snapshot.id ? (vm?.replication?.hostIds ?? []) : [];
+      // The VM's former host gets the next round, for which this one is its base.
+      const hostIds = (vm?.replication?.hostIds ?? []).filter((hostId) => !hasViewed(snapshot, hostId));
+      return newest?.id === snapshot.id ? hostIds : [];
     }
     case 'backup':
     case 'clone':

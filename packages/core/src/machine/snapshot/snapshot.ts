@@ -43,7 +43,7 @@ function withHolder(snapshot: Snapshot, holder: Holder): Snapshot {
 
 /** `snapshotTaken`. */
 export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'snapshotTaken'>): Verdict {
-  const { hostId, id, moment, used } = command;
+  const { hostId, id, moment, used, isView } = command;
   const snapshot = tx.state.table('snapshot').get(id);
   const host = tx.state.host(hostId);
   if (snapshot === undefined || host === undefined || snapshot.hostId !== hostId) return unchanged();
@@ -55,7 +55,10 @@ export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'sn
     const mib = used?.find(({ uid }) => uid === part.uid)?.mib;
     return mib === undefined ? part : { ...part, usedMib: Math.min(mib, part.sizeMib) };
   });
-  putSpread(tx, withHolder({ ...snapshot, parts, moment, targets }, { hostId, host: host.name }));
+  putSpread(
+    tx,
+    withHolder({ ...snapshot, parts, moment, targets }, { hostId, host: host.name, ...(isView && { isView }) }),
+  );
   if (snapshot.purpose === 'user' || before?.failure !== undefined) {
     const note = moment.note === undefined ? '' : `; ${moment.note}`;
     tx.event(about(snapshot), 'SnapshotTaken', `${host.name} has taken ${title(snapshot)}${note}`);
@@ -112,6 +115,12 @@ export function holderRecord(state: ClusterState, { holders }: Snapshot, hostId:
 export function applySnapshotSeen(tx: Transaction, { hostId, id, isThere }: SnapshotCommand<'snapshotSeen'>): Verdict {
   const snapshot = tx.state.table('snapshot').get(id);
   const holder = snapshot && holderRecord(tx.state, snapshot, hostId);
+  if (snapshot !== undefined && holder?.isView === true) {
+    // Every view ends, and none comes back.
+    if (isThere || holder.missing === true) return unchanged();
+    putSpread(tx, withHolder(snapshot, { ...holder, missing: true }));
+    return done();
+  }
   if (snapshot === undefined || holder === undefined || holds(snapshot, hostId) === isThere) return unchanged();
   const { host } = holder;
   putSpread(tx, withHolder(snapshot, isThere ? { hostId, host } : { hostId, host, missing: true }));

@@ -66,7 +66,12 @@ const RECOVERIES: Record<string, Recovery> = {
     for (const { disk } of [scene.owner, scene.peer])
       await sh(`rm ${disk.path}/*/write-through; size=512M; while [ $size != 0 ]; do
         n=$((n + 1)); fallocate -l $size ${disk.path}/filler$n || size=0; done; cat /dev/zero >${disk.path}/rest || :`);
+    const { owner, peer } = scene;
     await RECOVERIES['resync']?.(scene, strike);
+    // A trim has left a hole in the images, which now cannot be filled.
+    await until('the peer is reported', () => scene.mirror.members.some(({ problem }) => problem !== undefined));
+    equal(scene.isInSync, false);
+    await sh(`rm ${owner.disk.path}/filler* ${peer.disk.path}/filler*`);
   },
   rest: (scene, strike) => strike(scene.owner, scene.peer),
   enlargement: growth(/^losetup --set-capacity/),

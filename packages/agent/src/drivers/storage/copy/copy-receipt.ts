@@ -6,15 +6,18 @@ import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
 import { rm } from '../../../base/disk.ts';
 import { readIfThere } from '../../../base/files.ts';
-import { partRefSchema } from './range-frames.ts';
+import type { ByteRange } from '../pools/pool-driver.ts';
+import { BLOCK_BYTES, partRefSchema } from './range-frames.ts';
 
 const RECEIPT_FILE = 'receipt.json';
+const WEEK_MS = 7 * 24 * 3_600_000;
 /**
- * How old in ms the last complete comparison of a base may be. After that, a copy compares all data. A move deletes the
- * original, so its snapshot is always compared, while the VM still runs. The rest, for which the VM waits, relies on that.
+ * How old in ms the last complete comparison of a base may be. After that, a copy compares all data. A replica never does:
+ * each round compares a slice. A move deletes the original, so its snapshot is always compared, while the VM still runs. The
+ * rest, for which the VM waits, relies on that.
  */
-export const TRUST_MS = { replica: 7 * 24 * 3_600_000, beforeMove: 0, move: 24 * 3_600_000 } as const;
-/** The same as a number of copies, in case the clock stands still. It is a week of one replica per minute. */
+export const TRUST_MS = { replica: Infinity, snapshot: WEEK_MS, beforeMove: 0, move: 24 * 3_600_000 } as const;
+/** So many slices make a whole image, also if the clock stands still. It is a week of one replica per minute. */
 const COMPARE_COPIES = 10_080;
 
 const receiptSchema = z.object({
@@ -24,8 +27,17 @@ const receiptSchema = z.object({
   base: partRefSchema.optional(),
   /** The image is durable up to here. */
   doneBytes: z.int().min(0),
-  /** Present when the image is whole: the time of the last complete comparison, and the number of copies since. */
-  compared: z.object({ atMs: z.number(), copies: z.int().min(0) }).optional(),
+  /** Present when the image is whole. */
+  compared: z
+    .object({
+      /** All data has been compared since this time. */
+      atMs: z.number(),
+      /** The number of copies since the last complete comparison. */
+      copies: z.int().min(0),
+      /** The comparison by slices: when it began, and how far it is. */
+      slices: z.object({ sinceMs: z.number(), doneBytes: z.int().min(0) }).optional(),
+    })
+    .optional(),
 });
 /** The record next to a received image. It is written when the image exists in its full size. */
 export type Receipt = z.infer<typeof receiptSchema>;
@@ -49,5 +61,23 @@ export async function removeReceipt(directory: string): Promise<void> {
 /** Whether a base was compared with its source recently. A snapshot that this host took itself never was. */
 export function isRecent(receipt: Receipt | undefined, nowMs: number, trustMs: number): boolean {
   const compared = receipt?.compared;
-  return compared !== undefined && Math.abs(nowMs - compared.atMs) < trustMs && compared.copies < COMPARE_COPIES;
+  if (compared === undefined || trustMs === TRUST_MS.replica) return compared !== undefined;
+  return Math.abs(nowMs - compared.atMs) < trustMs && compared.copies < COMPARE_COPIES;
+}
+
+/** How far the comparisons of an image have come. */
+export type Compared = NonNullable<Receipt['compared']>;
+
+/** The bytes that the next copy should compare, so that the slices take a week. They begin at a multiple of 64 KiB. */
+export function dueSlice({ atMs, slices }: Compared, imageBytes: number, nowMs: number): ByteRange {
+  const { sinceMs = atMs, doneBytes: offset = 0 } = slices ?? {};
+  const due = Math.max(offset + imageBytes / COMPARE_COPIES, (imageBytes * Math.abs(nowMs - sinceMs)) / WEEK_MS);
+  return { offset, length: Math.min(imageBytes, Math.ceil(due / BLOCK_BYTES) * BLOCK_BYTES) - offset };
+}
+
+/** What follows after one more copy, which has compared the bytes up to `doneBytes`. */
+export function afterSlice(before: Compared, doneBytes: number, imageBytes: number, nowMs: number): Compared {
+  const sinceMs = before.slices?.sinceMs ?? before.atMs;
+  if (doneBytes >= imageBytes) return { atMs: sinceMs, copies: 0, slices: { sinceMs: nowMs, doneBytes: 0 } };
+  return { atMs: before.atMs, copies: before.copies + 1, slices: { sinceMs, doneBytes } };
 }

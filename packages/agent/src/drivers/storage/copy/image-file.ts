@@ -6,7 +6,7 @@ import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { hasCode } from '../../../base/files.ts';
 import { Slots } from '../../../base/slots.ts';
 import type { ByteRange } from '../pools/pool-driver.ts';
-import type { PooledImage } from '../pools/snapshot-images.ts';
+import type { ImageReader, PooledImage } from '../pools/snapshot-images.ts';
 import { CHUNK_BYTES, isZero } from './copy-frames.ts';
 import { cut, union } from './ranges.ts';
 
@@ -31,7 +31,7 @@ export function pagedBuffer(length: number, at: number): Buffer {
 }
 
 /** An open image. */
-export class ImageFile implements AsyncDisposable {
+export class ImageFile implements ImageReader {
   readonly #path: string;
   readonly #file: FileHandle;
   /** The same image without the page cache. That saves a copy, and leaves the cache to the guests. */
@@ -49,7 +49,10 @@ export class ImageFile implements AsyncDisposable {
   }
 
   /** Opens an image for reading (`r`), or also for writing (`r+`). */
-  static async open({ driver, directory }: PooledImage, flags: 'r' | 'r+'): Promise<ImageFile> {
+  static open(image: PooledImage, flags: 'r'): Promise<ImageReader>;
+  static open(image: PooledImage, flags: 'r+'): Promise<ImageFile>;
+  static async open({ driver, directory, view }: PooledImage, flags: 'r' | 'r+'): Promise<ImageReader> {
+    if (view !== undefined && flags === 'r') return await view.open();
     const path = await driver.open(directory);
     const file = await open(path, flags);
     // Some file systems refuse it.

@@ -65,6 +65,8 @@ const SCHEMAS = {
     ]),
     /** A snapshot that the target has. */
     base: partRefSchema.optional(),
+    /** Set if the target will read only the changes since that snapshot, provided that the source knows them. */
+    trustsBase: z.literal(true).optional(),
     /** Key for the digests of this stream. */
     key: z.hex().length(2 * TAG_BYTES),
   }),

@@ -1,6 +1,6 @@
 /**
  * The target's side of a copy by ranges: it makes an image equal to the source's. The image begins empty, as a clone of
- * the base, or as an earlier attempt left it. Only the source's list of changes is ever taken on trust.
+ * the base or a layer on it, or as an earlier attempt left it. Only the source's list of changes is ever taken on trust.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -13,8 +13,18 @@ import type { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type ByteRange, bytesToFill } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { type CopyLink, needRoom } from './copy-link.ts';
-import { isRecent, type Receipt, readReceipt, removeReceipt, writeReceipt } from './copy-receipt.ts';
+import {
+  afterSlice,
+  type Compared,
+  dueSlice,
+  isRecent,
+  type Receipt,
+  readReceipt,
+  removeReceipt,
+  writeReceipt,
+} from './copy-receipt.ts';
 import { ImageFile } from './image-file.ts';
+import { createLayer, isLayer, LayerFile, receivedSize, removeLayer } from './image-layer.ts';
 import {
   type Block,
   type BlocksAnswer,
@@ -38,6 +48,8 @@ const QUESTIONS = 8;
 const DURABLE_BYTES = 64 * 1_048_576;
 /** Time in ms after which progress is made durable anyway. */
 const DURABLE_MS = 5_000;
+/** Maximum size of the changes in a layer. They are written twice, and a failover waits for the second time. */
+const LAYER_BYTES = 1_073_741_824;
 
 /** Everything that receiving needs. */
 export interface Receiving {
@@ -50,8 +62,10 @@ export interface Receiving {
   readonly reserveBytes?: number;
   /** Lets the copies into a pool check for room and clone their base one at a time, so that no two count on the same room. */
   readonly admissions?: KeyedQueue | undefined;
-  /** An older state of the image on this host. */
-  readonly base?: (PooledImage & { readonly ref: PartRef }) | undefined;
+  /** An older state of the image on this host. With `isSimilar`, it may have changed since that snapshot. */
+  readonly base?: (PooledImage & { readonly ref: PartRef; readonly isSimilar?: true }) | undefined;
+  /** For a replica: the time in ms that it may spend on comparing a slice. Its image may become a layer. */
+  readonly compareMs?: number | undefined;
   /** One of `TRUST_MS`. A few samples of the unchanged data are compared in any case. */
   readonly trustMs: number;
   /** Called with the source's first answer. The image's directory must exist when it resolves. */
@@ -82,13 +96,17 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
   // Only the same pool can clone the base.
   const base = receiving.base?.driver === image.driver ? receiving.base : undefined;
   const key = randomBytes(TAG_BYTES);
-  await link.send(encode('open', { image: wanted, base: base?.ref, key: key.toString('hex') }));
+  const trusted = await trustIn(base, receiving.trustMs);
+  const opening = { image: wanted, base: base?.ref, key: key.toString('hex') };
+  await link.send(encode('open', { ...opening, ...(trusted && { trustsBase: true }) }));
   const facts = decode('facts', await link.next());
   try {
-    const admit = () => prepare({ ...receiving, base }, facts);
+    const admit = () => prepare({ ...receiving, base }, facts, trusted !== undefined);
     const receipt = await link.during(receiving.admissions?.run(pool, admit) ?? admit());
-    await using file = await link.during(ImageFile.open(image, 'r+'));
-    return await new Transfer({ ...receiving, base }, key, facts, receipt, file).run();
+    await using file = await link.during(
+      LayerFile.open(image).then(async (layer) => layer ?? (await ImageFile.open(image, 'r+'))),
+    );
+    return await new Transfer({ ...receiving, base }, key, facts, receipt, file).run(trusted);
   } catch (error) {
     const code = errorCode(error);
     // A thin pool that is full reports only an error of the disk.
@@ -98,6 +116,12 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
     const message = `pool ${pool} of this host became full during the copy of ${link.what}: free some space there`;
     throw new DriverFailure('DiskFull', message, true, error);
   }
+}
+
+/** The comparisons of a base, if it counts as equal to the source's. */
+async function trustIn(base: Receiving['base'], trustMs: number): Promise<Compared | undefined> {
+  const receipt = base === undefined || base.isSimilar === true ? undefined : await readReceipt(base.directory);
+  return isRecent(receipt, Date.now(), trustMs) ? receipt?.compared : undefined;
 }
 
 /** Logs a finished copy. `beganMs` is from `performance.now`. */
@@ -128,13 +152,13 @@ async function bytesFrom({ driver, directory }: PooledImage, facts: ImageFacts):
 }
 
 /** Keeps the image of an earlier attempt, or makes a new one. */
-async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt> {
+async function prepare(receiving: Receiving, facts: ImageFacts, isTrusted: boolean): Promise<Receipt> {
   const { image, base } = receiving;
   const { driver, directory } = image;
   const { imageBytes, usedBytes } = facts;
   await receiving.begin?.(facts);
   const earlier = await readReceipt(directory);
-  const size = earlier && (await driver.size(directory));
+  const size = earlier && (await receivedSize(image));
   if (earlier?.imageBytes === imageBytes && size?.bytes === imageBytes) {
     // A clone does not show how much of it is new.
     const needed = earlier.base === undefined ? usedBytes - size.usedBytes : 0;
@@ -142,12 +166,15 @@ async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt
     return earlier;
   }
   await removeReceipt(directory);
+  await removeLayer(directory);
   await driver.remove(directory);
   const from = facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
   await checkRoom(receiving, from === undefined ? usedBytes : await bytesFrom(from, facts));
+  const mayLayer =
+    isTrusted && receiving.compareMs !== undefined && (facts.base?.changedBytes ?? Infinity) <= LAYER_BYTES;
   if (from === undefined) await driver.create(directory, imageBytes);
-  else {
-    await driver.clone({ from: from.directory, to: directory });
+  else if (!(mayLayer && (await createLayer(from, image, imageBytes)))) {
+    await driver.clone({ from: from.directory, to: directory, isInUse: from.isSimilar === true });
     await driver.grow(directory, imageBytes);
   }
   const receipt = { format: 1, imageBytes, base: from?.ref, doneBytes: 0 } as const;
@@ -166,7 +193,7 @@ class Transfer {
   readonly #receiving: Receiving;
   readonly #key: Uint8Array;
   readonly #facts: ImageFacts;
-  readonly #file: ImageFile;
+  readonly #file: ImageFile | LayerFile;
   readonly #buffer = Buffer.allocUnsafe(READ_BYTES);
   #receipt: Receipt;
   /** The image is written up to here. */
@@ -176,7 +203,7 @@ class Transfer {
   #syncing: Promise<void> = Promise.resolve();
   #synced = { sentBytes: 0, atMs: performance.now() };
 
-  constructor(receiving: Receiving, key: Uint8Array, facts: ImageFacts, receipt: Receipt, file: ImageFile) {
+  constructor(receiving: Receiving, key: Uint8Array, facts: ImageFacts, receipt: Receipt, file: ImageFile | LayerFile) {
     this.#receiving = receiving;
     this.#key = key;
     this.#facts = facts;
@@ -184,18 +211,17 @@ class Transfer {
     this.#file = file;
   }
 
-  async run(): Promise<Received> {
-    const { link, image, base, trustMs } = this.#receiving;
+  /** `trusted` has the comparisons of the base, if it counts as equal to the source's. */
+  async run(trusted: Compared | undefined): Promise<Received> {
+    const { link, image } = this.#receiving;
     const { imageBytes } = this.#facts;
     const began = this.#receipt.base;
-    const older = base && (await readReceipt(base.directory));
     const sharedBytes = await this.#sharedBytes();
-    let isTrusted = sharedBytes > 0 && isRecent(older, Date.now(), trustMs);
+    let kept: Compared | undefined;
     try {
-      if (!(isTrusted && (await this.#pass(sharedBytes, true)))) {
-        isTrusted = false;
-        await this.#pass(sharedBytes, false);
-      }
+      if (trusted !== undefined && sharedBytes > 0 && (await this.#pass(sharedBytes, true)))
+        kept = await this.#compareSlice(trusted);
+      if (kept === undefined) await this.#pass(sharedBytes, false);
       await link.send(encode('close', {}));
       decode('closed', await link.next());
     } catch (error) {
@@ -207,10 +233,9 @@ class Transfer {
     await link.close();
     await this.#syncing;
     await this.#flush();
-    const { atMs, copies } = older?.compared ?? { atMs: 0, copies: 0 };
-    const compared = isTrusted ? { atMs, copies: copies + 1 } : { atMs: Date.now(), copies: 0 };
+    const compared = kept ?? { atMs: Date.now(), copies: 0 };
     await writeReceipt(image.directory, { ...this.#receipt, doneBytes: imageBytes, compared });
-    const way = isTrusted ? 'changes' : began === undefined ? 'full' : 'compared';
+    const way = kept !== undefined ? 'changes' : began === undefined ? 'full' : 'compared';
     return { imageBytes, sentBytes: this.#sentBytes, way, ...(this.#baseDiffered ? { baseDiffered: true } : {}) };
   }
 
@@ -219,7 +244,7 @@ class Transfer {
     const { base } = this.#receiving;
     const began = this.#receipt.base;
     const theirs = this.#facts.base;
-    if (base === undefined || theirs?.changedBytes === undefined) return 0;
+    if (base === undefined || base.isSimilar === true || theirs?.changedBytes === undefined) return 0;
     if (began?.snapshot !== base.ref.snapshot || began.uid !== base.ref.uid) return 0;
     return Math.min(theirs.bytes, (await base.driver.size(base.directory))?.bytes ?? 0);
   }
@@ -230,10 +255,8 @@ class Transfer {
     const { imageBytes } = this.#facts;
     const trustedBytes = isTrusted ? sharedBytes : 0;
     // Holes hardly matter if only the changes are copied, and ZFS would read the whole image to find them.
-    const data =
-      trustedBytes === imageBytes
-        ? span(0, imageBytes)
-        : await link.during(image.driver.data(image.directory, link.signal));
+    const skipsHoles = trustedBytes === imageBytes || (await isLayer(image.directory));
+    const data = skipsHoles ? span(0, imageBytes) : await link.during(image.driver.data(image.directory, link.signal));
     const holding: Holding = { data, trustedBytes, doneBytes: this.#receipt.doneBytes };
     for (let offset = 0; offset < imageBytes; offset = this.#reached) {
       await link.send(encode('map', { offset }));
@@ -262,6 +285,24 @@ class Transfer {
     return true;
   }
 
+  /** Compares the next part of the complete image, for a limited time. Undefined when it differs from the source's. */
+  async #compareSlice(before: Compared): Promise<Compared | undefined> {
+    const { compareMs } = this.#receiving;
+    const { imageBytes } = this.#facts;
+    if (compareMs === undefined) return { ...before, copies: before.copies + 1 };
+    const slice = dueSlice(before, imageBytes, Date.now());
+    const deadline = performance.now() + compareMs;
+    let doneBytes = slice.offset;
+    const notice = ({ zeros, sent }: BlocksAnswer, blocks: readonly Block[]): void => {
+      this.#baseDiffered ||= zeros.length + sent.length > 0;
+      doneBytes = endOfAll(blocks);
+    };
+    await this.#ask([slice], [slice], notice, () => this.#baseDiffered || performance.now() > deadline);
+    if (!this.#baseDiffered) return afterSlice(before, doneBytes, imageBytes, Date.now());
+    await this.#distrust();
+    return undefined;
+  }
+
   /** Makes sure that no later attempt trusts the base either. */
   async #distrust(): Promise<false> {
     await this.#syncing;
@@ -270,11 +311,12 @@ class Transfer {
     return false;
   }
 
-  /** Asks for ranges, with digests for the blocks that touch `compare`, and passes each answer to `take`. */
+  /** Asks for ranges, with digests for the blocks that touch `compare`, and passes each answer to `take`, until `isOver`. */
   async #ask(
     ranges: readonly ByteRange[],
     compare: readonly ByteRange[],
     take: (answer: BlocksAnswer, blocks: readonly Block[]) => Promise<void> | void,
+    isOver?: () => boolean,
   ): Promise<void> {
     const { link } = this.#receiving;
     const open: Block[][] = [];
@@ -290,6 +332,7 @@ class Transfer {
       await link.send(encodeRead(blocks));
       open.push(blocks);
       await receive(QUESTIONS - 1);
+      if (isOver?.() === true) break;
     }
     await receive(0);
   }

@@ -6,6 +6,7 @@ import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { CopyChannel } from './copy-channel.ts';
 import { isZero } from './copy-frames.ts';
 import { ImageFile } from './image-file.ts';
+import { surveyImage } from './image-survey.ts';
 import {
   type Block,
   BlocksBuffer,
@@ -32,17 +33,23 @@ export interface Sending {
   check(isLast: boolean): Promise<void>;
 }
 
-interface Survey {
+/** What the target is told. */
+interface Told {
   readonly facts: ImageFacts;
   readonly data: readonly ByteRange[];
   readonly changes: readonly ByteRange[];
 }
 
 /** Answers until the target has everything. Of `base`, only its size and its difference to the image are told. */
-export async function sendRanges(sending: Sending, key: Uint8Array, base: PooledImage | undefined): Promise<void> {
+export async function sendRanges(
+  sending: Sending,
+  key: Uint8Array,
+  base: PooledImage | undefined,
+  trustsBase = false,
+): Promise<void> {
   const { channel, pace } = sending;
   await using file = await channel.during(ImageFile.open(sending.image, 'r'));
-  const survey = await channel.during(surveyOf(sending, base));
+  const survey = await channel.during(surveyOf(sending, base, trustsBase));
   await channel.send(encode('facts', survey.facts));
   // One buffer is filled from the disk while the other one is sent.
   let buffer = new BlocksBuffer();
@@ -70,27 +77,20 @@ export async function sendRanges(sending: Sending, key: Uint8Array, base: Pooled
   }
 }
 
-async function surveyOf({ channel, image, stamp }: Sending, base: PooledImage | undefined): Promise<Survey> {
-  const { driver, directory } = image;
-  const size = await driver.size(directory);
-  if (size === undefined || size.bytes === 0) throw new Error('the image is missing or empty');
-  const baseSize = await base?.driver.size(base.directory);
-  const isBased = base !== undefined && baseSize !== undefined && baseSize.bytes <= size.bytes;
-  // The base may be dropped at any moment. The target then compares everything, which is only slower.
-  const changes =
-    isBased && base.driver === driver
-      ? await driver.changes(base.directory, directory, channel.over).catch(() => undefined)
-      : undefined;
-  // After the changes, ZFS knows the data without reading it again.
-  const data = await driver.data(directory, channel.over);
-  const facts = { imageBytes: size.bytes, usedBytes: Math.min(size.usedBytes, bytesIn(data)), stamp };
-  if (!isBased) return { facts, data, changes: [] };
-  const changedBytes = changes?.reduce((sum, range) => sum + bytesIn(common([range], data)), 0);
-  return { facts: { ...facts, base: { bytes: baseSize.bytes, changedBytes } }, data, changes: changes ?? [] };
+async function surveyOf(
+  { channel, image, stamp }: Sending,
+  base: PooledImage | undefined,
+  trustsBase: boolean,
+): Promise<Told> {
+  const { bytes, usedBytes, data, base: found } = await surveyImage(image, base, trustsBase, channel.over);
+  const facts = { imageBytes: bytes, usedBytes: Math.min(usedBytes, bytesIn(data)), stamp };
+  if (found === undefined) return { facts, data, changes: [] };
+  const changedBytes = found.changes?.reduce((sum, range) => sum + bytesIn(common([range], data)), 0);
+  return { facts: { ...facts, base: { bytes: found.bytes, changedBytes } }, data, changes: found.changes ?? [] };
 }
 
 /** As much of the image from `offset` on as fits into one answer. */
-function mapOf({ facts, data, changes }: Survey, offset: number): ImageMap {
+function mapOf({ facts, data, changes }: Told, offset: number): ImageMap {
   const limits = [data, changes].map((ranges) => ranges[firstAfter(ranges, offset) + MAP_RANGES]?.offset ?? Infinity);
   const end = Math.min(facts.imageBytes, ...limits);
   return { end, data: common(span(offset, end), data), changes: common(span(offset, end), changes) };

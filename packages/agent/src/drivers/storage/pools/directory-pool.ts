@@ -14,8 +14,9 @@ import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { errorCode, isFull, isMissing, unlessMissing } from '../../../base/files.ts';
 import { directoryHealth } from './directory-health.ts';
-import { countExtents, differingRanges, type Extent, joinRanges, listExtents } from './extents.ts';
+import { countExtents, differingRanges, joinRanges, listExtents } from './extents.ts';
 import { type ByteRange, IMAGE_FILE, type ImagePair, type PoolDriver } from './pool-driver.ts';
+import { reflinkInSlices } from './sliced-reflink.ts';
 
 /** Unit of `st_blocks`, independent of the file system's block size (stat(2)). */
 const BLOCK_BYTES = 512;
@@ -164,7 +165,11 @@ export class DirectoryPool implements PoolDriver {
     // A balance may have moved the base in between, and given its old place to other data.
     const again = after && (await listExtents(this.#exec, imageIn(base)));
     if (before === undefined || after === undefined || again === undefined) return undefined;
-    return isSameList(before, again) ? joinRanges(differingRanges(before, after), now.size) : undefined;
+    const differing = [...differingRanges(before, after), ...differingRanges(again, after)];
+    return joinRanges(
+      differing.sort((one, other) => one.offset - other.offset),
+      now.size,
+    );
   }
 
   async #backend(): Promise<Backend> {
@@ -192,7 +197,7 @@ export class DirectoryPool implements PoolDriver {
     return this.#tried.clones;
   }
 
-  async #duplicate({ from, to, isApart }: ImagePair): Promise<void> {
+  async #duplicate({ from, to, isApart, isInUse }: ImagePair): Promise<void> {
     const source = imageIn(from);
     const target = imageIn(to);
     await rm(target, { force: true });
@@ -202,6 +207,7 @@ export class DirectoryPool implements PoolDriver {
     const flags: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];
     for (;;) {
       try {
+        if (isInUse === true) return await reflinkInSlices(this.#exec, source, target);
         return await copyFile(source, target, constants.COPYFILE_FICLONE_FORCE | constants.COPYFILE_EXCL);
       } catch (error) {
         const flag = flags.shift();
@@ -268,15 +274,4 @@ async function settle(directory: string, mode: number): Promise<void> {
   await file.chmod(mode);
   await file.sync();
   await syncDirectory(directory);
-}
-
-/** Whether no shared block of the first list has another place in the second. */
-function isSameList(one: readonly Extent[], other: readonly Extent[]): boolean {
-  return (
-    one.length === other.length &&
-    one.every(({ offset, length, sharedAt }, at) => {
-      const same = other[at];
-      return same?.offset === offset && same.length === length && same.sharedAt === sharedAt;
-    })
-  );
 }

@@ -61,22 +61,23 @@ export async function listExtents(exec: Exec, file: string): Promise<Extent[] | 
   return result.code === 0 && !abort.signal.aborted && SUMMARY.test(result.stdout) ? extents : undefined;
 }
 
-/** The number of extents of a file that may be in use. Undefined when the file system does not tell. */
+/** The number of extents of a file that may be in use. The summary of `filefrag` would count only the jumps on the disk. */
 export async function countExtents(exec: Exec, file: string): Promise<number | undefined> {
-  const result = await exec(['filefrag', file], { env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS });
-  const count = SUMMARY.exec(result.stdout)?.[1];
-  return result.code === 0 && count !== undefined ? Number(count) : undefined;
+  const options = { env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS };
+  const result = await exec(['sh', '-c', 'filefrag -v "$0" | tail -n 2', file], options);
+  const last = /^\s*(\d+):/m.exec(result.stdout)?.[1] ?? -1;
+  return SUMMARY.test(result.stdout) ? Number(last) + 1 : undefined;
 }
 
-/** Joins sorted ranges that touch, and cuts them off at `bytes`. */
+/** Joins sorted ranges that touch or overlap, and cuts them off at `bytes`. */
 export function joinRanges(ranges: Iterable<ByteRange>, bytes: number): ByteRange[] {
   const joined: { offset: number; length: number }[] = [];
   for (const range of ranges) {
     const length = Math.min(range.length, bytes - range.offset);
     if (length <= 0) continue;
     const last = joined.at(-1);
-    if (last !== undefined && last.offset + last.length === range.offset) last.length += length;
-    else joined.push({ offset: range.offset, length });
+    if (last === undefined || last.offset + last.length < range.offset) joined.push({ offset: range.offset, length });
+    else last.length = Math.max(last.length, range.offset + length - last.offset);
   }
   return joined;
 }

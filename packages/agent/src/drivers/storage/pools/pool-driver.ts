@@ -26,6 +26,8 @@ export interface ImagePair {
   readonly to: string;
   /** For an image of a few MiB that must stay writable in a full pool: it should share no blocks. */
   readonly isApart?: boolean;
+  /** For a clone of an image in use: its writers should not wait. The blocks that they write meanwhile may get any data. */
+  readonly isInUse?: boolean;
 }
 
 /** The size of a pool, and its free space. With `refusal`, it takes no new data all the same. */
@@ -82,7 +84,7 @@ export interface PoolDriver {
   data(directory: string, signal?: AbortSignal): Promise<readonly ByteRange[]>;
   /**
    * The ranges in which an image or a snapshot may differ from the snapshot `base`. It may name too many, but never too
-   * few. Undefined when the pool cannot tell. Nobody may be writing to the image.
+   * few. Undefined when the pool cannot tell. It may miss the blocks that somebody writes during the call.
    */
   changes(base: string, directory: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined>;
 }

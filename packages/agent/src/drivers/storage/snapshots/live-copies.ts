@@ -87,6 +87,11 @@ export class LiveCopies {
     });
   }
 
+  /** Runs `work` once the earlier copies of a guest have ended. QEMU starts no view of a disk that it mirrors. */
+  after<T>(guest: RunningGuest, work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(guest.name, () => work());
+  }
+
   /** Removes the jobs that an earlier n3xd has left in a guest. It tries for as long as the guest lives. */
   async recover(guest: RunningGuest): Promise<void> {
     await this.#keepRemoving(guest, (await readProcess(guest.pid))?.startTicks);

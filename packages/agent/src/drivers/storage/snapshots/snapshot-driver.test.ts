@@ -42,7 +42,7 @@ async function hostOf(t: Test, reserveMib = 0) {
     snapshots: volumes.snapshots,
     journal,
     onDone,
-    guests: { isRunning: async () => seen.guest !== undefined, hold: (_, work) => work(seen.guest) },
+    guests: { hold: (_, work) => work(seen.guest) },
     async fetch({ id, volumes: asked }, signal) {
       await volumes.snapshots.receive(id, asked);
       if (!signal.aborted) await once(signal, 'abort');

@@ -37,6 +37,7 @@ export class SnapshotDriver implements SnapshotPort {
   readonly #copies: LiveCopies;
   /** Takes and fetches that run or wait. */
   readonly #running = new Set<{ readonly id: string; readonly abort: AbortController }>();
+  readonly #fragmented = new Set<string>();
   readonly #unreadable = new Set<string>();
   /** Why the last drop of a snapshot has failed, by id. */
   readonly #undropped = new Map<string, string>();
@@ -132,9 +133,15 @@ export class SnapshotDriver implements SnapshotPort {
   async #act(action: SnapshotAction, signal: AbortSignal): Promise<void> {
     switch (action.type) {
       case 'take':
-        return await takeSnapshot(this.#options, action, { copies: this.#copies, signal });
+        return await takeSnapshot(this.#options, action, {
+          copies: this.#copies,
+          fragmented: this.#fragmented,
+          signal,
+        });
       case 'fetch':
         return await this.#options.fetch(action, signal);
+      case 'release':
+        return await this.#options.snapshots.release(action.id);
       case 'drop':
         return await this.#options.snapshots.drop(action.id);
     }

@@ -4,6 +4,7 @@ import type { PartRef, SnapshotAction } from '@n3x/core/ports/snapshots';
 import type { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { CopyLink, type LinkOptions } from '../copy/copy-link.ts';
 import { readReceipt, TRUST_MS } from '../copy/copy-receipt.ts';
+import { receivedSize } from '../copy/image-layer.ts';
 import { logReceived, type Receiving, receiveRanges } from '../copy/range-receiver.ts';
 import type { Pool } from '../pools/pool.ts';
 import type { SnapshotImages } from '../pools/snapshot-images.ts';
@@ -11,7 +12,7 @@ import type { SnapshotImages } from '../pools/snapshot-images.ts';
 /** Everything that a fetch needs. */
 export interface FetchOptions extends LinkOptions {
   readonly images: SnapshotImages;
-  readonly action: Pick<Extract<SnapshotAction, { type: 'fetch' }>, 'id' | 'volumes'>;
+  readonly action: Pick<Extract<SnapshotAction, { type: 'fetch' }>, 'id' | 'volumes' | 'compareMs'>;
   /** Whether a VM is about to move with this data. */
   readonly isForMove: boolean;
   /** The pools. Snapshots leave their reserve to the guests. */
@@ -23,11 +24,14 @@ export interface FetchOptions extends LinkOptions {
 
 /** The base of a copy, if this host has it. */
 export async function baseIn(
-  images: Pick<SnapshotImages, 'part'>,
+  images: Pick<SnapshotImages, 'part' | 'viewedVolume'>,
   ref: PartRef | undefined,
 ): Promise<Receiving['base']> {
-  const part = ref && (await images.part(ref));
-  return ref && part && { directory: part.directory, driver: part.driver, ref };
+  if (ref === undefined) return undefined;
+  const part = await images.part(ref);
+  const { directory, driver } = part ?? (await images.viewedVolume(ref)) ?? {};
+  if (directory === undefined || driver === undefined) return undefined;
+  return { directory, driver, ref, ...(part === undefined && { isSimilar: true }) };
 }
 
 /**
@@ -36,7 +40,8 @@ export async function baseIn(
  */
 export async function fetchSnapshot(options: FetchOptions): Promise<void> {
   const { images, action, journal } = options;
-  const { id, volumes } = action;
+  const { id, volumes, compareMs } = action;
+  const usualMs = compareMs === undefined ? TRUST_MS.snapshot : TRUST_MS.replica;
   const places = await images.receive(id, volumes);
   if (places === undefined) return;
   let wholeBytes = 0;
@@ -45,7 +50,7 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
     const image = places[index];
     if (image === undefined) throw new Error(`snapshot ${id} has no place for volume ${uid}`);
     const receipt = await readReceipt(image.directory);
-    if (receipt?.compared !== undefined && (await image.driver.size(image.directory)) !== undefined) {
+    if (receipt?.compared !== undefined && (await receivedSize(image)) !== undefined) {
       wholeBytes += receipt.imageBytes;
       continue;
     }
@@ -61,7 +66,8 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
         base: await baseIn(images, base),
         reserveBytes: ((options.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0) + promisedMib) * 1_048_576,
         admissions: options.admissions,
-        trustMs: options.isForMove ? TRUST_MS.beforeMove : TRUST_MS.replica,
+        trustMs: options.isForMove ? TRUST_MS.beforeMove : usualMs,
+        compareMs,
       });
     });
     logReceived(journal, { snapshot: id, volume: uid, from: options.source.name }, received, began);

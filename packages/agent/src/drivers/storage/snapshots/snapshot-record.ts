@@ -15,8 +15,11 @@ const recordSchema = z.object({
   /** Random. Parts of two attempts never make one snapshot. */
   attempt: z.string(),
   parts: z.array(z.object({ uid: volumeUidSchema, name: z.string(), pool: z.string() })).min(1),
-  /** `received`: all data of a fetch is durable, and some images may be sealed. */
-  state: z.enum(['partial', 'received', 'whole']),
+  /**
+   * `received`: all data of a fetch is durable, and some images may be sealed. `view`: it is complete, but some of its volumes
+   * are views. `released`: those have ended.
+   */
+  state: z.enum(['partial', 'received', 'whole', 'view', 'released']),
   copiedBytes: z.int().min(0),
   moment: momentSchema.optional(),
   /** MiB of data in each volume when this host took it. */

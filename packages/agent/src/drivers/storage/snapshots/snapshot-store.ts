@@ -3,7 +3,7 @@
  *
  *     <pool>/snapshots/<id>/snapshot.json      the record (snapshot-record.ts)
  *     <pool>/snapshots/<id>/n3x-host.json      its creator (../mark.ts)
- *     <pool>/snapshots/<id>/<uid>/volume.img   the image of one volume
+ *     <pool>/snapshots/<id>/<uid>/volume.img   the image of one volume, or a view or a layer in its place
  *
  * If another cluster or host already uses the id, the name continues with `@` and some digits.
  *
@@ -27,6 +27,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
+import { flatten, isLayer, removeLayer } from '../copy/image-layer.ts';
 import { clearInPool } from '../pools/own-files.ts';
 import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
@@ -35,6 +36,7 @@ import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
 import { RECORD_FILE, readRecord, type SnapshotRecord, writeRecord } from './snapshot-record.ts';
+import { VolumeView } from './volume-view.ts';
 
 const FOLDER = 'snapshots';
 const ENTRY = /^(s\d{1,16})(?:@[0-9a-f]{8})?$/;
@@ -95,10 +97,17 @@ export class SnapshotStore implements SnapshotImages {
     for (const { observed, places } of groups.values()) {
       try {
         const { record } = await examine(this.#volumes.reads, places);
-        const isWhole = record?.state === 'whole';
-        const moment = isWhole && record.moment !== undefined ? { moment: record.moment } : {};
-        const used = isWhole && record.used !== undefined ? { used: record.used } : {};
-        snapshots.push({ ...observed, isWhole, copiedBytes: record?.copiedBytes ?? 0, ...moment, ...used });
+        const isOpen = record?.state === 'view' && (await this.#areViewsOpen(places, record));
+        const isWhole = isOpen || record?.state === 'whole';
+        const { moment, used } = isWhole ? record : {};
+        snapshots.push({
+          ...observed,
+          isWhole,
+          copiedBytes: record?.copiedBytes ?? 0,
+          ...(moment && { moment }),
+          ...(used && { used }),
+          ...(record?.state === 'view' && { isView: true }),
+        });
       } catch (error) {
         onError(observed.id, error);
       }
@@ -114,12 +123,70 @@ export class SnapshotStore implements SnapshotImages {
   async part({ snapshot, uid }: PartRef): Promise<(PooledImage & { readonly pool: string }) | undefined> {
     const { places, record } = await this.#find(snapshot);
     const part = record?.state === 'whole' ? record.parts.find((one) => one.uid === uid) : undefined;
-    return part && { ...this.#image(places, part), pool: part.pool };
+    if (part === undefined) return undefined;
+    const image = this.#image(places, part);
+    await this.#queue.run(snapshot, () => flatten(image));
+    return { ...image, pool: part.pool };
+  }
+
+  async partOrView(ref: PartRef): Promise<PooledImage | undefined> {
+    const { places, record } = await this.#find(ref.snapshot);
+    if (!hasViews(record)) return await this.part(ref);
+    const part = record?.parts.find(({ uid }) => uid === ref.uid);
+    const image = part && this.#image(places, part);
+    const view = image && (await VolumeView.in(image.directory, image.driver));
+    return image && { ...image, ...(view && { view }) };
+  }
+
+  async viewedVolume(ref: PartRef): Promise<PooledImage | undefined> {
+    const { view } = (await this.partOrView(ref)) ?? {};
+    return view instanceof VolumeView ? await view.volume() : undefined;
+  }
+
+  /** Call this before a volume is removed. Its views keep its image, until the log drops them. */
+  async keepViewed({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
+    for (const place of await this.#places()) {
+      if (place.pool !== pool || !(await this.#isOwn(place))) continue;
+      const find = () => VolumeView.in(join(place.path, uid), this.#volumes.driver(pool));
+      // Other snapshots may be busy for hours.
+      if (await find()) await this.#queue.run(place.id, async () => (await find())?.keepVolume());
+    }
+  }
+
+  /** Ends the views of a snapshot. What is left serves as the base of a later one. */
+  release(id: string): Promise<void> {
+    return this.#queue.run(id, async () => {
+      const { places, record } = await this.#find(id);
+      if (record?.state !== 'view') return;
+      for (const { view } of await this.#views(places, record)) await view.end();
+      await writeRecords(places, { ...record, state: 'released' });
+    });
+  }
+
+  async #views(places: readonly Place[], { parts }: SnapshotRecord) {
+    const views = [];
+    for (const part of parts) {
+      const { directory, driver } = this.#image(places, part);
+      const view = await this.#volumes.reads.run(part.pool, () => VolumeView.in(directory, driver));
+      if (view !== undefined) views.push({ view, pool: part.pool });
+    }
+    return views;
+  }
+
+  /** A view takes space as its guest writes, so it counts as ended once its pool has lost its reserve. */
+  async #areViewsOpen(places: readonly Place[], record: SnapshotRecord): Promise<boolean> {
+    for (const { view, pool } of await this.#views(places, record)) {
+      const { reserveMib = 0 } = this.#volumes.pools.find(({ name }) => name === pool) ?? {};
+      const hasRoom = async () =>
+        !view.grows || (await this.#volumes.driver(pool).room()).freeBytes >= reserveMib * MIB;
+      if (!(await this.#volumes.reads.run(pool, async () => (await view.isOpen()) && (await hasRoom())))) return false;
+    }
+    return true;
   }
 
   /**
-   * Makes a snapshot, unless it is whole already. `fill` puts an image into the directory of each volume. If it rejects,
-   * nothing stays.
+   * Makes a snapshot, unless it is whole already. `fill` puts an image or a view into the directory of each volume. If it
+   * rejects, nothing stays.
    */
   make(
     id: string,
@@ -132,7 +199,8 @@ export class SnapshotStore implements SnapshotImages {
       try {
         const { places, record } = await this.#begin(id, volumes);
         const moment = await fill(volumes.map((volume) => this.#image(places, volume)));
-        await writeRecords(places, { ...record, state: 'whole', moment, used: await this.#used(places, volumes) });
+        const state = (await this.#views(places, record)).length > 0 ? 'view' : 'whole';
+        await writeRecords(places, { ...record, state, moment, used: await this.#used(places, volumes) });
       } catch (error) {
         await this.#drop(id);
         throw error;
@@ -144,11 +212,11 @@ export class SnapshotStore implements SnapshotImages {
     return this.#queue.run(id, async () => {
       await this.#checkPools(volumes);
       let found = await this.#find(id, volumes);
-      if (found.record !== undefined && found.record.state !== 'partial') {
+      if (found.record?.state === 'received' || found.record?.state === 'whole') {
         await this.#seal(found.places, found.record);
         return undefined;
       }
-      const parts = found.record?.parts ?? [];
+      const parts = found.record?.state === 'partial' ? found.record.parts : [];
       if (!volumes.every(({ uid, pool }) => parts.some((part) => part.uid === uid && part.pool === pool))) {
         for (const pool of poolsOf(volumes)) await this.checkRoom(pool, 0);
         found = await this.#begin(id, volumes);
@@ -227,7 +295,11 @@ export class SnapshotStore implements SnapshotImages {
   async erase(pool: string, path: string): Promise<void> {
     await rm(join(path, RECORD_FILE), { force: true });
     await syncDirectory(path);
-    for (const part of await partsIn(path)) await this.#volumes.erase(pool, part);
+    for (const part of await partsIn(path)) {
+      await (await VolumeView.in(part, this.#volumes.driver(pool)))?.remove();
+      await removeLayer(part);
+      await this.#volumes.erase(pool, part);
+    }
     await clearInPool(this.#volumes.pool(pool), path);
     await syncDirectory(dirname(path));
   }
@@ -296,7 +368,7 @@ export class SnapshotStore implements SnapshotImages {
     await writeRecords(places, { ...record, state: 'received' });
     for (const part of record.parts) {
       const { driver, directory } = this.#image(places, part);
-      await driver.seal(directory);
+      if (!(await isLayer(directory))) await driver.seal(directory);
     }
     await writeRecords(places, { ...record, state: 'whole' });
   }
@@ -356,6 +428,15 @@ function poolsOf(volumes: readonly Pick<HostVolume, 'pool'>[]): Set<string> {
   return new Set(volumes.map(({ pool }) => pool));
 }
 
+function hasViews(record: SnapshotRecord | undefined): boolean {
+  return record?.state === 'view' || record?.state === 'released';
+}
+
+/** The layer comes first, because it becomes the image. */
+async function hasImage(directory: string): Promise<boolean> {
+  return (await isLayer(directory)) || (await exists(join(directory, IMAGE_FILE)));
+}
+
 async function partsIn(path: string): Promise<string[]> {
   return (await namesIn(path)).filter((name) => volumeUidSchema.safeParse(name).success).map((uid) => join(path, uid));
 }
@@ -375,9 +456,13 @@ async function examine(reads: PoolReads, places: readonly Place[]): Promise<Foun
   for (const { uid, pool } of record?.parts ?? []) {
     const other = records.get(pool);
     if (other === undefined || other.record.attempt !== record?.attempt) return { places, record: undefined };
-    if (other.record.state === 'partial' || record.state === 'whole') record = other.record;
+    const { state } = other.record;
+    if (state === 'partial' || state === 'released' || record.state === 'whole') record = other.record;
     // Somebody has deleted the image by hand.
-    if (other.record.state !== 'partial' && !(await reads.run(pool, () => exists(join(other.path, uid, IMAGE_FILE))))) {
+    if (
+      (state === 'received' || state === 'whole') &&
+      !(await reads.run(pool, () => hasImage(join(other.path, uid))))
+    ) {
       return { places, record: undefined };
     }
   }

@@ -22,6 +22,9 @@ import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
 import { MountedShares } from './mounted-shares.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
+import { drivesToView, filesToView } from './view-choice.ts';
+import { type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
+import { fileMark, VolumeView } from './volume-view.ts';
 
 const MIB = 1_048_576;
 
@@ -62,6 +65,8 @@ export interface TakeContext {
 /** What a full copy of a running guest needs. It ends soon after the signal. */
 export interface Copying {
   readonly copies: LiveCopies;
+  /** The uids of volumes that are known to be fragmented. */
+  readonly fragmented: Set<string>;
   readonly signal: AbortSignal;
 }
 
@@ -80,6 +85,9 @@ interface MirrorPart {
 /** All volumes of a snapshot. */
 interface Parts {
   readonly plain: readonly Part[];
+  /** Views of a running guest's drives, and of a stopped guest's files. */
+  readonly drives: readonly ViewedPart[];
+  readonly files: readonly Part[];
   readonly mirrored: readonly MirrorPart[];
   readonly shares: MountedShares;
 }
@@ -95,7 +103,12 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   const found = await findVolumes(context.volumes, action);
   await using held = new AsyncDisposableStack();
   const devices = await holdMirrors(context, action, held);
-  const copyPools = await checkPools(snapshots, found, action);
+  const guest = vm === undefined ? undefined : await guests.hold(vm, async (running) => running);
+  const mayStayView = action.mayStayView === true;
+  const drives = guest === undefined ? [] : await drivesToView(guest, found, { ...copying, mayStayView });
+  const files = guest === undefined && mayStayView ? await filesToView(found) : [];
+  const viewed = [...files, ...drives.map(({ volume }) => volume)];
+  const copyPools = await checkPools(snapshots, found, action, mayStayView ? viewed : []);
   for (const { volume } of devices) copyPools.add(volume.pool);
   const shares = held.use(new MountedShares(context.vmHost, found, copyPools));
   await shares.flush();
@@ -105,50 +118,57 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
       return to === undefined ? [] : { from, to };
     };
     return {
-      plain: found.flatMap((from) => part(from, from.uid)),
+      plain: found.flatMap((from) => (viewed.includes(from) ? [] : part(from, from.uid))),
+      drives: drives.flatMap((from) => part(from, from.volume.uid)),
+      files: files.flatMap((from) => part(from, from.uid)),
       mirrored: devices.flatMap((from) => part(from, from.volume.uid)),
       shares,
     };
   };
-  if (vm !== undefined && copyPools.size > 0) {
-    const guest = await guests.hold(vm, async (running) => running);
-    if (guest !== undefined) {
-      return await snapshots.make(id, action.volumes, (targets) =>
-        byLiveCopy({ ...context, ...copying }, guest, action, partsOf(targets), copyPools),
-      );
-    }
-    if (action.shouldRun === true) {
-      const message = `${vm} is about to start, and would have to wait for a full copy: try again when it runs, or stop it first`;
-      throw new DriverFailure('HostError', message, true);
-    }
+  if (guest !== undefined && copyPools.size + drives.length > 0) {
+    return await snapshots.make(id, action.volumes, (targets) =>
+      byQemu({ ...context, ...copying }, guest, action, partsOf(targets), copyPools),
+    );
+  }
+  if (vm !== undefined && copyPools.size > 0 && action.shouldRun === true) {
+    const message = `${vm} is about to start, and would have to wait for a full copy: try again when it runs, or stop it first`;
+    throw new DriverFailure('HostError', message, true);
   }
   // This may take long, so it comes before anything that makes the guest wait.
-  const isLive = vm !== undefined && copyPools.size === 0 && (await guests.isRunning(vm));
-  const estimateMs = isLive ? await prepare(found) : 0;
+  const estimateMs = guest === undefined ? 0 : await prepare(found);
   await snapshots.make(id, action.volumes, async (targets) => {
-    const { plain, mirrored } = partsOf(targets);
+    const { plain, files, mirrored } = partsOf(targets);
     const clone = async (): Promise<void> => {
       await shares.hold();
       await cloneAll(plain);
       await shares.release();
+      for (const { from, to } of files) await viewFile(from, to);
       for (const { from, to } of mirrored)
         await from.copy(to, copying.signal, (bytes) => checkCopyRoom(context, from.volume.pool, bytes));
     };
     if (vm === undefined) return await ofStopped(clone);
-    return await guests.hold(vm, (guest) => {
-      if (guest === undefined) return ofStopped(clone);
+    return await guests.hold(vm, (now) => {
+      if (now === undefined) return ofStopped(clone);
       if (copyPools.size > 0) throw new DriverFailure('HostError', `${vm} has just started: try again`, true);
-      return ofRunning(guest, action, estimateMs, clone);
+      // The instant snapshot of a single image is always one moment.
+      return ofRunning(now, action, { estimateMs, mustPause: action.volumes.length > 1 }, clone);
     });
   });
 }
 
-/** QEMU copies the volumes in `copyPools` while the guest runs. The others get their snapshot in the pause at the end. */
-async function byLiveCopy(
+async function viewFile({ directory: volume, bytes, usedBytes }: FoundVolume, to: PooledImage): Promise<void> {
+  await VolumeView.record(to, { format: 1, volume, bytes, usedBytes, file: await fileMark(volume) });
+}
+
+/**
+ * QEMU copies the other volumes in `copyPools` while the guest runs. At the end, it starts the views, and the remaining volumes
+ * get their snapshot. Only views need no pause for that.
+ */
+async function byQemu(
   context: TakeContext & Copying,
   guest: RunningGuest,
   action: Take,
-  { plain, mirrored, shares }: Parts,
+  { plain, drives, mirrored, shares }: Parts,
   copyPools: ReadonlySet<string>,
 ): Promise<Moment> {
   const { guests, copies, signal } = context;
@@ -166,34 +186,43 @@ async function byLiveCopy(
     ({ from }) => !copyPools.has(from.pool) || isOfMachine(from.stamp) || unplugged.includes(from),
   );
   const small = mirrored.filter(({ from }) => isOfMachine(from.volume));
-  const clone = async (): Promise<void> => {
-    await shares.hold();
-    await cloneAll(instant);
-    for (const { from, to } of small) await from.copy(to, signal, () => Promise.resolve());
-  };
   const images = [
     ...parts.filter((part) => !instant.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
     ...mirrored.filter((part) => !small.includes(part)),
   ];
+  const views = new ViewedVolumes(guest, drives);
   const finish = async (detach?: (control: Qmp) => Promise<void>): Promise<Moment> => {
     await shares.flush();
     const estimateMs = await prepare(instant.map(({ from }) => from));
-    const moment = await guests.hold(guest.name, (now) => {
+    const mustPause = detach !== undefined || action.volumes.length > Math.max(1, drives.length);
+    const fix = async (control: Qmp | undefined): Promise<void> => {
+      if (detach !== undefined) {
+        assert(control !== undefined, 'only QEMU copies its disks');
+        await detach(control);
+      }
+      await views.start(control);
+      await shares.hold();
+      await cloneAll(instant);
+      for (const { from, to } of small) await from.copy(to, signal, () => Promise.resolve());
+    };
+    const moment = await guests.hold(guest.name, async (now) => {
       if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
-      return ofRunning(guest, action, estimateMs, clone, detach);
+      await views.prepare();
+      const fixed = await ofRunning(guest, action, { estimateMs, mustPause }, fix);
+      await views.publish();
+      return fixed;
     });
     await cloneAll(frozen);
     await shares.release();
     return moment;
   };
-  if (images.length === 0 && frozen.length > 0) return await finish();
-  return await copies.make({
-    guest,
-    signal,
-    images,
-    finish,
-    checkRoom: (pool, bytes) => checkCopyRoom(context, pool, bytes),
-  });
+  const checkRoom = (pool: string, bytes: number) => checkCopyRoom(context, pool, bytes);
+  const moment =
+    images.length === 0 && frozen.length + drives.length > 0
+      ? await copies.after(guest, finish)
+      : await copies.make({ guest, signal, images, finish, checkRoom });
+  if (action.mayStayView !== true) await views.keep(signal);
+  return moment;
 }
 
 function isOfMachine(volume: Pick<HostVolume, 'name' | 'fsType'>): boolean {
@@ -233,8 +262,13 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
   return all;
 }
 
-/** Rejects unless every pool has snapshots and room. Returns the pools whose snapshots are copies. */
-async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[], action: Take): Promise<Set<string>> {
+/** Rejects unless every pool has snapshots and room. Returns the pools whose snapshots are copies. Views take no room. */
+async function checkPools(
+  snapshots: SnapshotStore,
+  found: readonly FoundVolume[],
+  action: Take,
+  views: readonly FoundVolume[],
+): Promise<Set<string>> {
   const copying = new Set<string>();
   for (const pool of new Set(found.map((volume) => volume.pool))) {
     const volumes = found.filter((volume) => volume.pool === pool);
@@ -244,7 +278,7 @@ async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[
       throw new DriverFailure('Unsupported', `the pool ${pool} cannot take snapshots${why}`, false);
     }
     if (can.snapshots === 'copy') copying.add(pool);
-    const usedBytes = volumes.reduce((sum, volume) => sum + volume.usedBytes, 0);
+    const usedBytes = volumes.reduce((sum, volume) => sum + (views.includes(volume) ? 0 : volume.usedBytes), 0);
     const promisedMib = action.volumes.find((volume) => volume.pool === pool)?.promisedMib;
     await (can.snapshots === 'copy' ? snapshots.checkRoom(pool, usedBytes, promisedMib) : snapshots.checkRoom(pool, 0));
   }
@@ -284,13 +318,10 @@ async function ofStopped(clone: () => Promise<void>): Promise<Moment> {
 
 async function ofRunning(
   guest: RunningGuest,
-  { volumes, quiesce }: Take,
-  estimateMs: number,
-  clone: () => Promise<void>,
-  detach?: (control: Qmp) => Promise<void>,
+  { quiesce }: Take,
+  { estimateMs, mustPause }: { readonly estimateMs: number; readonly mustPause: boolean },
+  fix: (control: Qmp | undefined) => Promise<void>,
 ): Promise<Moment> {
-  // The instant snapshot of a single image is always one moment.
-  const mustPause = volumes.length > 1 || detach !== undefined;
   if (mustPause) refuseWithoutPause(guest);
   if (mustPause && estimateMs > ESTIMATE_MAX_MS) {
     const message = `${guest.name} would be paused for about ${Math.round(estimateMs / 1000)} s, because its images are fragmented: stop it first, or take snapshots of single volumes`;
@@ -300,14 +331,8 @@ async function ofRunning(
   let pausedMs = 0;
   const timed = async (): Promise<void> => {
     atMs = Date.now();
-    if (!mustPause) return await clone();
-    pausedMs = await whilePaused(guest, async (control) => {
-      if (detach !== undefined) {
-        assert(control !== undefined, 'only QEMU copies its disks');
-        await detach(control);
-      }
-      await clone();
-    });
+    if (mustPause) pausedMs = await whilePaused(guest, fix);
+    else await fix(undefined);
   };
   const frozen = quiesce === true ? await whileFrozen(guest, timed, FREEZE_LIMIT_MS) : await timed();
   pausedMs = Math.round(Math.max(pausedMs, frozen?.frozenMs ?? 0));

@@ -93,7 +93,7 @@ export class Copying {
       pace: this.pace,
       journal: { log, fatal: () => undefined },
       mayServe: (readerId, request) => this.mayServe(readerId, request),
-      snapshots: { part: async () => undefined },
+      snapshots: { partOrView: async () => undefined },
       maySendSnapshot: () => 'it has no snapshots',
       ...options,
     });

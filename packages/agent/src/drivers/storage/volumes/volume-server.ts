@@ -14,7 +14,7 @@ import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import type { FoundVolume, VolumeStore } from './volume-store.ts';
 
 /** Maximum number of volumes that this host sends at a time, of snapshots, and of images. So replicas never crowd out a move. */
-const MAX_READERS = 4;
+const MAX_READERS = { volumes: 4, snapshots: 16, images: 4 } as const;
 /** Time in ms between two checks whether the reader may continue. */
 const ALLOWED_MS = 2_000;
 
@@ -23,7 +23,7 @@ export interface VolumeServerOptions {
   readonly store: Pick<VolumeStore, 'find'>;
   /** Whether a host may read a volume now. */
   readonly mayServe: (readerId: NodeId, request: VolumeRequest) => ServedVolume;
-  readonly snapshots: Pick<SnapshotImages, 'part'>;
+  readonly snapshots: Pick<SnapshotImages, 'partOrView'>;
   /** Why a host may not read a snapshot now. Undefined when it may. */
   readonly maySendSnapshot: (readerId: NodeId, id: string) => string | undefined;
   /** An image of this host; undefined when the reader is not to get it. */
@@ -110,7 +110,8 @@ export class VolumeServer {
   }
 
   async #counted(what: 'volumes' | 'snapshots' | 'images', send: () => Promise<void>): Promise<void> {
-    if (this.#readers[what] >= MAX_READERS) throw new Refusal(`it already sends ${MAX_READERS} other ${what}`, true);
+    const maximum = MAX_READERS[what];
+    if (this.#readers[what] >= maximum) throw new Refusal(`it already sends ${maximum} other ${what}`, true);
     this.#readers[what] += 1;
     try {
       await send();
@@ -135,7 +136,7 @@ export class VolumeServer {
     await sendChunks(sending, header, request.have);
   }
 
-  async #byRanges(channel: CopyChannel, readerId: NodeId, { image, base, key }: Opening): Promise<void> {
+  async #byRanges(channel: CopyChannel, readerId: NodeId, { image, base, key, trustsBase }: Opening): Promise<void> {
     let sending: Sending;
     if ('snapshot' in image || 'imageId' in image) {
       const authorize = () =>
@@ -148,7 +149,8 @@ export class VolumeServer {
       const authorize = () => this.#allowed(readerId, image, epoch);
       sending = { ...this.#sending(channel, found, authorize), stamp: { name, sizeMib, fsType, epoch } };
     }
-    await sendRanges(sending, Buffer.from(key, 'hex'), base && (await this.#options.snapshots.part(base)));
+    const older = base && (await this.#options.snapshots.partOrView(base));
+    await sendRanges(sending, Buffer.from(key, 'hex'), older, trustsBase);
   }
 
   /** `authorize` rejects when the reader may not go on. */
@@ -173,7 +175,7 @@ export class VolumeServer {
   async #allowedPart(readerId: NodeId, ref: PartRef): Promise<PooledImage> {
     const why = this.#options.maySendSnapshot(readerId, ref.snapshot);
     if (why !== undefined) throw new Refusal(why, true);
-    const part = await this.#options.snapshots.part(ref);
+    const part = await this.#options.snapshots.partOrView(ref);
     if (part === undefined) throw new Refusal(`snapshot ${ref.snapshot} is not on its disk`, true);
     return part;
   }

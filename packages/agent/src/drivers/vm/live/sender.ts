@@ -2,6 +2,7 @@
 
 import { bootMs } from '../../../base/boot-clock.ts';
 import { ownJobs, removeMirrors } from '../../guests/disk-mirrors.ts';
+import { endViews } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import { DiskSender } from './disk-sender.ts';
@@ -92,7 +93,7 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
 export async function send(sending: Sending): Promise<void> {
   const { session, order } = sending;
   // The guard of a snapshot keeps that socket until it has let the guest go on.
-  await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, () => Promise.resolve()));
+  await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, (control) => endViews(control)));
   const qemu = await openMoveSocket(order.guest, session);
   await refuseStandstill(qemu);
   const drives = await drivesToCopy(qemu, order.volumes);

@@ -120,7 +120,7 @@ export async function startPair(t: Test, options: PairOptions = {}) {
   const sending = new Sending({ ...order, hasQuorum: () => hasQuorum }, sender);
   const volumes = new VolumeServer({
     store: one.store,
-    snapshots: { part: async () => undefined },
+    snapshots: { partOrView: async () => undefined },
     pace: new Pace(0),
     journal: { log: nothing, fatal: nothing },
     mayServe: () => ({ ok: false, message: 'no' }) as const,

@@ -1,0 +1,201 @@
+/**
+ * Views of a running guest's disks as they were at one moment, and the dirty bitmaps that record all writes since then.
+ * docs/internals/decisions/changed-blocks.md has the reasons.
+ *
+ * A view is a `blockdev-backup` job that copies nothing by itself. Before the guest overwrites a block, the job's filter saves
+ * the old data in a file without a name. A `snapshot-access` node joins both, and QEMU's NBD server exports it. Once the job has
+ * ended, that node fails every read. All of it lives in QEMU, so it outlasts n3xd, and ends with the guest.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { lstat } from '../../base/disk.ts';
+import { unlessGone } from '../../base/files.ts';
+import { socketOf } from '../qmp/process-arguments.ts';
+import type { Qmp } from '../qmp/qmp.ts';
+import { CommandRefused } from '../qmp/request.ts';
+import { withControl } from './guest-pause.ts';
+import { NbdClient } from './nbd-client.ts';
+import type { RunningGuest } from './running-guests.ts';
+
+/** The names of views begin with this, and so do those of their jobs, nodes, exports and bitmaps. */
+const PREFIX = 'n3x-view-';
+/** In the directory of the VM. */
+const SOCKET = 'views.sock';
+/** Time in ms for jobs and exports to end. */
+const END_MS = 30_000;
+/** A bitmap has a bit for each 4 KiB, and larger units where it would take more than 4 MiB. */
+const BITMAP = { unitBytes: 4_096, bitsMax: 2 ** 25 } as const;
+
+type Guest = Omit<RunningGuest, 'note'>;
+
+/** One view, and its bitmap. */
+export interface DiskView {
+  /** From {@link newViewName}. */
+  readonly name: string;
+  /** The node of the disk, below all filters. */
+  readonly node: string;
+  readonly bytes: number;
+}
+
+/** A name that no view has had. */
+export function newViewName(): string {
+  return `${PREFIX}${randomBytes(6).toString('hex')}`;
+}
+
+function granularityOf(bytes: number): number {
+  return Math.max(BITMAP.unitBytes, 2 ** Math.ceil(Math.log2(bytes / BITMAP.bitsMax)));
+}
+
+async function until(what: string, isOver: () => Promise<boolean>): Promise<void> {
+  for (const deadline = performance.now() + END_MS; !(await isOver()); await sleep(1)) {
+    if (performance.now() > deadline) throw new Error(`${what} did not end in time`);
+  }
+}
+
+/** Resolves to undefined if QEMU refuses. */
+function unlessRefused<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: unknown) => {
+    if (error instanceof CommandRefused) return undefined;
+    throw error;
+  });
+}
+
+async function exportsOf(control: Qmp, prefix: string): Promise<string[]> {
+  return (await control.execute('query-block-exports')).map(({ id }) => id).filter((id) => id.startsWith(prefix));
+}
+
+async function jobsOf(control: Qmp, prefix: string): Promise<string[]> {
+  return (await control.execute('query-block-jobs')).map(({ device }) => device).filter((id) => id.startsWith(prefix));
+}
+
+async function removeExports(control: Qmp, prefix: string): Promise<void> {
+  // QEMU refuses for one that is ending already.
+  for (const id of await exportsOf(control, prefix))
+    await unlessRefused(control.execute('block-export-del', { id, mode: 'hard' }));
+  await until('an export', async () => (await exportsOf(control, prefix)).length === 0);
+}
+
+/** The node of the raw drive that `findDisk` has found. Undefined if the drive is of another kind, or shares its file. */
+export async function rawNodeOf(control: Qmp, file: string): Promise<string | undefined> {
+  const nodes = await control.execute('query-named-block-nodes', { flat: true });
+  const [node, other] = nodes.filter((one) => one.drv === 'raw' && one.file === file && !one.ro);
+  return other === undefined ? node?.['node-name'] : undefined;
+}
+
+/** Lets QEMU open the empty file for the old data of a view. It must be as large as the disk. */
+export async function addOldData(control: Qmp, { name }: DiskView, filename: string): Promise<void> {
+  // Nobody needs this file after a crash.
+  const options = { driver: 'file', discard: 'unmap', cache: { 'no-flush': true } };
+  await control.execute('blockdev-add', { ...options, 'node-name': `${name}-old`, filename });
+}
+
+/** Fixes the moment of some views, and starts their bitmaps. That needs no pause. */
+export async function startViews(control: Qmp, views: readonly DiskView[]): Promise<void> {
+  const { qemu } = await control.execute('query-version');
+  // Without this option of QEMU 10.1, a write fails if its old data cannot be saved.
+  const sparesGuest = qemu.major * 100 + qemu.minor >= 1001 && { 'on-cbw-error': 'break-snapshot' };
+  const actions = views.flatMap(({ name, node, bytes }) => {
+    const job = { 'job-id': name, device: node, target: `${name}-old`, 'filter-node-name': `${name}-filter` };
+    return [
+      { type: 'blockdev-backup', data: { ...job, sync: 'none', ...sparesGuest } },
+      { type: 'block-dirty-bitmap-add', data: { node, name, granularity: granularityOf(bytes) } },
+    ];
+  });
+  await control.execute('transaction', { actions });
+}
+
+/** Makes started views readable. */
+export async function exportViews(control: Qmp, views: readonly DiskView[]): Promise<void> {
+  if ((await exportsOf(control, PREFIX)).length === 0) {
+    // An n3xd that was killed may have left the server.
+    await unlessRefused(control.execute('nbd-server-stop'));
+    await control.execute('nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } });
+  }
+  for (const { name } of views) {
+    const node = { driver: 'snapshot-access', 'node-name': name, file: `${name}-filter`, 'read-only': true };
+    await control.execute('blockdev-add', node);
+    await control.execute('block-export-add', { type: 'nbd', id: name, 'node-name': name, name, writable: false });
+  }
+}
+
+/** Names the present NBD server of a QEMU, without asking it. It is another one, or none, after all its views have ended. */
+export async function serverOf(pid: number): Promise<string | undefined> {
+  const found = await unlessGone(lstat(socketOf(pid, SOCKET).path));
+  return found && `${found.ino}/${found.ctimeMs}`;
+}
+
+/** Connects to a view. */
+export function readView({ pid }: Guest, { name }: DiskView): Promise<NbdClient> {
+  return NbdClient.open(socketOf(pid, SOCKET), name);
+}
+
+/**
+ * The ranges that the guest has written or discarded since the moment of the view `since`, which may have ended. `view` must be an
+ * open one of the same disk. Undefined when QEMU has no such record.
+ */
+export async function writtenSince(guest: Guest, view: DiskView, since: string) {
+  const { node, bytes } = view;
+  // QEMU exports only a bitmap that no longer changes.
+  const name = `${view.name}-${randomBytes(3).toString('hex')}`;
+  const isKnown = await withControl(guest, async (control) => {
+    const nodes = await control.execute('query-named-block-nodes', { flat: true });
+    const bitmap = nodes.find((one) => one['node-name'] === node)?.['dirty-bitmaps']?.find((one) => one.name === since);
+    if (bitmap?.recording !== true) return false;
+    const actions = [
+      { type: 'block-dirty-bitmap-add', data: { node, name, granularity: bitmap.granularity, disabled: true } },
+      { type: 'block-dirty-bitmap-merge', data: { node, target: name, bitmaps: [since] } },
+    ];
+    // A transaction first waits for the writes in progress, which set their bits at their end.
+    await control.execute('transaction', { actions });
+    const exported = { id: name, 'node-name': node, name, writable: false, bitmaps: [name] };
+    await control.execute('block-export-add', { type: 'nbd', ...exported });
+    return true;
+  });
+  if (!isKnown) return undefined;
+  try {
+    await using client = await NbdClient.open(socketOf(guest.pid, SOCKET), name, name);
+    return await client.dirtyRanges(bytes);
+  } finally {
+    await withControl(guest, async (control) => {
+      await removeExports(control, name);
+      await removeBitmaps(control, name);
+    });
+  }
+}
+
+/** Removes the bitmaps of the view with this name, which has ended. */
+export async function removeBitmaps(control: Qmp, prefix: string): Promise<void> {
+  for (const node of await control.execute('query-named-block-nodes', { flat: true })) {
+    for (const { name } of node['dirty-bitmaps'] ?? []) {
+      if (name?.startsWith(prefix))
+        await control.execute('block-dirty-bitmap-remove', { node: node['node-name'], name });
+    }
+  }
+}
+
+/**
+ * Ends the view with this name, however far it has come, or all views of a guest. Their bitmaps go on. QEMU neither resizes nor
+ * mirrors a disk that has a view.
+ */
+export async function endViews(control: Qmp, prefix = PREFIX): Promise<void> {
+  const nodes = await control.execute('query-named-block-nodes', { flat: true });
+  const own = nodes.filter((node) => node['node-name'].startsWith(prefix));
+  if (own.length === 0) return;
+  const remove = async (driver: string): Promise<void> => {
+    for (const { drv, 'node-name': name } of own) {
+      if (drv === driver) await control.execute('blockdev-del', { 'node-name': name });
+    }
+  };
+  await removeExports(control, prefix);
+  await remove('snapshot-access');
+  for (const id of await jobsOf(control, prefix)) await unlessRefused(control.execute('job-cancel', { id }));
+  await until('a job', async () => (await jobsOf(control, prefix)).length === 0);
+  await remove('file');
+  if ((await exportsOf(control, '')).length === 0) await unlessRefused(control.execute('nbd-server-stop'));
+}
+
+/** Whether a guest has a view. */
+export async function hasViews(control: Qmp): Promise<boolean> {
+  return (await jobsOf(control, PREFIX)).length > 0;
+}

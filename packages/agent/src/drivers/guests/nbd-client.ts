@@ -1,0 +1,212 @@
+/**
+ * Reads data and dirty bitmaps from QEMU's NBD server, as doc/proto.md of the NBD project describes it. A guest may have
+ * taken over its QEMU, so no answer is trusted to have the right size.
+ */
+import type { Socket } from 'node:net';
+import { connectOwned, type ProcessSocket } from '../../base/owned-socket.ts';
+
+/** Time in ms without an answer after which a connection ends. A frozen guest gives none. */
+const SILENCE_MS = 120_000;
+const REPLY_BYTES_MAX = 4 * 1_048_576;
+const READ_BYTES_MAX = 4 * 1_048_576;
+const STATUS_BYTES_MAX = 2 ** 31;
+/** Maximum number of ranges in one list. */
+const RANGES_MAX = 1_000_000;
+
+const MAGIC = { option: 'IHAVEOPT', request: 0x25609513, simpleReply: 0x67446698, chunk: 0x668e33ef } as const;
+const FIXED_NEWSTYLE_WITHOUT_ZEROES = 3;
+const OPTION = { go: 7, structuredReplies: 8, setContext: 10 } as const;
+const OPTION_REPLY = { ack: 1, context: 4, firstError: 2 ** 31 } as const;
+const COMMAND = { read: 0, blockStatus: 7 } as const;
+const CHUNK = { isLast: 1, blockStatus: 5 } as const;
+
+/** Bytes of a disk. */
+interface Range {
+  readonly offset: number;
+  readonly length: number;
+}
+
+function u32(value: number): Buffer {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32BE(value);
+  return bytes;
+}
+
+function counted(text: string): Buffer {
+  return Buffer.concat([u32(Buffer.byteLength(text)), Buffer.from(text)]);
+}
+
+function request(command: number, cookie: number, { offset, length }: Range): Buffer {
+  const bytes = Buffer.alloc(28);
+  bytes.writeUInt32BE(MAGIC.request);
+  bytes.writeUInt16BE(command, 6);
+  bytes.writeUInt32BE(cookie, 12);
+  bytes.writeUIntBE(offset, 18, 6);
+  bytes.writeUInt32BE(length, 24);
+  return bytes;
+}
+
+/** Joins ranges that are less than `gap` bytes apart. */
+function joined(ranges: readonly Range[], gap: number): Range[] {
+  const found: Range[] = [];
+  for (const range of ranges) append(found, range, gap);
+  return found;
+}
+
+function append(ranges: Range[], { offset, length }: Range, gap: number): void {
+  const last = ranges.at(-1);
+  if (last === undefined || offset - last.offset - last.length >= gap) ranges.push({ offset, length });
+  else ranges[ranges.length - 1] = { offset: last.offset, length: offset + length - last.offset };
+}
+
+/** One connection to one export. After a rejection, it is closed. */
+export class NbdClient implements AsyncDisposable {
+  readonly #socket: Socket;
+  readonly #chunks: AsyncIterator<Buffer>;
+  #rest: Buffer = Buffer.alloc(0);
+  #last: Promise<unknown> = Promise.resolve();
+
+  private constructor(socket: Socket) {
+    this.#socket = socket;
+    this.#chunks = socket[Symbol.asyncIterator]();
+    socket.on('timeout', () => socket.destroy(new Error(`QEMU has not answered for ${SILENCE_MS / 1000} s`)));
+  }
+
+  /** Connects to an export. With `bitmap`, the connection answers only {@link dirtyRanges}, and otherwise only {@link read}. */
+  static async open(socket: ProcessSocket, name: string, bitmap?: string): Promise<NbdClient> {
+    const client = new NbdClient(await connectOwned(socket));
+    await client.#inTurn(async () => {
+      await client.#take(18);
+      client.#socket.write(u32(FIXED_NEWSTYLE_WITHOUT_ZEROES));
+      if (bitmap !== undefined) {
+        await client.#option(OPTION.structuredReplies);
+        const context = counted(`qemu:dirty-bitmap:${bitmap}`);
+        const replies = await client.#option(OPTION.setContext, counted(name), u32(1), context);
+        if (!replies.includes(OPTION_REPLY.context)) throw new Error(`QEMU does not export the bitmap ${bitmap}`);
+      }
+      await client.#option(OPTION.go, counted(name), Buffer.alloc(2));
+    });
+    return client;
+  }
+
+  /** Reads ranges into `bytes`, one behind the other. */
+  read(ranges: readonly Range[], bytes: Uint8Array): Promise<void> {
+    return this.#inTurn(async () => {
+      const places = new Map<number, Uint8Array>();
+      const requests: Buffer[] = [];
+      let at = 0;
+      for (const range of joined(ranges, 1)) {
+        for (let done = 0; done < range.length; done += READ_BYTES_MAX) {
+          const length = Math.min(READ_BYTES_MAX, range.length - done);
+          places.set(requests.length, bytes.subarray(at, at + length));
+          requests.push(request(COMMAND.read, requests.length, { offset: range.offset + done, length }));
+          at += length;
+        }
+      }
+      if (at > bytes.length) throw new Error('the buffer is smaller than its ranges');
+      this.#socket.write(Buffer.concat(requests));
+      while (places.size > 0) {
+        const header = await this.#take(16);
+        const place = places.get(header.readUInt32BE(12));
+        if (header.readUInt32BE(0) !== MAGIC.simpleReply || place === undefined)
+          throw new Error('QEMU has sent an answer that nobody asked for');
+        if (header.readUInt32BE(4) !== 0) throw new Error(`QEMU cannot read it (error ${header.readUInt32BE(4)})`);
+        places.delete(header.readUInt32BE(12));
+        await this.#fill(place);
+      }
+    });
+  }
+
+  /** The dirty ranges among the first `bytes`. Very many of them are joined, with the clean bytes in between. */
+  dirtyRanges(bytes: number): Promise<Range[]> {
+    return this.#inTurn(async () => {
+      let ranges: Range[] = [];
+      let gap = 1;
+      for (let offset = 0; offset < bytes; ) {
+        const extents = await this.#status({ offset, length: Math.min(STATUS_BYTES_MAX, bytes - offset) });
+        for (let at = 0; at < extents.length && offset < bytes; at += 8) {
+          const length = Math.min(extents.readUInt32BE(at), bytes - offset);
+          if (length === 0) throw new Error('QEMU has sent an empty extent');
+          if ((extents.readUInt32BE(at + 4) & 1) === 1) append(ranges, { offset, length }, gap);
+          offset += length;
+        }
+        while (ranges.length > RANGES_MAX) {
+          gap = Math.max(16_384, 2 * gap);
+          ranges = joined(ranges, gap);
+        }
+      }
+      return ranges;
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#socket.destroy();
+  }
+
+  /** The extents at the start of a range: four bytes of length and four of flags each. There is at least one. */
+  async #status(range: Range): Promise<Buffer> {
+    this.#socket.write(request(COMMAND.blockStatus, 0, range));
+    const header = await this.#take(20);
+    const isStatus =
+      header.readUInt32BE(0) === MAGIC.chunk &&
+      header.readUInt16BE(4) === CHUNK.isLast &&
+      header.readUInt16BE(6) === CHUNK.blockStatus;
+    const extents = isStatus ? (await this.#take(header.readUInt32BE(16))).subarray(4) : Buffer.alloc(0);
+    if (extents.length === 0 || extents.length % 8 !== 0) throw new Error('QEMU cannot read its bitmap');
+    return extents;
+  }
+
+  /** Sends an option, and returns the types of the replies before its end. */
+  async #option(option: number, ...parts: readonly Buffer[]): Promise<number[]> {
+    const data = Buffer.concat(parts);
+    this.#socket.write(Buffer.concat([Buffer.from(MAGIC.option), u32(option), u32(data.length), data]));
+    const types: number[] = [];
+    while (types.length < 16) {
+      const header = await this.#take(20);
+      const type = header.readUInt32BE(12);
+      await this.#take(header.readUInt32BE(16));
+      if (type === OPTION_REPLY.ack) return types;
+      if (type >= OPTION_REPLY.firstError) break;
+      types.push(type);
+    }
+    throw new Error('QEMU does not export it');
+  }
+
+  async #take(length: number): Promise<Buffer> {
+    if (length > REPLY_BYTES_MAX) throw new Error('QEMU has sent too long an answer');
+    const bytes = Buffer.allocUnsafe(length);
+    await this.#fill(bytes);
+    return bytes;
+  }
+
+  async #fill(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; ) {
+      if (this.#rest.length === 0) {
+        const next = await this.#chunks.next();
+        if (next.done === true) throw new Error('QEMU has closed the connection');
+        this.#rest = next.value;
+      }
+      const copied = this.#rest.copy(bytes, at);
+      this.#rest = this.#rest.subarray(copied);
+      at += copied;
+    }
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const run = async (): Promise<T> => {
+      if (this.#socket.destroyed) throw new Error('the connection to QEMU has ended');
+      this.#socket.setTimeout(SILENCE_MS);
+      try {
+        return await work();
+      } catch (error) {
+        this.#socket.destroy();
+        throw error;
+      } finally {
+        this.#socket.setTimeout(0);
+      }
+    };
+    const result = this.#last.then(run, run);
+    this.#last = result;
+    return result;
+  }
+}

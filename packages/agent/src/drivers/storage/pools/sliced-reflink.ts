@@ -1,0 +1,30 @@
+/** A reflink that is made in slices. A whole one blocks all writes to its source, for seconds if that is fragmented. */
+import { getSystemErrorName } from 'node:util';
+import { CLOSED_MODE } from '../../../base/close-file.ts';
+import { constants, copyFile, rm, writeFile } from '../../../base/disk.ts';
+import { type Exec, toolEnvironment } from '../../../base/exec.ts';
+
+/** A slice has at most 4096 extents, which take XFS about 160 ms. */
+const SLICE_BYTES = 16 * 1_048_576;
+const LIMIT_MS = 24 * 3_600_000;
+/** Node cannot call FICLONERANGE (ioctl_ficlonerange(2)). The script exits with the number of its error. */
+const SCRIPT = `my ($from, $to, $slice) = @ARGV;
+open(my $in, '<', $from) && open(my $out, '+<', $to) or exit($! + 0);
+my $size = -s $in;
+truncate($out, $size) or exit($! + 0);
+for (my $at = 0; $at < $size; $at += $slice) {
+  my $range = pack('q Q Q Q', fileno($in), $at, $at + $slice < $size ? $slice : $size - $at, $at);
+  ioctl($out, 0x4020940d, $range) or exit($! + 0);
+}`;
+
+/** Makes the new file `target`. Rejects as `copyFile` does. Without Perl, the reflink is a whole one. */
+export async function reflinkInSlices(exec: Exec, source: string, target: string): Promise<void> {
+  await writeFile(target, '', { flag: 'wx', mode: CLOSED_MODE });
+  const argv = ['perl', '-e', SCRIPT, '--', source, target, String(SLICE_BYTES)] as const;
+  const { code, spawnError } = await exec(argv, { env: toolEnvironment(), timeoutMs: LIMIT_MS });
+  if (code === 0) return;
+  await rm(target);
+  if (spawnError !== undefined) return await copyFile(source, target, constants.COPYFILE_FICLONE_FORCE);
+  const name = getSystemErrorName(-(code || 5));
+  throw Object.assign(new Error(`${name}: cannot clone ${source}`), { code: name });
+}

@@ -1,0 +1,207 @@
+/**
+ * `view.json`, in place of a snapshot's image: the volume itself shows how it was at the snapshot's moment. A running guest's
+ * QEMU does that (../../guests/disk-views.ts). The file of a stopped guest does so until it changes.
+ */
+import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { link, mkdir, rm, rmdir, stat } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, readJsonFile, unlessMissing } from '../../../base/files.ts';
+import { readBootId, readProcess } from '../../../base/process-identity.ts';
+import { endViews, readView, removeBitmaps, serverOf, writtenSince } from '../../guests/disk-views.ts';
+import { withControl } from '../../guests/guest-pause.ts';
+import { ImageFile } from '../copy/image-file.ts';
+import { common, span, union } from '../copy/ranges.ts';
+import { type ByteRange, IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
+import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-images.ts';
+import { STAMP_FILE } from '../volumes/stamp.ts';
+
+const VIEW_FILE = 'view.json';
+/** Has the image of a volume that has left this host. */
+const FORMER = 'former';
+
+const qemuSchema = z.object({
+  vm: z.string(),
+  pid: z.int(),
+  /** From {@link processMark}. */
+  process: z.string(),
+  name: z.string(),
+  node: z.string(),
+  /** From `serverOf`. Absent until the view is readable. */
+  server: z.string().optional(),
+});
+const recordSchema = z.object({
+  format: z.literal(1),
+  /** The directory of the volume. */
+  volume: z.string(),
+  bytes: z.int(),
+  usedBytes: z.int(),
+  qemu: qemuSchema.optional(),
+  /** Without `qemu`: from {@link fileMark}. */
+  file: z.string().optional(),
+});
+/** The record of a view. */
+export type ViewRecord = z.infer<typeof recordSchema>;
+type QemuView = z.infer<typeof qemuSchema>;
+
+/** Tells a process from all others that have had its pid. Undefined when it has ended. */
+export async function processMark(pid: number): Promise<string | undefined> {
+  const found = await readProcess(pid);
+  return found && `${await readBootId()}/${found.startTicks}`;
+}
+
+/** Changes with each write to the image of a volume, and with each start of its VM, which replaces the stamp. */
+export async function fileMark(volume: string): Promise<string> {
+  const files = await Promise.all([IMAGE_FILE, STAMP_FILE].map((name) => unlessMissing(stat(join(volume, name)))));
+  return files.map((file) => `${file?.ino}/${file?.size}/${file?.ctimeMs}`).join(' ');
+}
+
+function guestOf({ vm, pid }: QemuView) {
+  return { name: vm, pid, hypervisor: 'qemu' };
+}
+
+async function isAlive({ pid, process }: QemuView): Promise<boolean> {
+  return (await processMark(pid)) === process;
+}
+
+/** The view of one volume in a snapshot. */
+export class VolumeView implements ImageView {
+  readonly #directory: string;
+  readonly #record: ViewRecord;
+  readonly #volume: PooledImage;
+
+  private constructor({ directory, driver }: PooledImage, record: ViewRecord) {
+    this.#directory = directory;
+    this.#record = record;
+    this.#volume = { directory: record.volume, driver };
+  }
+
+  /** The view in the directory of a snapshot's volume. Undefined when that has none. */
+  static async in(directory: string, driver: PoolDriver): Promise<VolumeView | undefined> {
+    const record = await readJsonFile(join(directory, VIEW_FILE), recordSchema);
+    return record && new VolumeView({ directory, driver }, record);
+  }
+
+  /** Records a view. Do that before QEMU learns of it, so that a crash leaves nothing unknown there. */
+  static async record(image: PooledImage, record: ViewRecord): Promise<VolumeView> {
+    await writeFileAtomically(join(image.directory, VIEW_FILE), `${JSON.stringify(record)}\n`, 0o644);
+    return new VolumeView(image, record);
+  }
+
+  get bytes(): number {
+    return this.#record.bytes;
+  }
+
+  get usedBytes(): number {
+    return this.#record.usedBytes;
+  }
+
+  /** Whether it may still be readable. This does not wait for QEMU. */
+  async isOpen(): Promise<boolean> {
+    const { qemu, file, volume } = this.#record;
+    if (qemu === undefined) return file === (await fileMark(volume));
+    return (await isAlive(qemu)) && qemu.server !== undefined && (await serverOf(qemu.pid)) === qemu.server;
+  }
+
+  /** Whether it takes space as its guest writes. */
+  get grows(): boolean {
+    return this.#record.qemu !== undefined;
+  }
+
+  async open(): Promise<ImageReader> {
+    const { qemu, bytes } = this.#record;
+    const reader = await this.#checked<ImageReader>(() =>
+      qemu === undefined ? ImageFile.open(this.#volume, 'r') : readView(guestOf(qemu), { ...qemu, bytes }),
+    );
+    return {
+      read: (ranges, into) => this.#checked(() => reader.read(ranges, into)),
+      [Symbol.asyncDispose]: () => reader[Symbol.asyncDispose](),
+    };
+  }
+
+  data(): Promise<readonly ByteRange[]> {
+    const { driver, directory } = this.#volume;
+    return this.#checked(async () => (await this.#withLater(await driver.data(directory))) ?? span(0, this.bytes));
+  }
+
+  changes(base: PooledImage): Promise<readonly ByteRange[] | undefined> {
+    const { qemu, file, bytes } = this.#record;
+    const { driver, directory } = this.#volume;
+    return this.#checked(async () => {
+      if (!(base.view instanceof VolumeView))
+        return await this.#withLater(await driver.changes(base.directory, directory));
+      const { qemu: since, file: before } = base.view.#record;
+      if (qemu === undefined || since === undefined) return file !== undefined && file === before ? [] : undefined;
+      // Another QEMU has no bitmap of that name.
+      return await writtenSince(guestOf(qemu), { ...qemu, bytes }, since.name);
+    });
+  }
+
+  /** What the guest has written since the moment. Undefined when nobody knows. */
+  async later(): Promise<readonly ByteRange[] | undefined> {
+    const { qemu, bytes } = this.#record;
+    return qemu === undefined ? [] : await writtenSince(guestOf(qemu), { ...qemu, bytes }, qemu.name);
+  }
+
+  /** Keeps the image of its volume, which is about to be removed. A replica that comes back then needs only the differences. */
+  async keepVolume(): Promise<void> {
+    const former = join(this.#directory, FORMER);
+    await mkdir(former, { recursive: true });
+    await unlessMissing(link(join(this.#record.volume, IMAGE_FILE), join(former, IMAGE_FILE)), 'EEXIST');
+  }
+
+  /** The volume as it is now, or as it was when it left. Undefined when it is gone. */
+  async volume(): Promise<PooledImage | undefined> {
+    for (const directory of [join(this.#directory, FORMER), this.#record.volume]) {
+      if (await exists(join(directory, IMAGE_FILE))) return { directory, driver: this.#volume.driver };
+    }
+    return undefined;
+  }
+
+  /** Ends it. QEMU goes on recording the changes since its moment. */
+  end(): Promise<void> {
+    return this.#inQemu((control, name) => endViews(control, name));
+  }
+
+  /** Ends it, and removes all that is left of it. */
+  async remove(): Promise<void> {
+    await this.#inQemu(async (control, name) => {
+      await endViews(control, name);
+      await removeBitmaps(control, name);
+    });
+    await rm(join(this.#directory, FORMER, IMAGE_FILE), { force: true });
+    await unlessMissing(rmdir(join(this.#directory, FORMER)), 'ENOTEMPTY');
+    await rm(join(this.#directory, VIEW_FILE), { force: true });
+  }
+
+  async #inQemu(work: (control: Parameters<typeof endViews>[0], name: string) => Promise<void>): Promise<void> {
+    const { qemu } = this.#record;
+    if (qemu === undefined || !(await isAlive(qemu))) return;
+    await withControl(guestOf(qemu), (control) => work(control, qemu.name)).catch(async (error: unknown) => {
+      if (await isAlive(qemu)) throw error;
+    });
+  }
+
+  /** Makes a list that was read from the volume true for the moment. The guest may have discarded blocks since. */
+  async #withLater(ranges: readonly ByteRange[] | undefined): Promise<readonly ByteRange[] | undefined> {
+    const later = ranges && (await this.later());
+    return ranges && later && common(span(0, this.bytes), union(ranges, later));
+  }
+
+  /** QEMU fails the reads of a view that has ended. A file does not. */
+  async #checked<T>(work: () => Promise<T>): Promise<T> {
+    const ended = (cause?: unknown) => {
+      const message =
+        'the snapshot has ended, because its VM has started, stopped, moved or grown, or its pool is full';
+      return new DriverFailure('VolumeMissing', message, true, cause);
+    };
+    const result = await work().catch(async (error: unknown) => {
+      if (!(await this.isOpen())) throw ended(error);
+      throw new DriverFailure('HostError', `the snapshot cannot be read: ${describeError(error)}`, true, error);
+    });
+    if (this.#record.qemu === undefined && !(await this.isOpen())) throw ended();
+    return result;
+  }
+}
