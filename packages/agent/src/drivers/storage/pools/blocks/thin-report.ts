@@ -26,6 +26,7 @@ const rowSchema = z.object({
   vg_extent_size: z.string().regex(/^\d+$/),
   vg_missing_pv_count: z.string().optional(),
   segtype: z.string().optional(),
+  devices: z.string().optional(),
 });
 const reportSchema = z.object({ report: z.array(z.object({ seg: z.array(rowSchema) })).length(1) });
 
@@ -51,6 +52,8 @@ export interface ThinReport {
   /** Why it needs a person, although it may work. */
   readonly degraded: string | undefined;
   readonly volumes: ReadonlyMap<string, ThinVolume>;
+  /** The disks of the volume group that are in use. */
+  readonly disks: readonly string[];
 }
 
 /** Reads the report of a volume group. Throws `PoolMissing` when the group has no such thin pool. */
@@ -71,7 +74,8 @@ export function parseReport(text: string, group: string, pool: string): ThinRepo
   }
   const parts = rows.filter(({ lv_name }) => PARTS.some((part) => lv_name === `[${pool}_${part}]`));
   const found = { row: own, parts, group, place: `${group}/${pool}` };
-  return { state: stateOf(found), degraded: degradationOf(found), volumes };
+  const disks = new Set(rows.flatMap(({ devices = '' }) => devices.match(/\/dev\/[^(,]+/g) ?? []));
+  return { state: stateOf(found), degraded: degradationOf(found), volumes, disks: [...disks] };
 }
 
 type Row = z.infer<typeof rowSchema>;

@@ -109,6 +109,14 @@ t.test('a pool that needs a check is repaired before its metadata is enlarged', 
   await t.rejects(pool.verify(), { reason: 'PoolFailed', message: /repair it .*, and then enlarge/ });
 });
 
+t.test('each change is flushed to the disks', async (t) => {
+  const { pool, calls, image } = await setUp(
+    REPORT.replace('"12.11"', '"12.11", "devices":"/dev/sda2(0),x_rimage_0(0),/dev/sdb(7)"'),
+  );
+  await pool.grow(image, 128 * MIB);
+  t.match(calls, [/^lvm lvextend/, /^sync \/dev\/sda2 \/dev\/sdb$/]);
+});
+
 t.test('a RAID below a cache is watched too', async (t) => {
   const row = /\{"lv_name":"vms".*/.exec(REPORT)?.[0] ?? '';
   const raid = row.replace('"vms"', '"[vms_tdata_corig]"').replace('twi-aotz--', 'rwi-aoC-r-');

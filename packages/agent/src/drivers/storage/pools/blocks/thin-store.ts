@@ -29,6 +29,8 @@ export class ThinStore implements DeviceStore {
   readonly #pool: string;
   readonly #exec: Exec;
   readonly #metadata: ThinMetadata;
+  /** From the last report. One comes before each change. */
+  #disks: readonly string[] = [];
 
   /** `place` is `GROUP/POOL`. */
   constructor(place: string, exec: Exec) {
@@ -165,7 +167,9 @@ export class ThinStore implements DeviceStore {
       const message = `this host has no volume group ${this.#group}: attach its disks, or correct thin_pool in the configuration`;
       throw new DriverFailure('PoolMissing', message, true);
     });
-    return parseReport(text, this.#group, this.#pool);
+    const report = parseReport(text, this.#group, this.#pool);
+    this.#disks = report.disks;
+    return report;
   }
 
   #volume({ volumes }: ThinReport, name: string): ThinVolume {
@@ -178,8 +182,15 @@ export class ThinStore implements DeviceStore {
     return `${this.#group}/${name}`;
   }
 
+  /** LVM writes its records past the page cache, but leaves them in the cache of the disks. A power cut would undo the change. */
   async #lvm(command: string, ...options: string[]): Promise<void> {
     await runTool(this.#exec, ['lvm', command, ...NO_ARCHIVE, ...options]);
+    const disks = this.#disks;
+    if (disks.length === 0 || options.includes('--activate')) return;
+    await runTool(this.#exec, ['sync', ...disks]).catch((error: unknown) => {
+      // Each disk has the records, and a RAID goes on without one.
+      if (disks.length === 1 || !(error instanceof DriverFailure)) throw error;
+    });
   }
 }
 
