@@ -70,15 +70,20 @@ const rangesOf = (offsets: readonly number[]) =>
     [],
   );
 
+const rarely = fc.nat(7).map((number) => number === 7);
 const attempt = fc.record({
   /** Absent when it reads the snapshot of the attempt before. A byte of null makes a hole. */
-  writes: fc.option(fc.array(fc.tuple(fc.constantFrom(...OFFSETS), fc.constantFrom(null, 0, 1, 2)), { maxLength: 6 })),
+  writes: fc.option(
+    fc.array(fc.tuple(fc.constantFrom(...OFFSETS), fc.constantFrom(null, 0, 1, 2)), { minLength: 2, maxLength: 6 }),
+  ),
   /** It fails after this many runs. */
-  runs: fc.constantFrom(1, 2, 9),
-  days: fc.constantFrom(0, 0, 1, 30),
-  isFull: fc.constantFrom(false, false, false, true),
-  isStaged: fc.constantFrom(false, false, false, true),
-  grows: fc.constantFrom(false, false, false, false, true),
+  runs: fc.constantFrom(1, 1, 2, 9, 9),
+  days: fc.constantFrom(0, 0, 0, 0, 1, 30),
+  isFull: rarely,
+  isStaged: rarely,
+  grows: fc.constantFrom(0, 0, 0, 0, 0, 0, 0, 1),
+  /** This many blocks first go back to the last good backup, so that the changes do not name them. */
+  undoes: fc.constantFrom(0, 4, 8),
 });
 
 t.test('each whole backup equals its snapshot, whatever has failed before', async (t) => {
@@ -86,26 +91,31 @@ t.test('each whole backup equals its snapshot, whatever has failed before', asyn
   const { pooled } = await sampleImage(path, 1100, []);
   await using file = await open(path, 'r+');
   const manifest = sampleManifest(1100);
-  const write = async (blocks: Map<number, number>, offset: number, byte: number | null): Promise<void> => {
-    await file.write(Buffer.alloc(BLOCK, byte ?? 0), 0, BLOCK, offset);
-    if (byte === null) blocks.delete(offset);
-    else blocks.set(offset, byte);
+  const write = async (blocks: Map<number, number>, writes: readonly (readonly [number, number | null])[]) => {
+    for (const [offset, byte] of writes) {
+      await file.write(Buffer.alloc(BLOCK, byte ?? 0), 0, BLOCK, offset);
+      if (byte === null) blocks.delete(offset);
+      else blocks.set(offset, byte);
+    }
   };
   let wholes = 0;
-  const property = fc.asyncProperty(fc.array(attempt, { minLength: 4, maxLength: 10 }), async (attempts) => {
+  const property = fc.asyncProperty(fc.array(attempt, { minLength: 10, maxLength: 14 }), async (attempts) => {
     for (const offset of OFFSETS) await file.write(Buffer.alloc(BLOCK), 0, BLOCK, offset);
     const repository = new Map<string, Files>();
     const blocks = new Map<number, number>();
     const now = { snapshot: 0, atMs: 0, bytes: 1025 * MIB };
     let good: { parent: Parent; base: string; blocks: Blocks } | undefined;
     let step: Parent | undefined;
-    for (const { writes, runs, days, isFull, isStaged, grows } of attempts) {
+    for (const { writes, runs, days, isFull, isStaged, grows, undoes } of attempts) {
       if (writes !== null) {
-        now.snapshot += 1;
-        now.atMs += days * DAY_MS;
-        now.bytes += grows ? MIB : 0;
+        Object.assign(now, {
+          snapshot: now.snapshot + 1,
+          atMs: now.atMs + days * DAY_MS,
+          bytes: now.bytes + grows * MIB,
+        });
+        const undone = OFFSETS.map((offset) => [offset, good?.blocks.get(offset) ?? null] as const);
+        await write(blocks, [...undone.slice(0, undoes), ...writes]);
       }
-      for (const [offset, byte] of writes ?? []) await write(blocks, offset, byte);
       const base = isFull ? undefined : good;
       const changed = OFFSETS.filter((offset) => blocks.get(offset) !== base?.blocks.get(offset));
       const images = async (sinceBase: boolean) => {
