@@ -67,7 +67,7 @@ async function vmWith(t: Test, sizeMib: number, offsets: readonly number[]) {
     const piece = (_: number, start: number, data: Buffer): void => {
       for (let at = 0; at < data.length; at += BLOCK) {
         const block = data.subarray(at, at + BLOCK);
-        if (!block.equals(Buffer.alloc(BLOCK))) found.set(start + at, block);
+        if (!block.equals(Buffer.alloc(BLOCK))) found.set(start + at, Buffer.from(block));
       }
     };
     await readBackup(vault.restic, id, { piece }, from);

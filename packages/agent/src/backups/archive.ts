@@ -81,7 +81,10 @@ class ExpectedList {
   }
 }
 
-/** The plain files of a tar stream. Its end is an error, because the reader stops at the last file. */
+/**
+ * The plain files of a tar stream. Its end is an error, because the reader stops at the last file. Each piece
+ * overwrites the one before, which spares the garbage collector most of its work.
+ */
 export async function* filesIn(
   stream: AsyncIterable<Uint8Array>,
   what: string,
@@ -89,8 +92,10 @@ export async function* filesIn(
 ): AsyncGenerator<[string, Buffer], never> {
   const chunks = stream[Symbol.asyncIterator]();
   let rest: Uint8Array = new Uint8Array(0);
-  const take = async (bytes: number): Promise<Buffer> => {
-    const taken = Buffer.allocUnsafe(bytes);
+  let reused = Buffer.alloc(0);
+  const take = async (bytes: number, isPiece = false): Promise<Buffer> => {
+    if (isPiece && reused.length < bytes) reused = Buffer.allocUnsafe(bytes);
+    const taken = isPiece ? reused.subarray(0, bytes) : Buffer.allocUnsafe(bytes);
     for (let at = 0; at < bytes; ) {
       if (rest.length === 0) {
         const next = await chunks.next();
@@ -108,7 +113,7 @@ export async function* filesIn(
     const header = readTarHeader(await take(TAR_BLOCK));
     if (header === undefined) throw damaged(what, 'one of its files has no valid header');
     if (header.bytes > bytesMax(header.name)) throw damaged(what, 'one of its files is too large');
-    const data = await take(header.bytes);
+    const data = await take(header.bytes, header.name.startsWith('volumes/'));
     await take(tarPadding(header.bytes));
     if (header.isFile) yield [header.name, data];
   }
@@ -132,6 +137,7 @@ export function parseManifest(text: string, what: string): Manifest {
 export interface Sink {
   /** May throw to refuse the VM. */
   begin?(manifest: Manifest): void;
+  /** `data` is valid only until this has resolved. */
   piece(position: number, offset: number, data: Buffer): Promise<void> | void;
 }
 

@@ -28,6 +28,14 @@ const MIB = 1_048_576;
 const LIST_BYTES_MAX = 512 * MIB;
 /** restic may get this many bytes ahead of the writes. */
 const AHEAD_BYTES = 16 * MIB;
+/**
+ * Runs a program with a larger buffer in its output socket, which Node cannot set. With the usual 128 KiB, restic and n3xd
+ * take turns instead of working together. The options are `SO_SNDBUFFORCE` and `SO_SNDBUF` of socket(7).
+ */
+const WITH_BUFFER = [
+  ...['sh', '-c', 'command -v perl >/dev/null || exec "$@"; PERL_BADLANG=0 exec perl -e "$0" "$@"'],
+  `setsockopt(STDOUT, 1, $_, ${AHEAD_BYTES}) and last for 32, 7; exec @ARGV; exit 127`,
+];
 
 /** A byte of a backup: the position of its volume, and its offset there. */
 export interface Place {
@@ -53,7 +61,11 @@ async function dump<T>(
   const output = new PassThrough({ writableHighWaterMark: AHEAD_BYTES });
   let failure: unknown;
   const dumping = restic
-    .run(['dump', '--no-lock', '--archive', 'tar', id, path], { output, ...(isImpatient && { isImpatient }) })
+    .run(['dump', '--no-lock', '--archive', 'tar', id, path], {
+      output,
+      prefix: WITH_BUFFER,
+      ...(isImpatient && { isImpatient }),
+    })
     .catch((error: unknown) => {
       failure = error;
     })
