@@ -7,6 +7,7 @@ import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
 import { ImageFile } from '../drivers/storage/copy/image-file.ts';
+import type { ImageReader } from '../drivers/storage/pools/snapshot-images.ts';
 import { manifestFile } from './archive.ts';
 import { type Listed, loadList } from './download.ts';
 import { type Due, DueWindows, dueSlices, findDue } from './due-windows.ts';
@@ -49,7 +50,7 @@ interface Planned {
   readonly due: DueWindows;
   /** Of its steps, and of the whole backup. */
   readonly facts: Readonly<Record<'step' | 'whole', Facts>>;
-  readonly files: readonly ImageFile[];
+  readonly files: readonly ImageReader[];
 }
 
 class WindowPlan implements Plan {
@@ -143,7 +144,7 @@ class WindowPlan implements Plan {
     const { position, offset } = startOf(window);
     const file = this.#planned.files[position];
     assert(file !== undefined, 'a due window has an image');
-    await file.read([{ offset: offset + start, length: end - start }], buffer.fill(0, 0, start).subarray(start));
+    await file.read([{ offset: offset + start, length: end - start }], buffer.fill(0, 0, start).subarray(start, end));
     this.#source.count(end - start);
     const piece = withoutZeroEnd(buffer.subarray(0, end));
     list.set(window, { length: piece.length, stamp: this.#planned.facts.step.stamp, crc: crc32(piece) });
@@ -211,7 +212,7 @@ export async function planAfter(source: Vm, step: Parent | undefined, whole: Par
     step: { volumes, stamp, source: own, base: fitsAll ? base : undefined },
     whole: { volumes, stamp, base: own && { ...own, stamp, atMs, readAtMs } },
   };
-  const files: ImageFile[] = [];
+  const files: ImageReader[] = [];
   const plan = new WindowPlan(source, { parentId: parent?.id, list, due, facts, files });
   try {
     for (const { pooled } of images) files.push(await ImageFile.open(pooled, 'r'));
