@@ -186,17 +186,23 @@ export async function readArchive(
 
 /**
  * Runs `read` with a function that writes pieces into empty images. Zeros stay holes, and the pieces of a volume
- * without a path are dropped. Durable when it resolves.
+ * without a path are dropped. Durable when it resolves. `onSynced` hears that an image is durable up to a byte, or wholly.
  */
 export async function intoImages(
   paths: readonly (string | undefined)[],
   read: (piece: Sink['piece']) => Promise<void>,
+  onSynced?: (position: number, offset: number | 'all') => Promise<void>,
 ): Promise<void> {
   const files: (FileHandle | undefined)[] = [];
   try {
     for (const path of paths) files.push(path === undefined ? undefined : await open(path, 'r+'));
     let unsynced = 0;
+    let current = 0;
     await read(async (position, start, data) => {
+      for (; current < position; current++) {
+        await files[current]?.datasync();
+        await onSynced?.(current, 'all');
+      }
       const file = files[position];
       if (file === undefined) return;
       for (const { offset, length } of filled(data, 1)) {
@@ -208,6 +214,7 @@ export async function intoImages(
       if (unsynced < SYNC_BYTES) return;
       unsynced = 0;
       await file.datasync();
+      await onSynced?.(position, start + data.length);
     });
     for (const file of files) await file?.sync();
   } finally {

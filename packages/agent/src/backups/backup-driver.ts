@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import { isActive } from '@n3x/core/model/backup-job';
+import { type Cursor, isActive } from '@n3x/core/model/backup-job';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { BackupAction, BackupOutcome, BackupPort, BackupResult } from '@n3x/core/ports/backups';
 import type { DriverInput } from '@n3x/core/ports/driver-input';
@@ -32,6 +32,8 @@ export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'mi
   readonly journal: JournalPort;
   /** Called when an action has created volumes. */
   onFilled(): void;
+  /** Called when a job may have ended that has left half-filled volumes. */
+  onAbandoned(): void;
   /** It exists once the driver starts. */
   loop(): ReturnType<Work['loop']> & {
     handle(input: DriverInput): void;
@@ -100,7 +102,10 @@ export class BackupDriver implements BackupPort {
   /** Call this before the loop starts. */
   start(): void {
     const { loop, store } = this.#options;
-    this.#unsubscribe = loop().subscribe({ changed: () => this.clients.sweep(), reset: () => this.clients.sweep() });
+    this.#unsubscribe = loop().subscribe({
+      changed: (changes) => this.#sweepJobs(changes.some((change) => this.#abandons(change))),
+      reset: () => this.#sweepJobs(true),
+    });
     for (const directory of [this.#home, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
       this.#sweeps.set(directory, this.#sweep(directory));
     }
@@ -147,6 +152,16 @@ export class BackupDriver implements BackupPort {
     return `.backup-${clusterId}-${hostId}-`;
   }
 
+  #abandons({ object }: ObjectChange): boolean {
+    if (object?.kind !== 'backup' || object.hostId !== this.#options.membership.hostId) return false;
+    return object.state === 'failed' && (object.creates ?? object.replaces) !== undefined;
+  }
+
+  #sweepJobs(mayHaveVolumes: boolean): void {
+    this.clients.sweep();
+    if (mayHaveVolumes) this.#options.onAbandoned();
+  }
+
   #isActive(name: string): boolean {
     const job = this.#options.loop().state.table('backup').get(name);
     return this.#unsubscribe !== undefined && job !== undefined && isActive(job);
@@ -167,12 +182,12 @@ export class BackupDriver implements BackupPort {
   async #finish(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
     const { store, images, mirrors, name, loop } = this.#options;
     let bytes = 0;
-    let share = (): number | undefined => undefined;
+    let cursor: Cursor | undefined;
+    let known: { readonly totalBytes?: number; readonly share?: number } = {};
     let reportedAtMs = Number.NEGATIVE_INFINITY;
     const report = (): void => {
       reportedAtMs = performance.now();
-      const done = share();
-      loop().handle({ type: 'backupMoved', token, bytes, ...(done !== undefined && { share: done }) });
+      loop().handle({ type: 'backupMoved', token, bytes, ...known, ...(cursor && { cursor }) });
     };
     const work: Work = {
       signal,
@@ -186,17 +201,18 @@ export class BackupDriver implements BackupPort {
         await Promise.all([this.#home, MEMORY_DIRECTORY].map((directory) => this.#sweeps.get(directory)));
         return join(this.#home, `${this.#stagePrefix}${target}-${action.job}`);
       },
-      count: (more) => {
+      count: (more, upTo) => {
         signal.throwIfAborted();
         bytes += more;
+        cursor = upTo && { ...upTo, bytes };
         if (performance.now() - reportedAtMs >= MOVED_MS) report();
       },
-      expect: (total) => {
-        share = () => bytes / Math.max(1, total);
+      expect: (totalBytes) => {
+        known = { totalBytes };
         report();
       },
-      reach: (done) => {
-        share = () => done;
+      reach: (share) => {
+        known = { share };
         report();
       },
     };

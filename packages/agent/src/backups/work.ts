@@ -2,6 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Cursor } from '@n3x/core/model/backup-job';
 import type { MirrorData } from '../drivers/storage/mirrors/mirror-data.ts';
 import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
 import type { VolumeStore } from '../drivers/storage/volumes/volume-store.ts';
@@ -20,8 +21,8 @@ export interface Work {
   stage(target: string): Promise<string>;
   /** Waits for the client of an export or import. */
   client(): Promise<Duplex>;
-  /** Adds to the progress. Throws when the signal has aborted. */
-  count(bytes: number): void;
+  /** Adds to the progress. A check also says up to where it has read. Throws when the signal has aborted. */
+  count(bytes: number, upTo?: Omit<Cursor, 'bytes'>): void;
   /** Says how many bytes the action will have counted at its end. */
   expect(bytes: number): void;
   /** For work that counts no bytes: this share of it is done, from 0 to 1. */

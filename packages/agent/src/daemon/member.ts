@@ -78,7 +78,7 @@ export interface MemberComponents {
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
-  readonly volumes: VolumePort & Pick<VolumeDriver, 'store' | 'snapshots' | 'images' | 'observe'>;
+  readonly volumes: VolumePort & Pick<VolumeDriver, 'store' | 'sweepAgain' | 'snapshots' | 'images' | 'observe'>;
   readonly snapshots: SnapshotPort;
   readonly images: Pick<ImageDriver, 'perform' | 'uploads'>;
   readonly standby: StandbyPort;
@@ -170,6 +170,7 @@ export class Member {
       images: volumes.snapshots,
       mirrors: components.mirrors.data,
       onFilled: () => void volumes.observe(),
+      onAbandoned: () => volumes.sweepAgain(),
     });
     this.files = new FileReaders({
       name: config.name,

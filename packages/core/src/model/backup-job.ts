@@ -97,19 +97,28 @@ const replacesSchema = z.strictObject({
 /** The existing VM whose data a restore replaces. */
 export type Replaces = z.infer<typeof replacesSchema>;
 
+const cursorSchema = z.strictObject({ position: z.int().min(0), offset: z.int().min(0), bytes: z.int().min(0) });
+/** A byte of a backup, by the position of its volume and its offset there. `bytes` of data come before it. */
+export type Cursor = z.infer<typeof cursorSchema>;
+
 /** How far a job is. `leftMs` is an estimate from its recent speed. */
 export const progressSchema = z.strictObject({
   percent: z.number().min(0).max(100),
   leftMs: z.int().min(0).optional(),
+  /** The bytes of volumes that all its attempts must read or write. Absent for work that counts none. */
+  totalBytes: z.int().min(0).optional(),
+  /** Where the check of one backup goes on. */
+  cursor: cursorSchema.optional(),
 });
 /** How far a job is. */
 export type Progress = z.infer<typeof progressSchema>;
 
 const retriesSchema = z.strictObject({
-  /** The failures and the restarts of n3xd since an attempt last got further than `bytes`. */
+  /** The failures and the restarts of n3xd since an attempt last got further than `bytes` or `percent`. */
   failures: z.int().min(0),
   restarts: z.int().min(0),
   bytes: z.int().min(0),
+  percent: z.number(),
   /** The snapshots that it has got in place of lost ones. */
   snapshots: z.int().min(0),
   /** Set if the last attempt could not read its backup, and no prune has been seen that may explain a second failure. */

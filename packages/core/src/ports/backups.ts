@@ -3,7 +3,7 @@
  * the outcome comes back as a `backupDone` input. Actions end with n3xd. A job has at most one action at a time.
  * Those of several jobs may use one target.
  */
-import type { Manifest } from '../model/backup-job.ts';
+import type { Cursor, Manifest } from '../model/backup-job.ts';
 import type { BackupTarget, Slices, StateResult } from '../model/backup-target.ts';
 import type { Snapshot } from '../model/snapshot.ts';
 import type { Listing, Stored } from '../model/stored-backup.ts';
@@ -57,6 +57,8 @@ export type BackupAction = { readonly job: string } & (
       readonly backup: string | undefined;
       /** Do only one slice of that: the first, or the one after these. */
       readonly after?: Slices | 'none';
+      /** An earlier action has read the backup up to here. */
+      readonly from?: Cursor | undefined;
     }
   /** With `checks`, it first checks the structure of the repository. */
   | { readonly type: 'list'; readonly target: BackupTarget; readonly checks?: boolean }

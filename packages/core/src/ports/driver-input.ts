@@ -1,3 +1,4 @@
+import type { Cursor } from '../model/backup-job.ts';
 import type { HostFacts, HostSettings } from '../model/host.ts';
 import type { BackupOutcome } from './backups.ts';
 import type { DriverOutcome, ObservedVm } from './driver.ts';
@@ -23,8 +24,16 @@ export type DriverInput =
   | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
   /** All snapshots in the host's pools, as far as these can be read. */
   | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
-  /** `bytes` is how much of volumes the action has read or written so far. `share`, from 0 to 1, is how much of it is done. */
-  | { readonly type: 'backupMoved'; readonly token: number; readonly bytes: number; readonly share?: number }
+  | {
+      readonly type: 'backupMoved';
+      readonly token: number;
+      /** How much of volumes the action has read or written so far, and how much that will be at its end. */
+      readonly bytes: number;
+      readonly totalBytes?: number;
+      /** For work that counts no bytes: how much of it is done, from 0 to 1. */
+      readonly share?: number;
+      readonly cursor?: Cursor;
+    }
   | { readonly type: 'backupDone'; readonly token: number; readonly bytes: number; readonly outcome: BackupOutcome }
   | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** All runners that the host holds in advance. */

@@ -3,6 +3,7 @@
  * indexes of their snapshots, and tells schedules apart by when it has seen them appear.
  */
 
+import { failuresOf } from '@n3x/core/machine/backup/record';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type BackupJob, isActive } from '@n3x/core/model/backup-job';
@@ -280,14 +281,10 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   #isUnfinished(name: string): boolean {
     const { target = '', saved } = this.#asked.get(name)?.job ?? {};
     const state = this.#state();
-    const isLiving = [...(state?.vms() ?? [])].some(({ uid }) => uid === saved?.uid);
-    return (
-      isLiving &&
-      state
-        ?.table('backuptarget')
-        .get(target)
-        ?.unfinished?.some(({ uid }) => uid === saved?.uid) === true
-    );
+    const vm = [...(state?.vms() ?? [])].find(({ uid }) => uid === saved?.uid);
+    if (vm === undefined || !failuresOf(vm).some((one) => one.target === target)) return false;
+    const { unfinished = [] } = state?.table('backuptarget').get(target) ?? {};
+    return unfinished.some(({ uid }) => uid === vm.uid);
   }
 
   #checkGood({ name, backups }: Vm): void {

@@ -174,9 +174,10 @@ export class BackupParts implements Parts {
     if (state === undefined || this.#calmIndex !== undefined || !inForce(state, 8)) return;
     const jobs = activeJobs(state).filter(({ type }) => type === 'backup');
     const { name = '', hostId = 0, snapshot = '' } = jobs[this.#random.below(Math.max(1, jobs.length))] ?? {};
-    const volumes = this.#world().hostById(hostId)?.volumes;
-    if (state.table('snapshot').get(snapshot)?.moment === undefined || !volumes?.disk.snapshots.delete(snapshot))
-      return;
+    const { volumes, loop } = this.#world().hostById(hostId) ?? {};
+    // Until its host has applied the report, it would take the snapshot again.
+    const isTaken = loop?.state.table('snapshot').get(snapshot)?.moment !== undefined;
+    if (!isTaken || !volumes?.disk.snapshots.delete(snapshot)) return;
     this.#note(`snapshot ${snapshot} of job ${name} vanishes`);
     volumes.onMount?.();
   }

@@ -141,6 +141,11 @@ export class VolumeDriver implements VolumePort {
     void this.#watcher.start();
   }
 
+  /** Removes the half-filled volumes that no job needs any more. */
+  sweepAgain(): void {
+    void this.#sweep();
+  }
+
   /** Reports the pools even if nothing has changed, because there is a new receiver. */
   observeAgain(): void {
     void this.#watcher.observeAgain();

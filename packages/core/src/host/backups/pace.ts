@@ -1,5 +1,5 @@
 /** How far a job is, and how long it still needs. */
-import type { Progress } from '../../model/backup-job.ts';
+import type { Cursor, Progress } from '../../model/backup-job.ts';
 import type { BackupAction } from '../../ports/backups.ts';
 
 /** The speed is that of the last one to two such times, in ms. An attempt first passes quickly over what is done. */
@@ -24,6 +24,21 @@ export class Pace {
   #older: Sample | undefined;
   #newer: Sample | undefined;
   #share = 0;
+  #totalBytes: number | undefined;
+  /** Up to here a check has read its backup. */
+  cursor: Cursor | undefined;
+
+  /** `before` is the progress of earlier attempts. */
+  constructor(before?: Progress) {
+    this.#totalBytes = before?.totalBytes;
+    this.cursor = before?.cursor;
+  }
+
+  /** The attempt has done `bytes` of its `totalBytes`. Earlier attempts have done what their total has beyond that. */
+  noteBytes(bytes: number, totalBytes: number, atMs: number): void {
+    this.#totalBytes = Math.max(totalBytes, this.#totalBytes ?? 0);
+    this.note(1 - (totalBytes - bytes) / Math.max(1, this.#totalBytes), atMs);
+  }
 
   /** This share of the job is done. */
   note(share: number, atMs: number): void {
@@ -37,10 +52,16 @@ export class Pace {
   /** Undefined until the first share is known. It has a time once the job has been seen to move. */
   at(nowMs: number): Progress | undefined {
     if (this.#older === undefined) return undefined;
-    const percent = Math.floor(this.#share * 1000) / 10;
+    const { cursor } = this;
+    const totalBytes = this.#totalBytes;
+    const reached = {
+      percent: Math.floor(this.#share * 1000) / 10,
+      ...(totalBytes !== undefined && { totalBytes }),
+      ...(cursor && { cursor }),
+    };
     const gained = this.#share - this.#older.share;
     const tookMs = nowMs - this.#older.atMs;
-    if (gained < 1e-6 || tookMs < MEASURED_MS) return { percent };
-    return { percent, leftMs: Math.round(((1 - this.#share) * tookMs) / gained) };
+    if (gained < 1e-6 || tookMs < MEASURED_MS) return reached;
+    return { ...reached, leftMs: Math.round(((1 - this.#share) * tookMs) / gained) };
   }
 }

@@ -230,9 +230,15 @@ function inPlaceStep(begun: Begun, replaces: Replaces, last: BackupAction | unde
 }
 
 function verifyStep(begun: Begun): Step {
-  const { name, backup, slices: after = 'none' } = begun.job;
+  const { name, backup, slices: after = 'none', progress } = begun.job;
   if (begun.results.length === 0)
-    return { type: 'verify', job: name, target: targetOf(begun), backup, ...(inForce(begun.state, 8) && { after }) };
+    return {
+      type: 'verify',
+      job: name,
+      target: targetOf(begun),
+      backup,
+      ...(inForce(begun.state, 8) && { after, from: progress?.cursor }),
+    };
   const slices = begun.results[0]?.slices;
   if (slices !== undefined && slices.done < slices.total) return { ...succeeded(''), slices };
   if (backup === undefined) return succeeded('the repository is sound, and all its data was read');

@@ -85,6 +85,8 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     task.waits = undefined;
     task.bytes = Math.max(task.bytes, input.bytes);
     if (input.type === 'backupMoved') {
+      task.pace.cursor = input.cursor ?? task.pace.cursor;
+      if (input.totalBytes !== undefined) task.pace.noteBytes(input.bytes, input.totalBytes, nowMs);
       if (input.share !== undefined) task.pace.note(shareOfJob(action, input.share), nowMs);
       return;
     }
@@ -129,7 +131,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     return slots.lastMs;
   }
 
-  #ask({ name, hostId, starts }: BackupJob, nowMs: number): void {
+  #ask({ name, hostId, starts, progress }: BackupJob, nowMs: number): void {
     const idle = { token: undefined, waits: undefined, end: undefined };
     const task = {
       ...idle,
@@ -137,7 +139,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       askedAtMs: nowMs,
       results: [],
       bytes: 0,
-      pace: new Pace(),
+      pace: new Pace(progress),
       reportedAtMs: nowMs,
       hasBooted: false,
     };

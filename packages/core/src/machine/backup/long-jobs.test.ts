@@ -150,8 +150,8 @@ t.test('a backup that fails once a day goes on while it gets further, and not fo
   const lab = new Jobs();
   const job = lab.backUp();
   for (let day = 1; day <= 40; day++) {
-    lab.run({ type: 'backupProgress', hostId: 1, job, bytes: day });
-    if (day % 2 === 0) lab.end(job, { ...AWAY, bytes: day });
+    lab.run({ type: 'backupProgress', hostId: 1, job, bytes: 40, progress: { percent: day } });
+    if (day % 2 === 0) lab.end(job, { ...AWAY, bytes: 40 });
     else lab.run({ type: 'backupStart', hostId: 1, job });
     t.same(lab.after(DAY), ['backup running']);
   }
@@ -298,4 +298,11 @@ t.test('the time left follows the recent speed', async (t) => {
   t.same(pace.at(60_000), { percent: 50, leftMs: 60_000 });
   for (let minute = 1; minute <= 25; minute++) pace.note(0.5 + minute / 100, (minute + 1) * 60_000);
   t.same(pace.at(26 * 60_000), { percent: 75, leftMs: 25 * 60_000 });
+});
+
+t.test('an attempt counts what earlier ones have done', async (t) => {
+  const pace = new Pace({ percent: 55, totalBytes: 1000 });
+  pace.noteBytes(0, 500, 0);
+  pace.noteBytes(250, 500, 10_000);
+  t.same(pace.at(10_000), { percent: 75, totalBytes: 1000, leftMs: 10_000 });
 });

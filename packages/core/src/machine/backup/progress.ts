@@ -256,11 +256,11 @@ export function applyBackupExchange(tx: Transaction, command: BackupCommand<'bac
 
 /** Lets a job wait for its next slice or attempt, if it has one. Returns whether it does. */
 function goesOn(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
-  const { ok, slices, progress, isUnreadable } = end;
+  const { ok, slices, isUnreadable } = end;
   if (!isRetried(tx.state, job)) return false;
   if (ok) {
     const { retries: _, ...rest } = job;
-    if (slices !== undefined) tx.put({ ...rest, state: 'waiting', slices, ...(progress && { progress }) });
+    if (slices !== undefined) tx.put({ ...rest, state: 'waiting', slices });
     return slices !== undefined;
   }
   // A prune, also of another cluster, may have moved the data. Only a second attempt tells that from damage.
@@ -289,7 +289,7 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   if (found === undefined || (command.ok && found.replaces !== undefined)) return unchanged();
   if (command.starts !== undefined && (found.state !== 'running' || found.starts !== command.starts))
     return unchanged();
-  const job = { ...found, bytes: command.bytes };
+  const job = { ...found, bytes: command.bytes, ...(command.progress && { progress: command.progress }) };
   if (goesOn(tx, job, command)) return done();
   noteVanished(tx, job, command);
   endJob(tx, job, command);

@@ -33,7 +33,7 @@ export function applyBackupRenew(tx: Transaction, command: BackupCommand<'backup
     hostId: host.id,
     host: host.name,
     state: 'waiting',
-    retries: { ...retries, failures: 0, restarts: 0, snapshots: retries.snapshots + 1 },
+    retries: { ...retries, failures: 0, restarts: 0, percent: 0, snapshots: retries.snapshots + 1 },
   });
   const message = `job ${job.name} has lost its snapshot, and goes on with a new one on ${host.name}`;
   tx.event({ kind: 'vm', name: vm.name }, 'BackupJobRenewed', message);

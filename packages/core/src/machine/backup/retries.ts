@@ -14,7 +14,7 @@ const EARLY_FAILURES_MAX = 3;
 /** A job fails when n3xd has ended this often during it. The job may be what ends n3xd. */
 export const RESTARTS_MAX = 3;
 
-const NONE: Retries = { failures: 0, restarts: 0, snapshots: 0, bytes: 0 };
+const NONE: Retries = { failures: 0, restarts: 0, snapshots: 0, bytes: 0, percent: 0 };
 
 /** Whether a job is tried again. Copies and prunes come back as new jobs, and a file's client does not come back. */
 export function isRetried(state: ClusterState, { type }: BackupJob): boolean {
@@ -22,8 +22,14 @@ export function isRetried(state: ClusterState, { type }: BackupJob): boolean {
 }
 
 /** The counts of a job whose attempt is over. They begin anew if it got further than all earlier ones. */
-export function retriesOf({ retries = NONE, bytes }: BackupJob): Retries {
-  return bytes > retries.bytes ? { ...retries, failures: 0, restarts: 0, bytes } : retries;
+export function retriesOf({ retries = NONE, bytes, progress }: BackupJob): Retries {
+  // An attempt that builds on an earlier one may count fewer bytes.
+  const furthest = {
+    bytes: Math.max(retries.bytes, bytes),
+    percent: Math.max(retries.percent, progress?.percent ?? 0),
+  };
+  const isFurther = furthest.bytes > retries.bytes || furthest.percent > retries.percent;
+  return isFurther ? { ...retries, ...furthest, failures: 0, restarts: 0 } : retries;
 }
 
 /** Whether a job may be tried again after one more failure. `hasAnswered`: its target is known to be there. */
@@ -37,8 +43,14 @@ export function hasRetryLeft(job: BackupJob, hasAnswered = false): boolean {
 export function pause(tx: Transaction, job: BackupJob, why: string, isUnreadable?: true): void {
   const { isUnreadable: _, ...before } = retriesOf(job);
   const retries = { ...before, failures: before.failures + 1, ...(isUnreadable && { isUnreadable }) };
-  const progress = job.progress && { progress: { percent: job.progress.percent } };
-  tx.put({ ...job, ...progress, state: 'waiting', retries, paused: { atMs: tx.atMs, message: clip(why, 512) } });
+  const { leftMs: _leftMs, ...reached } = job.progress ?? { percent: 0 };
+  tx.put({
+    ...job,
+    ...(job.progress && { progress: reached }),
+    state: 'waiting',
+    retries,
+    paused: { atMs: tx.atMs, message: clip(why, 512) },
+  });
   if (before.failures > 0) return;
   const about =
     job.vm === undefined

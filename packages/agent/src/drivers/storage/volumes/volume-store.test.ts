@@ -152,3 +152,30 @@ t.test('pools are measured, and a missing pool has size 0', async (t) => {
   t.match(fast, { name: 'fast', sizeMib: 0, can: { snapshots: 'none', note: 'its directory does not exist' } });
   t.same(lines, ['volume.poolMissing']);
 });
+
+t.test('a half-filled volume is no volume, and stays only for the same source', async (t) => {
+  const directory = await scratch(t);
+  const store = storeIn(directory);
+  const seen: (number | undefined)[] = [];
+  const breakOff = (source: string, offset?: number, code = 'EIO') =>
+    t.rejects(
+      store.fill(VOLUME, source, async (image) => {
+        seen.push(image?.durable?.offset);
+        if (offset !== undefined) await image?.note?.({ offset, bytes: offset });
+        throw Object.assign(new Error('it broke off'), { code });
+      }),
+      { code },
+    );
+  const left = () => readdir(join(directory, 'pool'));
+  await breakOff('one');
+  t.same(await left(), [], 'nothing was durable');
+  await breakOff('one', 5);
+  t.same([await left(), await store.find(VOLUME)], [['.v5-0.new'], undefined]);
+  await breakOff('one');
+  await breakOff('other', 7);
+  await breakOff('other', 9, 'ENOSPC');
+  t.same([seen, await left()], [[undefined, undefined, 5, undefined, 7], []]);
+  await breakOff('one', 5);
+  await store.sweep();
+  t.same(await left(), [], 'no job waits for it');
+});

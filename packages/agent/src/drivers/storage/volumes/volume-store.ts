@@ -3,7 +3,7 @@
  *
  *     <pool>/<uid>/volume.img   the image: a sparse file, or a link to a device (../pools/pool-driver.ts)
  *     <pool>/<uid>/stamp.json   which volume it is, and its last writer
- *     <pool>/.<uid>.new/        a volume being created
+ *     <pool>/.<uid>.new/        a volume being created. That of a restore outlasts a failure (fill-progress.ts)
  *     <pool>/.<uid>.copy/       a copy from another host (copy-store.ts)
  *     <pool>/.<uid>.removed/    a volume being removed
  *
@@ -39,6 +39,7 @@ import type { Pool } from '../pools/pool.ts';
 import { bytesToFill, IMAGE_FILE, LENT_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
 import { PoolReads } from '../pools/pool-reads.ts';
+import { FILL_FILE, type FillProgress, isAwaitedFill, readFillProgress, writeFillProgress } from './fill-progress.ts';
 import { surveyPools } from './pool-survey.ts';
 import { poolDriver } from './pool-types.ts';
 import { isNearlyFull } from './share-mounts.ts';
@@ -87,6 +88,15 @@ export interface LeftVolume {
   readonly mark: Mark | undefined;
   /** Set when this host created it. */
   readonly isOwn?: true;
+}
+
+/** An image that is being filled. */
+export interface Filling {
+  readonly path: string;
+  /** What an earlier attempt with the same source has made durable. Without it, the image is empty. */
+  readonly durable: FillProgress | undefined;
+  /** Records what is synced. Absent without a source. */
+  readonly note: ((progress: Omit<FillProgress, 'source'>) => Promise<void>) | undefined;
 }
 
 /** The volumes of a host. */
@@ -291,18 +301,33 @@ export class VolumeStore {
     });
   }
 
-  /** The same, with data that `write` puts into an empty image. It gets no path if the volume exists already. */
-  async fill(volume: HostVolume, write: (image: string | undefined) => Promise<void>): Promise<void> {
+  /**
+   * The same, with data that `write` puts into an image. It gets none if the volume exists already. With a `source`, a
+   * failure or a crash keeps what `write` has noted for the next call, until {@link sweep} finds that no job needs it.
+   */
+  async fill(
+    volume: HostVolume,
+    source: string | undefined,
+    write: (image: Filling | undefined) => Promise<void>,
+  ): Promise<void> {
     if ((await this.find(volume)) !== undefined) return await write(undefined);
-    await this.make(volume, async (driver, directory) => {
-      await driver.create(directory, volume.sizeMib * MIB);
-      await write(await driver.open(directory));
+    const fill = async (driver: PoolDriver, directory: string): Promise<number> => {
+      const durable = await readFillProgress(directory);
+      if (durable === undefined) await driver.create(directory, volume.sizeMib * MIB);
+      const note: Filling['note'] =
+        source === undefined ? undefined : (progress) => writeFillProgress(directory, { ...progress, source });
+      await write({ path: await driver.open(directory), durable, note });
       return volume.sizeMib;
-    });
+    };
+    await this.make(volume, fill, source);
   }
 
-  /** The same for any data. `fill` creates the image, and returns its size in MiB. */
-  make(volume: HostVolume, fill: (driver: PoolDriver, directory: string) => Promise<number>): Promise<void> {
+  /** The same for any data. `fill` creates the image, and returns its size in MiB. `source` is as for {@link fill}. */
+  make(
+    volume: HostVolume,
+    fill: (driver: PoolDriver, directory: string) => Promise<number>,
+    source?: string,
+  ): Promise<void> {
     return this.#queue.run(volume.uid, async () => {
       if ((await this.find(volume)) !== undefined) return;
       const directory = await this.directory(volume);
@@ -311,23 +336,33 @@ export class VolumeStore {
         throw new DriverFailure('VolumeUnstamped', message, true);
       }
       const pool = await this.poolToFill(volume.pool);
-      await this.#removeRests(volume, ['new']);
+      const goesOn = await this.#isHalfFilled(volume, source);
+      if (!goesOn) await this.#removeRests(volume, ['new']);
       const temporary = await this.directory(volume, 'new');
-      await mkdir(temporary, { mode: 0o755 });
+      if (!goesOn) await mkdir(temporary, { mode: 0o755 });
       try {
-        await this.#places.sign(temporary);
+        if (!goesOn) await this.#places.sign(temporary);
         const sizeMib = await fill(this.driver(volume.pool), temporary);
         const { uid, name, fsType } = volume;
         await writeStamp(temporary, { format: 1, uid, name, sizeMib, fsType, epoch: 0 });
       } catch (error) {
         // It would take room in a pool that may be full.
-        await this.erase(volume.pool, temporary);
+        if (isFull(error) || !(await this.#isHalfFilled(volume, source))) await this.erase(volume.pool, temporary);
         throw error;
       }
       await this.#lend(temporary, volume.fsType);
       await rename(temporary, directory);
       await syncDirectory(pool);
+      if (source !== undefined) await rm(join(directory, FILL_FILE), { force: true });
     });
+  }
+
+  /** Whether an earlier attempt has left an image of the right size, with durable data from this source. */
+  async #isHalfFilled(volume: HostVolume, source: string | undefined): Promise<boolean> {
+    if (source === undefined) return false;
+    const directory = await this.directory(volume, 'new');
+    if ((await readFillProgress(directory))?.source !== source) return false;
+    return ((await this.driver(volume.pool).size(directory))?.bytes ?? 0) >= volume.sizeMib * MIB;
   }
 
   /** Lets runners write the image in a directory, but not replace it. Only root may write what the host mounts. */
@@ -448,9 +483,10 @@ export class VolumeStore {
         await discard(join(path, LENT_FILE));
         continue;
       }
+      if (kind === 'new' && isAwaitedFill(this.#options.member?.(), uid)) continue;
       // Wait for its turn: a volume that is being created right now is not a leftover.
       await this.#queue.run(uid, async () => {
-        await this.#removeRests({ uid, pool: pool.name }, ['removed', 'new']);
+        await this.#removeRests({ uid, pool: pool.name }, [kind]);
         // It is empty if the crash came before its mark.
         await rmdir(path).catch(() => undefined);
       });
