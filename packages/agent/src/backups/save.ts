@@ -7,6 +7,7 @@ import { surveyImage } from '../drivers/storage/copy/image-survey.ts';
 import { writeArchive } from './archive.ts';
 import { saveState } from './cluster-state.ts';
 import type { Image } from './pieces.ts';
+import { keepReserve } from './reserve.ts';
 import { upload } from './upload.ts';
 import type { Work } from './work.ts';
 
@@ -33,8 +34,9 @@ async function imagesOf({ images, signal }: Work, snapshot: Snapshot | undefined
 export async function save(work: Work, action: BackupActionOf<'save'>): Promise<BackupResult> {
   const { target, manifest, snapshot, facts, parent, isForOldHosts } = action;
   const stage = await work.stage(target.name);
+  const restic = work.restic(target);
   const made = await upload({
-    restic: work.restic(target),
+    restic,
     manifest,
     facts,
     isForOldHosts,
@@ -42,6 +44,7 @@ export async function save(work: Work, action: BackupActionOf<'save'>): Promise<
     snapshot: snapshot?.id,
     parent: parent?.base && { id: parent.id, base: parent.base.id },
     images: (sinceBase) => imagesOf(work, snapshot, sinceBase ? parent?.base : undefined),
+    prepare: () => keepReserve(restic),
     count: work.count,
     expect: work.expect,
   });

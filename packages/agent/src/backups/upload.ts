@@ -12,7 +12,6 @@ import { lastStep, stepTags, tagsOf, WHOLE_TAG } from './catalog.ts';
 import { type FileTree, folderWith, newFile, ParentLost } from './file-tree.ts';
 import { planHashed } from './hashed-plan.ts';
 import type { Plan, Source } from './plan.ts';
-import { keepReserve } from './reserve.ts';
 import { type Restic, ResticError } from './restic.ts';
 import { hasProblem } from './restic-error.ts';
 import type { ResticRun } from './restic-process.ts';
@@ -40,6 +39,8 @@ export interface Upload extends Source {
   readonly isForOldHosts?: boolean | undefined;
   /** A path whose last name marks the stages of this host. */
   readonly stage: string;
+  /** Runs before the first write, when the repository is known to exist. */
+  readonly prepare?: () => Promise<void>;
   /** Is told how many bytes it will have read at its end. */
   readonly expect?: (bytes: number) => void;
   /** For tests: the size of all steps, and whether to act like a host that cannot mount. */
@@ -181,7 +182,7 @@ export async function upload(asked: Upload): Promise<Uploaded> {
     asked.parent,
     step.then((found) => found?.id),
   );
-  await keepReserve(restic);
+  await asked.prepare?.();
   const [variables, mounts] = await Promise.all([variablesFor(restic), asked.isStaged !== true && canMount(restic)]);
   const uploader = new Uploader(asked, variables, !mounts, (await step)?.number ?? 0);
   try {
