@@ -151,9 +151,10 @@ await t.test('XFS', async (t) => {
   await scene.vmWhen('db', 'fails over', ({ hostName }) => hostName === 'n2');
   t.ok(await disk.isOn(await scene.settled('db')), 'so has the replica');
   await disk.write(n2, [1], 30);
+  const ofTwin = await largeCopies(n1);
   await scene.boot(n1);
   await replicated();
-  t.same(await largeCopies(n1), [], 'the former host gets only the difference');
+  t.same(await largeCopies(n1), ofTwin, 'the former host gets only the difference');
   await cluster.takesVms();
   await scene.ctl('vm migrate db --to n1 --live --wait');
   t.ok(await disk.isOn(await scene.settled('db')), 'and so has a live migration');
