@@ -170,6 +170,7 @@ await t.test('rounds compare a slice each, and find a rotten block within a week
   // The samples of a round may find it by chance.
   t.capture(Math, 'random', () => 0);
   t.has(await hosts.round('s2', 's1'), { way: 'changes' });
+  t.equal((await hosts.target.observed('s2'))?.comparedPercent, 25, 'of both volumes');
   t.equal(Math.round((await age('s2', 100)) / MIB), SIZE / MIB / 2);
   await hosts.take('s3');
   await hosts.target.must(hosts.fetchOf('s3', 's2', 0));

@@ -4,7 +4,7 @@ import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { shellWord } from '@n3x/core/base/shell-word';
 import { roughDuration } from '@n3x/core/model/duration';
-import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import { countdownText } from '../sdk/texts/failover-text.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
@@ -56,14 +56,25 @@ export function replicaCell(replicas: ReplicasView | undefined, paint: Paint, no
   return hasProblem ? paint('bad', `${text} (problem)`) : text;
 }
 
+const WEEK_MS = 7 * 86_400_000;
+
 function heldText(
-  held: { readonly atMs: number | null; readonly problem: string | null },
+  held: Omit<ReplicasView['hosts'][number], 'host' | 'reachable'>,
   paint: Paint,
   nowMs: number,
 ): string {
   const { atMs, problem } = held;
   const age = atMs === null ? 'none yet' : `data of ${clockText(atMs, nowMs)}, ${formatAge(atMs, nowMs)} old`;
-  return problem === null ? age : `${age}; ${paint('bad', printable(problem))}`;
+  return problem === null ? age + progressText(held, nowMs) : `${age}; ${paint('bad', printable(problem))}`;
+}
+
+function progressText({ copying, comparedPercent }: Parameters<typeof heldText>[0], nowMs: number): string {
+  const left = (percent: number, wholeMs: number) => `about ${formatSpan((wholeMs * (100 - percent)) / 100)} left`;
+  if (copying !== undefined) {
+    const { percent, sinceMs } = copying;
+    return `; the next is at ${percent} %, ${left(percent, ((nowMs - sinceMs) * 100) / percent)}`;
+  }
+  return comparedPercent ? `; ${comparedPercent} % compared, ${left(comparedPercent, WEEK_MS)}` : '';
 }
 
 /** The replicas of a VM, with a line for each host. */

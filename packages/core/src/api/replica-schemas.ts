@@ -32,6 +32,10 @@ export const replicasViewSchema = z.object({
       atMs: z.number().nullable(),
       /** Why its attempts to copy a newer one fail. */
       problem: z.string().nullable(),
+      /** How far the comparison of its replica with the source is. All of it takes a week. */
+      comparedPercent: z.number().optional(),
+      /** How far a long copy of a newer one is, and when that began. */
+      copying: z.object({ percent: z.number(), sinceMs: z.number() }).optional(),
     }),
   ),
 });

@@ -52,6 +52,9 @@ export const momentSchema = z.strictObject({
 /** What the host saw when it took a snapshot. */
 export type Moment = z.infer<typeof momentSchema>;
 
+/** How far some long work is. */
+export const percentSchema = z.int().min(0).max(100);
+
 /** A host that has reported the whole snapshot as durable. */
 export const holderSchema = z.strictObject({
   hostId: z.int().min(1),
@@ -64,6 +67,8 @@ export const holderSchema = z.strictObject({
    * missing afterwards. The host may still know what has changed since.
    */
   isView: z.literal(true).optional(),
+  /** For a replica: how far this week's comparison with its source is. */
+  comparedPercent: percentSchema.optional(),
 });
 /** A host that has a snapshot. */
 export type Holder = z.infer<typeof holderSchema>;
@@ -77,6 +82,8 @@ export const snapshotTargetSchema = z.strictObject({
   problem: z.string().max(256).optional(),
   /** Wall clock since when its pool has lacked room. Partial progress does not end that. */
   fullSinceMs: z.number().optional(),
+  /** How far a long copy is. */
+  copiedPercent: percentSchema.optional(),
 });
 /** A host that must fetch a snapshot. */
 export type SnapshotTarget = z.infer<typeof snapshotTargetSchema>;

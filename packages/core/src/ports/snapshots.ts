@@ -76,6 +76,8 @@ export interface ObservedSnapshot {
   readonly isView?: true;
   /** Bytes of an unfinished fetch that are durable. It only has to grow while a fetch makes progress. */
   readonly copiedBytes: number;
+  /** For a whole replica: how far the comparison by slices is. */
+  readonly comparedPercent?: number;
   /** Present when it is whole and this host took it. */
   readonly moment?: Moment;
   /** MiB of data in each volume. Present with `moment`, if the host has measured them. */

@@ -37,6 +37,10 @@ import type { VolumeHold } from '../volumes/start-hold.ts';
 const QUIET_ATTEMPTS = 3;
 /** The part of its interval that a replica may spend on comparing data that has not changed. */
 const COMPARED_SHARE = 0.2;
+/** The log learns the progress of a copy of at least so many MiB, in steps of so many percent. */
+const LONG_COPY_MIB = 1_024;
+const PERCENT_STEP = 5;
+const MIB = 1_048_576;
 
 /** The last failure of an action on a snapshot. */
 export interface SnapshotTrouble {
@@ -164,12 +168,18 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
 /** The problem to report about a fetch. It is empty once the fetch makes progress, and undefined without news. */
 function fetchNews(
   { state, observed, trouble }: SnapshotInput,
-  id: string,
+  { id, parts }: Snapshot,
   target: SnapshotTarget,
-): { readonly problem: string; readonly isFull?: true } | undefined {
+): { readonly problem: string; readonly isFull?: true; readonly percent?: number } | undefined {
   const failed = trouble(id)?.type === 'fetch' ? trouble(id) : undefined;
-  if ((observed.get(id)?.copiedBytes ?? 0) > (failed?.copiedBytes ?? 0))
+  const copiedBytes = observed.get(id)?.copiedBytes ?? 0;
+  if (copiedBytes > (failed?.copiedBytes ?? 0)) {
+    const mib = parts.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
+    const percent = PERCENT_STEP * Math.floor((100 * copiedBytes) / MIB / mib / PERCENT_STEP);
+    const isNews = inForce(state, 8) && mib >= LONG_COPY_MIB && percent > (target.copiedPercent ?? 0) && percent < 99;
+    if (isNews) return { problem: '', percent };
     return target.problem === undefined ? undefined : { problem: '' };
+  }
   if (failed === undefined || failed.attempts < QUIET_ATTEMPTS) return undefined;
   const problem = failureText(failed.failure);
   const isFull = failed.failure.reason === DISK_FULL && inForce(state, 6);
@@ -189,7 +199,8 @@ function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction |
     const base = commonBase(state, part.line, [hostId, sourceId], snapshotIndex(id));
     return { ...hostVolume(part), ...promised(input, snapshot, part.pool), ...(base === undefined ? {} : { base }) };
   });
-  const vm = snapshot.purpose === 'replica' ? volumesOf(state, snapshot)[0]?.vm : undefined;
+  // An older n3xd could not read such a replica.
+  const vm = snapshot.purpose === 'replica' && inForce(state, 8) ? volumesOf(state, snapshot)[0]?.vm : undefined;
   const plan = vm && replicaPlan(state, vm);
   return {
     type: 'fetch',
@@ -267,10 +278,17 @@ function keep(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, 
   if (hasViewed(snapshot, hostId) && (endView(input, snapshot, steps) || target === undefined)) return;
   if (target === undefined) {
     if (holds(snapshot, hostId) !== isThere) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere });
-  } else if (isThere) {
-    steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since });
+  } else if (found?.isWhole === true) {
+    const percent = found.comparedPercent;
+    steps.reports.push({
+      type: 'snapshotFetched',
+      hostId,
+      id,
+      since: target.since,
+      ...(percent !== undefined && { percent }),
+    });
   } else {
-    const news = fetchNews(input, id, target);
+    const news = fetchNews(input, snapshot, target);
     if (news !== undefined) steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since, ...news });
     beginFetch(input, snapshot, busyLines, steps);
   }

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { REPLICAS_MAX } from '../../model/protection.ts';
 import { since } from '../../model/since.ts';
-import { momentSchema } from '../../model/snapshot.ts';
+import { momentSchema, percentSchema } from '../../model/snapshot.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { snapshotIdSchema, volumeUidSchema } from '../../model/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
@@ -93,6 +93,8 @@ export const SNAPSHOT_COMMANDS = [
     problem: z.string().max(256).optional(),
     /** Set when the problem is a lack of room. */
     isFull: since(6, 'omit', z.literal(true).optional()),
+    /** With `problem`: how far the copy is. Without it: how far the comparison of a replica is. */
+    percent: since(8, 'omit', percentSchema.optional()),
   }),
   /** A holder has lost sight of a snapshot, or has found it again. */
   z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),

@@ -50,7 +50,7 @@ export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'sn
   // After a move or a failover, what this host has is no longer the data of the volume.
   if (!isPending(snapshot) || !canBeTaken(tx.state, snapshot)) return unchanged();
   const before = previous(tx.state, snapshot);
-  const targets = (before?.targets ?? []).map((target) => ({ ...target, since: tx.index }));
+  const targets = (before?.targets ?? []).map(({ copiedPercent: _, ...target }) => ({ ...target, since: tx.index }));
   const parts = snapshot.parts.map((part) => {
     const mib = used?.find(({ uid }) => uid === part.uid)?.mib;
     return mib === undefined ? part : { ...part, usedMib: Math.min(mib, part.sizeMib) };
@@ -81,24 +81,34 @@ export function applySnapshotFailed(tx: Transaction, command: SnapshotCommand<'s
 
 /** `snapshotFetched`. From this entry on, the copy counts as a replica. */
 export function applySnapshotFetched(tx: Transaction, command: SnapshotCommand<'snapshotFetched'>): Verdict {
-  const { hostId, id, since, problem, isFull } = command;
+  const { hostId, id, since, problem, isFull, percent } = command;
   const snapshot = tx.state.table('snapshot').get(id);
   const host = tx.state.host(hostId);
   const target = snapshot?.targets.find((one) => one.hostId === hostId);
   // The host may have deleted its copy when it stopped being a target.
   if (snapshot === undefined || host === undefined || target?.since !== since) return unchanged();
   if (problem === undefined) {
-    putSpread(tx, withHolder(snapshot, { hostId, host: host.name }));
+    putSpread(
+      tx,
+      withHolder(snapshot, { hostId, host: host.name, ...(percent !== undefined && { comparedPercent: percent }) }),
+    );
     if (target.problem !== undefined)
       tx.event(about(snapshot), 'SnapshotCopied', `${host.name} has ${title(snapshot)}`);
     return done();
   }
   const fullSinceMs =
     isFull === true ? (target.fullSinceMs ?? tx.atMs) : problem === '' ? target.fullSinceMs : undefined;
-  if (problem === (target.problem ?? '') && fullSinceMs === target.fullSinceMs) return unchanged();
-  const next = { hostId, since, ...(problem !== '' && { problem }), ...(fullSinceMs !== undefined && { fullSinceMs }) };
+  const isSame = problem === (target.problem ?? '') && fullSinceMs === target.fullSinceMs;
+  if (isSame && percent === target.copiedPercent) return unchanged();
+  const next = {
+    hostId,
+    since,
+    ...(problem !== '' && { problem }),
+    ...(fullSinceMs !== undefined && { fullSinceMs }),
+    ...(percent !== undefined && { copiedPercent: percent }),
+  };
   tx.put({ ...snapshot, targets: snapshot.targets.map((one) => (one === target ? next : one)) });
-  if (target.problem === undefined) {
+  if (target.problem === undefined && (problem !== '' || !inForce(tx.state, 8))) {
     const message = `${host.name} cannot copy ${title(snapshot)}, and keeps trying: ${problem}`;
     tx.event(about(snapshot), 'SnapshotNotCopied', message, 'warning');
   }

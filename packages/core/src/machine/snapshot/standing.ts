@@ -34,10 +34,19 @@ export function replicaHosts(state: ClusterState, vm: Vm, rounds: readonly Snaps
   const targets = rounds.flatMap((round) => round.targets);
   return [...ids]
     .flatMap((id) => state.host(id) ?? [])
-    .map(({ id, name, reachable }) => ({
-      host: name,
-      reachable,
-      atMs: rounds.find((one) => holds(one, id))?.atMs ?? null,
-      problem: targets.find((one) => one.hostId === id && one.problem)?.problem ?? null,
-    }));
+    .map(({ id, name, reachable }) => {
+      const held = rounds.find((one) => holds(one, id));
+      const comparedPercent = held?.holders.find(({ hostId }) => hostId === id)?.comparedPercent;
+      const [copying] = rounds.flatMap(({ atMs: sinceMs, targets: ofRound }) =>
+        ofRound.flatMap(({ hostId, copiedPercent: percent }) => (hostId === id && percent ? { percent, sinceMs } : [])),
+      );
+      return {
+        host: name,
+        reachable,
+        atMs: held?.atMs ?? null,
+        problem: targets.find((one) => one.hostId === id && one.problem)?.problem ?? null,
+        ...(comparedPercent !== undefined && { comparedPercent }),
+        ...(copying && { copying }),
+      };
+    });
 }

@@ -30,6 +30,8 @@ export class DataCluster extends JudgedCluster {
   readonly effects = new Set<string>();
   /** MiB of data that hosts find in each volume of a new snapshot. Undefined: they do not measure it. */
   usedMib: number | undefined;
+  /** Whether hosts take views where they may. */
+  makesViews = false;
   /** Hosts that do nothing. */
   readonly idle = new Set<number>();
 
@@ -138,7 +140,11 @@ export class DataCluster extends JudgedCluster {
       const used = action.type === 'take' &&
         mib !== undefined && { used: action.volumes.map(({ uid }) => ({ uid, mib })) };
       if (action.type === 'drop') observed.delete(action.id);
-      else observed.set(action.id, { id: action.id, isWhole: true, copiedBytes: 0, ...moment, ...used });
+      else {
+        const view = this.makesViews && action.type === 'take' && action.mayStayView && { isView: action.mayStayView };
+        const isWhole = action.type !== 'release';
+        observed.set(action.id, { id: action.id, isWhole, copiedBytes: 0, ...moment, ...used, ...view });
+      }
     }
     for (const report of steps.reports) this.apply(report);
     const volumes = this.volumes.get(hostId) ?? new Map<string, ObservedVolume>();

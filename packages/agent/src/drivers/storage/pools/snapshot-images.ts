@@ -44,5 +44,5 @@ export interface SnapshotImages {
   /** Notes how many bytes of a fetch are durable. */
   progress(id: string, copiedBytes: number): Promise<void>;
   /** Seals the received images, which must be complete and durable. The snapshot is whole from then on. */
-  finish(id: string): Promise<void>;
+  finish(id: string, comparedPercent?: number): Promise<void>;
 }

@@ -7,7 +7,9 @@ import { readReceipt, TRUST_MS } from '../copy/copy-receipt.ts';
 import { receivedSize } from '../copy/image-layer.ts';
 import { logReceived, type Receiving, receiveRanges } from '../copy/range-receiver.ts';
 import type { Pool } from '../pools/pool.ts';
-import type { SnapshotImages } from '../pools/snapshot-images.ts';
+import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
+
+const SHORT_MS = 5_000;
 
 /** Everything that a fetch needs. */
 export interface FetchOptions extends LinkOptions {
@@ -71,8 +73,15 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
       });
     });
     logReceived(journal, { snapshot: id, volume: uid, from: options.source.name }, received, began);
-    await onDurable(received.imageBytes);
+    // The usual round of a replica is too short for a note of its progress.
+    if (compareMs === undefined || performance.now() - began > SHORT_MS) await onDurable(received.imageBytes);
     wholeBytes += received.imageBytes;
   }
-  await images.finish(id);
+  await images.finish(id, compareMs === undefined ? undefined : await comparedPercent(places, wholeBytes));
+}
+
+async function comparedPercent(places: readonly PooledImage[], wholeBytes: number): Promise<number> {
+  let bytes = 0;
+  for (const { directory } of places) bytes += (await readReceipt(directory))?.compared?.slices?.doneBytes ?? 0;
+  return Math.min(100, Math.floor((100 * bytes) / wholeBytes));
 }

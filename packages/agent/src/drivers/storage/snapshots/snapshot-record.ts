@@ -21,6 +21,8 @@ const recordSchema = z.object({
    */
   state: z.enum(['partial', 'received', 'whole', 'view', 'released']),
   copiedBytes: z.int().min(0),
+  /** For a replica: how far the comparison by slices is. */
+  comparedPercent: z.int().optional(),
   moment: momentSchema.optional(),
   /** MiB of data in each volume when this host took it. */
   used: z.array(z.object({ uid: volumeUidSchema, mib: z.int().min(0) })).optional(),

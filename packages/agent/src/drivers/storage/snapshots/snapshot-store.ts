@@ -99,13 +99,14 @@ export class SnapshotStore implements SnapshotImages {
         const { record } = await examine(this.#volumes.reads, places);
         const isOpen = record?.state === 'view' && (await this.#areViewsOpen(places, record));
         const isWhole = isOpen || record?.state === 'whole';
-        const { moment, used } = isWhole ? record : {};
+        const { moment, used, comparedPercent } = isWhole ? record : {};
         snapshots.push({
           ...observed,
           isWhole,
           copiedBytes: record?.copiedBytes ?? 0,
           ...(moment && { moment }),
           ...(used && { used }),
+          ...(comparedPercent !== undefined && { comparedPercent }),
           ...(record?.state === 'view' && { isView: true }),
         });
       } catch (error) {
@@ -234,11 +235,11 @@ export class SnapshotStore implements SnapshotImages {
     });
   }
 
-  finish(id: string): Promise<void> {
+  finish(id: string, comparedPercent?: number): Promise<void> {
     return this.#queue.run(id, async () => {
       const { places, record } = await this.#find(id);
       if (record === undefined) throw new DriverFailure('VolumeMissing', `the copy of snapshot ${id} is gone`, true);
-      await this.#seal(places, record);
+      await this.#seal(places, { ...record, comparedPercent });
     });
   }
 
