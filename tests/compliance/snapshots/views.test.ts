@@ -64,6 +64,11 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
     await guest.write(0, 3 * BLOCK, BLOCK, 7);
     await hosts.restartDaemons();
     t.ok(await has(hosts.source, 's1', before));
+    const view = await hosts.source.volumes.snapshots.partOrView({ snapshot: 's1', uid: 'v1-0' });
+    await using reader = await view?.view?.open();
+    const start = Buffer.alloc(MIB);
+    await reader?.read([{ offset: 0, length: MIB }], start);
+    t.ok(before[0]?.subarray(0, MIB).equals(start), 'also in one read of saved and unsaved blocks');
     t.equal(await hosts.source.volumes.snapshots.part({ snapshot: 's1', uid: 'v1-0' }), undefined, 'it is no image');
     await hosts.source.must({ type: 'release', id: 's1' });
     t.notHas(await hosts.source.observed('s1'), { isWhole: true });
@@ -85,15 +90,17 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
     const first = await hosts.contents();
     await hosts.take('s1');
     await guest.write(1, 0, MIB, 1);
-    const second = await hosts.contents();
+    let second: Buffer[] = [];
     const pool = hosts.source.volumes.store.driver('default');
     const clone = pool.clone.bind(pool);
     pool.clone = async (pair) => {
-      for (const drive of [0, 1]) await guest.write(drive, 5 * BLOCK, 3 * MIB, 9);
-      await io(guest, 0, `discard -q ${8 * MIB} ${MIB}`);
       await clone(pair);
+      for (const drive of [0, 1]) await guest.write(drive, 5 * BLOCK, 3 * MIB, 9);
+      await io(guest, 0, `write -q -z -u ${8 * MIB} ${MIB}`);
+      second = await hosts.contents();
     };
     await hosts.take('s2', {});
+    await guest.write(0, 0, BLOCK, 3);
     t.ok(await has(hosts.source, 's1', first));
     await hosts.source.must({ type: 'drop', id: 's1' });
     t.same(await leftIn(guest), []);

@@ -40,12 +40,15 @@ const FOR_NETWORKS: Equipment = {
 
 /** It runs one script at a time. */
 export class SmallMachine {
+  /** The process of its QEMU. */
+  readonly pid: number;
   readonly #t: Owner;
   readonly #input: Writable;
   readonly #lines: AsyncIterator<string>;
   #last: Promise<RunResult>;
 
-  private constructor(t: Owner, { stdin, stdout }: ChildProcessByStdio<Writable, Readable, null>) {
+  private constructor(t: Owner, { pid = 0, stdin, stdout }: ChildProcessByStdio<Writable, Readable, null>) {
+    this.pid = pid;
     this.#t = t;
     this.#input = stdin;
     this.#lines = createInterface({ input: stdout })[Symbol.asyncIterator]();

@@ -5,6 +5,8 @@
  * A view is a `blockdev-backup` job that copies nothing by itself. Before the guest overwrites a block, the job's filter saves
  * the old data in a file without a name. A `snapshot-access` node joins both, and QEMU's NBD server exports it. Once the job has
  * ended, that node fails every read. All of it lives in QEMU, so it outlasts n3xd, and ends with the guest.
+ *
+ * A snapshot that must last needs no view. The same kind of job patches a clone that was made while the guest wrote.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -22,6 +24,8 @@ import type { RunningGuest } from './running-guests.ts';
 const PREFIX = 'n3x-view-';
 /** In the directory of the VM. */
 const SOCKET = 'views.sock';
+/** The major version of QEMU that has no lock for each I/O thread any more. */
+const SERVES_SAFELY = 9;
 /** Time in ms for jobs and exports to end. */
 const END_MS = 30_000;
 /** A bitmap has a bit for each 4 KiB, and larger units where it would take more than 4 MiB. */
@@ -83,11 +87,45 @@ export async function rawNodeOf(control: Qmp, file: string): Promise<string | un
   return other === undefined ? node?.['node-name'] : undefined;
 }
 
-/** Lets QEMU open the empty file for the old data of a view. It must be as large as the disk. */
-export async function addOldData(control: Qmp, { name }: DiskView, filename: string): Promise<void> {
-  // Nobody needs this file after a crash.
+/** Lets QEMU open the file for the old data of a view, or the clone that it must patch. It must be as large as the disk. */
+export async function addFile(control: Qmp, { name }: DiskView, filename: string): Promise<void> {
+  // Whoever keeps the file syncs it.
   const options = { driver: 'file', discard: 'unmap', cache: { 'no-flush': true } };
-  await control.execute('blockdev-add', { ...options, 'node-name': `${name}-old`, filename });
+  await control.execute('blockdev-add', { ...options, 'node-name': `${name}-file`, filename });
+}
+
+/** Whether a QEMU can show views. With an I/O thread, an older one aborts when it adds the node, or when a reader leaves. */
+export async function showsViews(control: Qmp): Promise<boolean> {
+  const { qemu } = await control.execute('query-version');
+  return qemu.major >= SERVES_SAFELY || (await control.execute('query-iothreads')).length === 0;
+}
+
+function bitmapAction({ name, node, bytes }: DiskView) {
+  return { type: 'block-dirty-bitmap-add', data: { node, name, granularity: granularityOf(bytes) } };
+}
+
+/** Starts the bitmaps for {@link startPatches}. */
+export async function recordWrites(control: Qmp, disks: readonly DiskView[]): Promise<void> {
+  await control.execute('transaction', { actions: disks.map(bitmapAction) });
+}
+
+/** Fixes a moment, and starts to write into each disk's file what its bitmap has recorded, as it is at that moment. */
+export async function startPatches(control: Qmp, disks: readonly DiskView[]): Promise<void> {
+  const actions = disks.map(({ name, node }) => {
+    const job = { 'job-id': name, device: node, target: `${name}-file`, 'auto-dismiss': false };
+    return { type: 'blockdev-backup', data: { ...job, sync: 'bitmap', bitmap: name, 'bitmap-mode': 'never' } };
+  });
+  await control.execute('transaction', { actions });
+}
+
+/** Whether those jobs have finished. Rejects if one has failed, or was ended. */
+export async function arePatched(control: Qmp, disks: readonly DiskView[]): Promise<boolean> {
+  const all = await control.execute('query-block-jobs');
+  return disks.every(({ name }) => {
+    const job = all.find(({ device }) => device === name);
+    if (job === undefined || job.error !== undefined) throw new Error(job?.error ?? 'its job was ended');
+    return job.status === 'concluded';
+  });
 }
 
 /** Fixes the moment of some views, and starts their bitmaps. That needs no pause. */
@@ -95,14 +133,16 @@ export async function startViews(control: Qmp, views: readonly DiskView[]): Prom
   const { qemu } = await control.execute('query-version');
   // Without this option of QEMU 10.1, a write fails if its old data cannot be saved.
   const sparesGuest = qemu.major * 100 + qemu.minor >= 1001 && { 'on-cbw-error': 'break-snapshot' };
-  const actions = views.flatMap(({ name, node, bytes }) => {
-    const job = { 'job-id': name, device: node, target: `${name}-old`, 'filter-node-name': `${name}-filter` };
-    return [
-      { type: 'blockdev-backup', data: { ...job, sync: 'none', ...sparesGuest } },
-      { type: 'block-dirty-bitmap-add', data: { node, name, granularity: granularityOf(bytes) } },
-    ];
+  const actions = views.flatMap((view) => {
+    const { name, node } = view;
+    const job = { 'job-id': name, device: node, target: `${name}-file`, 'filter-node-name': `${name}-filter` };
+    return [{ type: 'blockdev-backup', data: { ...job, sync: 'none', ...sparesGuest } }, bitmapAction(view)];
   });
   await control.execute('transaction', { actions });
+  for (const { name } of views) {
+    const node = { driver: 'snapshot-access', 'node-name': name, file: `${name}-filter`, 'read-only': true };
+    await control.execute('blockdev-add', node);
+  }
 }
 
 /** Makes started views readable. */
@@ -112,11 +152,8 @@ export async function exportViews(control: Qmp, views: readonly DiskView[]): Pro
     await unlessRefused(control.execute('nbd-server-stop'));
     await control.execute('nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } });
   }
-  for (const { name } of views) {
-    const node = { driver: 'snapshot-access', 'node-name': name, file: `${name}-filter`, 'read-only': true };
-    await control.execute('blockdev-add', node);
+  for (const { name } of views)
     await control.execute('block-export-add', { type: 'nbd', id: name, 'node-name': name, name, writable: false });
-  }
 }
 
 /** Names the present NBD server of a QEMU, without asking it. It is another one, or none, after all its views have ended. */
@@ -190,7 +227,12 @@ export async function endViews(control: Qmp, prefix = PREFIX): Promise<void> {
   await removeExports(control, prefix);
   await remove('snapshot-access');
   for (const id of await jobsOf(control, prefix)) await unlessRefused(control.execute('job-cancel', { id }));
-  await until('a job', async () => (await jobsOf(control, prefix)).length === 0);
+  await until('a job', async () => {
+    const left = await jobsOf(control, prefix);
+    // Only a patch waits for this. QEMU refuses while a job runs.
+    for (const id of left) await unlessRefused(control.execute('job-dismiss', { id }));
+    return left.length === 0;
+  });
   await remove('file');
   if ((await exportsOf(control, '')).length === 0) await unlessRefused(control.execute('nbd-server-stop'));
 }

@@ -8,7 +8,11 @@ import { connectOwned, type ProcessSocket } from '../../base/owned-socket.ts';
 /** Time in ms without an answer after which a connection ends. A frozen guest gives none. */
 const SILENCE_MS = 120_000;
 const REPLY_BYTES_MAX = 4 * 1_048_576;
-const READ_BYTES_MAX = 4 * 1_048_576;
+/**
+ * No read crosses a multiple of this, which is the unit in which a view saves old data. QEMU 7.2 answers with the guest's new data
+ * if a read begins in a saved unit and ends in another (`hbitmap_status` in util/hbitmap.c).
+ */
+const UNIT_BYTES = 65_536;
 const STATUS_BYTES_MAX = 2 ** 31;
 /** Maximum number of ranges in one list. */
 const RANGES_MAX = 1_000_000;
@@ -96,11 +100,12 @@ export class NbdClient implements AsyncDisposable {
       const requests: Buffer[] = [];
       let at = 0;
       for (const range of joined(ranges, 1)) {
-        for (let done = 0; done < range.length; done += READ_BYTES_MAX) {
-          const length = Math.min(READ_BYTES_MAX, range.length - done);
+        for (let done = 0; done < range.length; ) {
+          const length = Math.min(UNIT_BYTES - ((range.offset + done) % UNIT_BYTES), range.length - done);
           places.set(requests.length, bytes.subarray(at, at + length));
           requests.push(request(COMMAND.read, requests.length, { offset: range.offset + done, length }));
           at += length;
+          done += length;
         }
       }
       if (at > bytes.length) throw new Error('the buffer is smaller than its ranges');

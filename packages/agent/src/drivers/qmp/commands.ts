@@ -84,6 +84,7 @@ const TABLE = {
   stop: plain,
   cont: plain,
 
+  'query-iothreads': plain.returns(z.array(z.unknown())),
   'query-cpus-fast': plain.returns(z.array(z.object({ 'qom-path': z.string() }))),
   'query-chardev': plain.returns(
     z.array(z.object({ label: z.string(), filename: z.string(), 'frontend-open': z.boolean() })),

@@ -108,7 +108,8 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   const drives = guest === undefined ? [] : await drivesToView(guest, found, { ...copying, mayStayView });
   const files = guest === undefined && mayStayView ? await filesToView(found) : [];
   const viewed = [...files, ...drives.map(({ volume }) => volume)];
-  const copyPools = await checkPools(snapshots, found, action, mayStayView ? viewed : []);
+  const views = [...files, ...drives.flatMap(({ volume, isView }) => (isView ? volume : []))];
+  const copyPools = await checkPools(snapshots, found, action, views);
   for (const { volume } of devices) copyPools.add(volume.pool);
   const shares = held.use(new MountedShares(context.vmHost, found, copyPools));
   await shares.flush();
@@ -161,8 +162,8 @@ async function viewFile({ directory: volume, bytes, usedBytes }: FoundVolume, to
 }
 
 /**
- * QEMU copies the other volumes in `copyPools` while the guest runs. At the end, it starts the views, and the remaining volumes
- * get their snapshot. Only views need no pause for that.
+ * QEMU copies the other volumes in `copyPools` while the guest runs. At the end, it fixes the moment of the `drives`, and the
+ * remaining volumes get their snapshot. The drives alone need no pause for that.
  */
 async function byQemu(
   context: TakeContext & Copying,
@@ -190,7 +191,8 @@ async function byQemu(
     ...parts.filter((part) => !instant.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
     ...mirrored.filter((part) => !small.includes(part)),
   ];
-  const views = new ViewedVolumes(guest, drives);
+  await using views = new ViewedVolumes(guest, drives);
+  await views.clone();
   const finish = async (detach?: (control: Qmp) => Promise<void>): Promise<Moment> => {
     await shares.flush();
     const estimateMs = await prepare(instant.map(({ from }) => from));
@@ -207,7 +209,7 @@ async function byQemu(
     };
     const moment = await guests.hold(guest.name, async (now) => {
       if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
-      await views.prepare();
+      await views.lend();
       const fixed = await ofRunning(guest, action, { estimateMs, mustPause }, fix);
       await views.publish();
       return fixed;
@@ -221,7 +223,7 @@ async function byQemu(
     images.length === 0 && frozen.length + drives.length > 0
       ? await copies.after(guest, finish)
       : await copies.make({ guest, signal, images, finish, checkRoom });
-  if (action.mayStayView !== true) await views.keep(signal);
+  await views.finish(signal);
   return moment;
 }
 

@@ -1,6 +1,6 @@
 /** Which volumes of a snapshot become views. docs/internals/decisions/changed-blocks.md has the figures. */
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import { hasViews } from '../../guests/disk-views.ts';
+import { hasViews, showsViews } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
@@ -32,7 +32,7 @@ export async function filesToView(volumes: readonly FoundVolume[]): Promise<Foun
 }
 
 /**
- * The drives of a running guest that get a view. `fragmented` remembers uids, because counting extents takes time too.
+ * The drives of a running guest whose moment QEMU fixes. `fragmented` remembers uids, because counting extents takes time too.
  * A lasting full copy is left to a mirror job, which cannot harm the guest. But QEMU refuses that beside a view.
  */
 export async function drivesToView(
@@ -42,15 +42,20 @@ export async function drivesToView(
 ): Promise<Drive[]> {
   if (guest.hypervisor !== 'qemu') return [];
   const slow: FoundVolume[] = [];
+  let isView: boolean | undefined;
+  const staysView = async () => {
+    isView ??= mayStayView && (await withControl(guest, showsViews));
+    return isView;
+  };
   for (const volume of volumes.filter(isDiskFile)) {
     const { uid, driver, directory } = volume;
     if (await isCopied(volume)) {
-      if (mayStayView || (await withControl(guest, hasViews))) slow.push(volume);
+      if ((await staysView()) || (await withControl(guest, hasViews))) slow.push(volume);
     } else if (fragmented.has(uid) || (await driver.snapshotMs(directory)) > REFLINK_MS_MAX) {
       if (fragmented.size >= FRAGMENTED_MAX) fragmented.clear();
       fragmented.add(uid);
       slow.push(volume);
     }
   }
-  return slow.length === 0 ? [] : await drivesOf(guest, slow);
+  return slow.length === 0 ? [] : await drivesOf(guest, slow, await staysView());
 }

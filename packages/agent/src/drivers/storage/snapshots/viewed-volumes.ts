@@ -1,34 +1,29 @@
-/** The volumes of a snapshot that a running guest's QEMU shows as views, because their pool would be slow. */
+/** The volumes of a snapshot whose moment a running guest's QEMU fixes, because their pool would be slow. */
 import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
-import { open, rm } from '../../../base/disk.ts';
+import { type FileHandle, link, open, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { userOf } from '../../../base/owner.ts';
-import {
-  addOldData,
-  type DiskView,
-  exportViews,
-  newViewName,
-  rawNodeOf,
-  serverOf,
-  startViews,
-} from '../../guests/disk-views.ts';
+import { pause } from '../../../base/waiting.ts';
+import * as qemu from '../../guests/disk-views.ts';
 import { findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
-import { ImageFile } from '../copy/image-file.ts';
-import { cut } from '../copy/ranges.ts';
 import { LENT_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { FoundVolume } from '../volumes/volume-store.ts';
-import { processMark, type ViewRecord, VolumeView } from './volume-view.ts';
+import { processMark, VolumeView } from './volume-view.ts';
 
-const PIECE_BYTES = 1_048_576;
+/** Time in ms between two polls of the jobs, at first and at most. */
+const POLL_MS = { first: 10, longest: 1_000 };
 
-/** A volume, and its view in QEMU. */
-export interface Drive extends DiskView {
+/** A volume, and its names in QEMU. */
+export interface Drive extends qemu.DiskView {
   readonly volume: FoundVolume;
+  /** Whether it stays a view. Otherwise it gets an image. */
+  readonly isView: boolean;
 }
 
 /** A drive, and the directory of its volume in the snapshot. */
@@ -37,44 +32,61 @@ export interface ViewedPart {
   readonly to: PooledImage;
 }
 
-/** A new view for each of the volumes that a guest has as a raw drive. */
-export function drivesOf(guest: RunningGuest, volumes: readonly FoundVolume[]): Promise<Drive[]> {
+/** Those of the volumes that a guest has as raw drives. */
+export function drivesOf(guest: RunningGuest, volumes: readonly FoundVolume[], isView: boolean): Promise<Drive[]> {
   return withControl(guest, async (control) => {
     const drives: Drive[] = [];
     for (const volume of volumes) {
       const disk = await findDisk(control, guest, volume.image);
       // A guest that has not learnt of a growth yet would get too short a snapshot.
-      const node = disk?.bytes === volume.bytes ? await rawNodeOf(control, disk.file) : undefined;
-      if (node !== undefined) drives.push({ volume, node, bytes: volume.bytes, name: newViewName() });
+      const node = disk?.bytes === volume.bytes ? await qemu.rawNodeOf(control, disk.file) : undefined;
+      if (node !== undefined) drives.push({ volume, node, isView, bytes: volume.bytes, name: qemu.newViewName() });
     }
     return drives;
   });
 }
 
-/** The views of one attempt. After a failure, dropping the snapshot removes them. */
-export class ViewedVolumes {
+/** One attempt. Call its methods in their order. After a failure, dropping the snapshot removes the rest from QEMU. */
+export class ViewedVolumes implements AsyncDisposable {
   readonly #guest: RunningGuest;
   readonly #parts: readonly ViewedPart[];
-  readonly #views: VolumeView[] = [];
+  readonly #drives: readonly Drive[];
+  readonly #areViews: boolean;
+  /** The clones are open from the start, so that a sync reports every write that the disk has lost. */
+  readonly #clones: FileHandle[] = [];
 
   constructor(guest: RunningGuest, parts: readonly ViewedPart[]) {
     this.#guest = guest;
     this.#parts = parts;
+    this.#drives = parts.map(({ from }) => from);
+    this.#areViews = parts.some(({ from }) => from.isView);
   }
 
-  /** Does all that may take time. Call this and the next two methods while nothing starts, stops or moves the guest. */
-  async prepare(): Promise<void> {
-    const { uid } = await userOf(this.#guest.pid);
-    for (const { from: drive, to } of this.#parts) {
-      await VolumeView.record(to, await this.#recordOf(drive));
-      // QEMU may not enter the directory of a snapshot. Without its name, the file ends with the view, or with QEMU.
-      const lent = join(drive.volume.directory, `.view${LENT_FILE}`);
+  /** Clones the volumes that get an image, while QEMU records the writes. That may take long. */
+  async clone(): Promise<void> {
+    for (const part of this.#parts) await this.#record(part);
+    if (this.#areViews || this.#parts.length === 0) return;
+    await withControl(this.#guest, (control) => qemu.recordWrites(control, this.#drives));
+    for (const { from, to } of this.#parts)
+      await to.driver.clone({ from: from.volume.directory, to: to.directory, isInUse: true });
+  }
+
+  /** Gives QEMU its files. Call this and the next two methods while nothing starts, stops or moves the guest. */
+  async lend(): Promise<void> {
+    for (const { from, to } of this.#parts) {
+      // QEMU may not enter the directory of a snapshot. Without its name, the file of a view ends with that, or with QEMU.
+      const lent = join(from.volume.directory, `.view${LENT_FILE}`);
       await rm(lent, { force: true });
+      if (!from.isView) await link(await to.driver.open(to.directory), lent);
       try {
-        await using file = await open(lent, 'wx', CLOSED_MODE);
-        await file.truncate(drive.bytes);
-        await file.chown(uid, -1);
-        await withControl(this.#guest, (control) => addOldData(control, drive, lent));
+        await using file = await open(lent, from.isView ? 'wx' : 'r+', CLOSED_MODE);
+        if (from.isView) await file.truncate(from.bytes);
+        else this.#clones.push(await open(lent, 'r'));
+        const { uid } = await file.stat();
+        await file.chown((await userOf(this.#guest.pid)).uid, -1);
+        await withControl(this.#guest, (control) => qemu.addFile(control, from, lent)).finally(() =>
+          file.chown(uid, -1),
+        );
       } finally {
         await rm(lent, { force: true });
       }
@@ -84,50 +96,53 @@ export class ViewedVolumes {
   /** Fixes the moment. `held` is the connection of a pause. */
   async start(held: Qmp | undefined): Promise<void> {
     if (this.#parts.length === 0) return;
-    const start = (control: Qmp) => startViews(control, this.#drives);
+    const start = (control: Qmp) => (this.#areViews ? qemu.startViews : qemu.startPatches)(control, this.#drives);
     await (held === undefined ? withControl(this.#guest, start) : start(held));
   }
 
   /** Makes the views readable. */
   async publish(): Promise<void> {
-    if (this.#parts.length === 0) return;
+    if (!this.#areViews) return;
     const server = await withControl(this.#guest, async (control) => {
-      await exportViews(control, this.#drives);
-      return await serverOf(this.#guest.pid);
+      await qemu.exportViews(control, this.#drives);
+      return await qemu.serverOf(this.#guest.pid);
     });
-    for (const { from: drive, to } of this.#parts)
-      this.#views.push(await VolumeView.record(to, await this.#recordOf(drive, server)));
+    for (const part of this.#parts) await this.#record(part, server);
   }
 
-  /** Replaces each view by a sealed image: a clone of the volume, with the old data of what the guest has written since. */
-  async keep(signal: AbortSignal): Promise<void> {
-    for (const [at, { from: drive, to }] of this.#parts.entries()) {
-      const view = this.#views[at];
-      await to.driver.clone({ from: drive.volume.directory, to: to.directory, isInUse: true });
-      const written = await view?.later();
-      if (view === undefined || written === undefined)
-        throw new DriverFailure('HostError', `QEMU has lost its record of the writes of ${this.#guest.name}`, true);
-      await using reader = await view.open();
-      await using image = await ImageFile.open(to, 'r+');
-      const buffer = Buffer.allocUnsafe(PIECE_BYTES);
-      for (const piece of cut(written, PIECE_BYTES)) {
-        if (signal.aborted) throw new DriverFailure('Cancelled', 'the snapshot was cancelled', true);
-        await reader.read([piece], buffer);
-        await image.write([piece], buffer);
-      }
-      await image.sync();
-      await to.driver.seal(to.directory);
-      await view.remove();
+  /** Waits until QEMU has patched the clones, and seals them. */
+  async finish(signal: AbortSignal): Promise<void> {
+    if (this.#areViews || this.#parts.length === 0) return;
+    for (let ms = POLL_MS.first; !(await this.#arePatched()); ms *= 2) {
+      await pause(Math.min(ms, POLL_MS.longest), signal);
+      if (signal.aborted) throw new DriverFailure('Cancelled', 'the snapshot was cancelled', true);
     }
+    for (const { to } of this.#parts) await (await VolumeView.in(to.directory, to.driver))?.remove();
+    for (const clone of this.#clones) await clone.sync();
+    for (const { to } of this.#parts) await to.driver.seal(to.directory);
   }
 
-  get #drives(): Drive[] {
-    return this.#parts.map(({ from }) => from);
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#clones.map((clone) => clone.close()));
   }
 
-  async #recordOf({ volume, name, node, bytes }: Drive, server?: string): Promise<ViewRecord> {
+  #arePatched(): Promise<boolean> {
+    return withControl(this.#guest, (control) => qemu.arePatched(control, this.#drives)).catch((error: unknown) => {
+      if (error instanceof DriverFailure) throw error;
+      const message = `the volumes of ${this.#guest.name} could not be copied: ${describeError(error)}`;
+      throw new DriverFailure('HostError', message, true, error);
+    });
+  }
+
+  async #record({ from: { volume, name, node, bytes }, to }: ViewedPart, server?: string): Promise<void> {
     const { name: vm, pid } = this.#guest;
-    const qemu = { vm, pid, process: (await processMark(pid)) ?? '', name, node, server };
-    return { format: 1, volume: volume.directory, bytes, usedBytes: volume.usedBytes, qemu };
+    const inQemu = { vm, pid, process: (await processMark(pid)) ?? '', name, node, server };
+    await VolumeView.record(to, {
+      format: 1,
+      volume: volume.directory,
+      bytes,
+      usedBytes: volume.usedBytes,
+      qemu: inQemu,
+    });
   }
 }

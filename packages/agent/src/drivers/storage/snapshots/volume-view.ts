@@ -42,8 +42,7 @@ const recordSchema = z.object({
   /** Without `qemu`: from {@link fileMark}. */
   file: z.string().optional(),
 });
-/** The record of a view. */
-export type ViewRecord = z.infer<typeof recordSchema>;
+type ViewRecord = z.infer<typeof recordSchema>;
 type QemuView = z.infer<typeof qemuSchema>;
 
 /** Tells a process from all others that have had its pid. Undefined when it has ended. */
@@ -85,9 +84,8 @@ export class VolumeView implements ImageView {
   }
 
   /** Records a view. Do that before QEMU learns of it, so that a crash leaves nothing unknown there. */
-  static async record(image: PooledImage, record: ViewRecord): Promise<VolumeView> {
-    await writeFileAtomically(join(image.directory, VIEW_FILE), `${JSON.stringify(record)}\n`, 0o644);
-    return new VolumeView(image, record);
+  static async record({ directory }: PooledImage, record: ViewRecord): Promise<void> {
+    await writeFileAtomically(join(directory, VIEW_FILE), `${JSON.stringify(record)}\n`, 0o644);
   }
 
   get bytes(): number {
@@ -139,12 +137,6 @@ export class VolumeView implements ImageView {
     });
   }
 
-  /** What the guest has written since the moment. Undefined when nobody knows. */
-  async later(): Promise<readonly ByteRange[] | undefined> {
-    const { qemu, bytes } = this.#record;
-    return qemu === undefined ? [] : await writtenSince(guestOf(qemu), { ...qemu, bytes }, qemu.name);
-  }
-
   /** Keeps the image of its volume, which is about to be removed. A replica that comes back then needs only the differences. */
   async keepVolume(): Promise<void> {
     const former = join(this.#directory, FORMER);
@@ -186,7 +178,9 @@ export class VolumeView implements ImageView {
 
   /** Makes a list that was read from the volume true for the moment. The guest may have discarded blocks since. */
   async #withLater(ranges: readonly ByteRange[] | undefined): Promise<readonly ByteRange[] | undefined> {
-    const later = ranges && (await this.later());
+    const { qemu, bytes } = this.#record;
+    const later =
+      ranges && (qemu === undefined ? [] : await writtenSince(guestOf(qemu), { ...qemu, bytes }, qemu.name));
     return ranges && later && common(span(0, this.bytes), union(ranges, later));
   }
 
