@@ -82,8 +82,8 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: '!one.isWhole',
   }),
   bug('steps-stay', 'the steps of a failed backup stay after a good one', BACKUPS, {
-    find: "return dropUnfinished(tx, target, saved?.uid ?? '') || end.isUntidy === true;",
-    replace: 'return false;',
+    find: 'if (!unfinished.has(vmUid) || ofVm.some((one) => good.has(one.id) && (one.order ?? 0) >= order)) return [];',
+    replace: '',
   }),
   bug('backup-never-retried', 'a job gives up when its target is away for a moment', BACKUPS, {
     find: '(end.isPassing === true && hasRetryLeft(job))',
