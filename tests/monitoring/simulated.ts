@@ -1,7 +1,9 @@
 /** A simulated cluster whose hosts have the real meter and exporter. Its guests use nothing, and its pools have no files. */
+
 import { Exporter, type Scraped } from '@n3x/agent/observe/metrics/exporter';
 import { LoopMeter } from '@n3x/agent/observe/metrics/loop-meter';
 import { EVERYTHING } from '@n3x/agent/observe/metrics/scope';
+import { SpaceMeter } from '@n3x/agent/observe/metrics/space-meter';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -110,6 +112,7 @@ export class MeteredWorld {
         fenceWorks: true,
         copiedBytes: 0,
         pools: [],
+        space: new SpaceMeter({ config: { dataDir: '/', microvm: { stateDir: '/' } }, journal: { log: nothing } }),
         databasePath: import.meta.dirname,
         usage: undefined,
       };

@@ -48,6 +48,24 @@ tests:
       - { series: 'n3x_pool_free_bytes{job="fine",pool="steady"}', values: 100x40 }
       - { series: 'n3x_pool_size_bytes{job="fine",pool="roomy"}', values: 1000x40 }
       - { series: 'n3x_pool_free_bytes{job="fine",pool="roomy"}', values: 900-10x40 }
+      - { series: 'n3x_filesystem_size_bytes{job="bad",place="store"}', values: 1000+0x40 }
+      - { series: 'n3x_filesystem_free_bytes{job="bad",place="store"}', values: 99+0x40 }
+      - { series: 'n3x_filesystem_inodes{job="bad",place="store"}', values: 0+0x40 }
+      - { series: 'n3x_filesystem_free_inodes{job="bad",place="store"}', values: 0+0x40 }
+      - { series: 'n3x_filesystem_size_bytes{job="bad",place="data"}', values: 1000+0x40 }
+      - { series: 'n3x_filesystem_free_bytes{job="bad",place="data"}', values: 500+0x40 }
+      - { series: 'n3x_filesystem_inodes{job="bad",place="data"}', values: 1000+0x40 }
+      - { series: 'n3x_filesystem_free_inodes{job="bad",place="data"}', values: 49+0x40 }
+      - { series: 'n3x_filesystem_size_bytes{job="fine",place="store"}', values: 1000+0x40 }
+      - { series: 'n3x_filesystem_free_bytes{job="fine",place="store"}', values: 100+0x40 }
+      - { series: 'n3x_filesystem_inodes{job="fine",place="store"}', values: 0+0x40 }
+      - { series: 'n3x_filesystem_free_inodes{job="fine",place="store"}', values: 0+0x40 }
+      - { series: 'n3x_filesystem_size_bytes{job="fine",place="data"}', values: 1e12+0x40 }
+      - { series: 'n3x_filesystem_free_bytes{job="fine",place="data"}', values: 6e9+0x40 }
+      - { series: 'n3x_filesystem_inodes{job="fine",place="data"}', values: 1e8+0x40 }
+      - { series: 'n3x_filesystem_free_inodes{job="fine",place="data"}', values: 100000+0x40 }
+      - { series: 'n3x_credentials_expiring{job="bad",type="key"}', values: 1x40 }
+      - { series: 'n3x_credentials_expiring{job="fine",type="key"}', values: 0+0x40 }
       - { series: 'n3x_vm_replica_interval_seconds{job="bad",vm="a"}', values: 60x40 }
       - { series: 'n3x_vm_replica_age_seconds{job="bad",vm="a"}', values: 241x10 5 }
       - { series: 'n3x_vm_replica_interval_seconds{job="fine",vm="a"}', values: 60x40 }
@@ -77,6 +95,8 @@ tests:
           - { labels: '{job="bad",alertname="N3xVmNotRunning"}', value: 2 }
           - { labels: '{job="bad",alertname="N3xVmRestarting"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xPoolFilling"}', value: 2 }
+          - { labels: '{job="bad",alertname="N3xFileSystemFilling"}', value: 2 }
+          - { labels: '{job="bad",alertname="N3xCredentialExpiring"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xReplicaLate"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xNoStandby"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xSnapshotsFailing"}', value: 1 }

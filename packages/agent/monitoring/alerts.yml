@@ -157,6 +157,31 @@ groups:
           runbook: docs/guides/alerts.md#n3xpoolfilling
           help: n3xctl manual docs/guides/alerts.md#n3xpoolfilling
 
+      - alert: N3xFileSystemFilling
+        expr: |
+          (n3x_filesystem_free_bytes / n3x_filesystem_size_bytes < 0.1 and n3x_filesystem_free_bytes < 5 * 2 ^ 30)
+          or
+          (n3x_filesystem_free_inodes / n3x_filesystem_inodes < 0.05 and n3x_filesystem_free_inodes < 100000)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The file system of the place {{ $labels.place }} on host {{ $labels.host }} is filling up."
+          description: It is short of space or inodes. When it is full, builds, rollouts or the log fail.
+          runbook: docs/guides/alerts.md#n3xfilesystemfilling
+          help: n3xctl manual docs/guides/alerts.md#n3xfilesystemfilling
+
+      - alert: N3xCredentialExpiring
+        expr: max by (job, type) (max_over_time(n3x_credentials_expiring[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A {{ $labels.type }} is about to expire, or has expired."
+          description: The programs that use it then cannot reach the API.
+          runbook: docs/guides/alerts.md#n3xcredentialexpiring
+          help: n3xctl manual docs/guides/alerts.md#n3xcredentialexpiring
+
       - alert: N3xReplicaLate
         expr: n3x_vm_replica_age_seconds > 3 * n3x_vm_replica_interval_seconds + 60
         for: 10m

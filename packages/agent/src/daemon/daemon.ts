@@ -25,6 +25,7 @@ import { DiskHealth } from '../drivers/smart/disk-health.ts';
 import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
+import { SpaceMeter } from '../observe/metrics/space-meter.ts';
 import { Tracing } from '../observe/traces/tracing.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
@@ -65,6 +66,7 @@ export class Daemon {
   readonly #system: SystemDriver;
   readonly #probes: Drivers['probes'];
   readonly disks: DiskHealth;
+  readonly space: SpaceMeter;
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
   readonly remote: RemoteApi;
@@ -102,6 +104,7 @@ export class Daemon {
     this.#probes = parts.probes;
     const kept = { path: join(parts.data.path, 'disks.json'), journal: parts.journal };
     this.disks = new DiskHealth({ exec, root: '/', kept });
+    this.space = new SpaceMeter({ config: this.config, journal: parts.journal });
     this.remote = new RemoteApi(
       {
         dataDir: this.config.dataDir,
@@ -388,6 +391,7 @@ export class Daemon {
     this.#probes.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.#driver.kept.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.disks.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
+    this.space.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.#fencing.watch(() => this.#member?.tell(this.#info()));
     this.#fencing.try((fence) => {
       this.#facts = { ...this.#facts, fence };
@@ -500,6 +504,7 @@ export class Daemon {
       facts: {
         ...this.#probes.addTo(this.#facts),
         ...this.disks.facts,
+        ...this.space.facts,
         ...this.#fencing.facts,
         ...this.#driver.kept.facts,
         ...this.remote.facts,

@@ -12,6 +12,7 @@ import type { BackendDaemon } from './backend.ts';
 interface MeasuredDaemon extends Pick<BackendDaemon, 'member' | 'journal' | 'driver' | 'tracing'> {
   readonly config: AgentConfig;
   readonly remote: RemoteApi;
+  readonly space: Scraped['space'];
 }
 
 /** The metrics of a daemon. */
@@ -38,6 +39,7 @@ export function metricsOf(
       copiedBytes: pace.passedBytes,
       spans: daemon.tracing.counts,
       pools: config.pools,
+      space: daemon.space,
       databasePath: databasePathOf(data),
       usage: config.metrics.vmUsage ? driver.usage : undefined,
     };

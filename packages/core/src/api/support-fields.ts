@@ -13,7 +13,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
   version n3xVersion supervisor reads peerId fromClusterId addresses address ipv4 ipv6 subnet gateway vxlan exclude dns macs mac family
   interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner foreignRunner stateVersion built.template maxUnavailable offline
   firmware firmwares os machine machineType diskBus bus nic order oldest newest deprecated diskCache io.*
-  purpose consistency snapshot line backend mirror engine snapshots by keep hosts devices gpus inMemory
+  purpose consistency snapshot line backend mirror engine snapshots by keep hosts devices gpus inMemory shortages.*
   bridges blockedNetworks.* dhcp outside leased claimed processor models flags cpu part whyCold liveObstacle runState
   allModels kernelFlags hyperV bootState.without notLiveTo
   labels.* ownLabels.* requireLabels.* pools.path shape.profile shape.failure

@@ -20,6 +20,7 @@ import { sealKeysSchema } from './secret.ts';
 import { hostShapeSchema } from './shaping.ts';
 import { since } from './since.ts';
 import { sourceRefsSchema } from './sources.ts';
+import { SHORTAGES_MAX, shortageSchema } from './space.ts';
 import { trunkSchema } from './trunk.ts';
 import { vcpuFactor } from './vcpu-factor.ts';
 
@@ -107,6 +108,10 @@ export const hostFactsSchema = z.strictObject({
   ),
   /** Its disks whose SMART data shows a problem. Absent if there are none. */
   troubledDisks: since(7, 'omit', z.array(diskTroubleSchema).max(TROUBLED_DISKS_MAX).optional()),
+  /** Its file systems that are short of bytes or inodes. Absent if there are none. */
+  shortages: since(8, 'omit', z.array(shortageSchema).max(SHORTAGES_MAX).optional()),
+  /** When the certificate of its remote API is valid, by the wall clock. Absent unless it is from a CA. */
+  certificate: since(8, 'omit', z.strictObject({ fromMs: z.int(), toMs: z.int() }).optional()),
   /** Its graphics cards, as text for people. Absent if it has none. */
   gpus: since(6, 'omit', z.array(z.string().max(64)).max(16).optional()),
 });

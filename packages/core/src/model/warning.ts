@@ -26,6 +26,12 @@ export const WARNING_CODES = {
   PoolSpaceKept: 'warning',
   DiskFailing: 'error',
   DiskDegraded: 'warning',
+  SpaceLow: 'warning',
+  SpaceExhausted: 'error',
+  KeyExpiring: 'warning',
+  KeyExpired: 'error',
+  CertificateExpiring: 'warning',
+  CertificateExpired: 'error',
   DataInMemory: 'error',
   DataSetAside: 'warning',
   NewerOnDisk: 'warning',
@@ -87,6 +93,20 @@ export type WarningCode = keyof typeof WARNING_CODES;
 /** Most warnings with one code that are named. One more warning stands for the rest. */
 export const NAMED_MAX = 10;
 
+const kindSchema = z.enum([
+  'cluster',
+  'host',
+  'vm',
+  'rollout',
+  'install',
+  'channel',
+  'backuptarget',
+  'backupschedule',
+  'image',
+  'follow',
+  'key',
+]);
+
 /** A warning. Its code and message may change while it lasts. */
 export const warningSchema = z.strictObject({
   /** `KIND/NAME/TOPIC`, or `more/CODE`. It stays the same while the warning lasts. */
@@ -94,23 +114,7 @@ export const warningSchema = z.strictObject({
   /** A later version may have more codes. */
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
-  kind: since(
-    7,
-    'refuse',
-    z.enum([
-      'cluster',
-      'host',
-      'vm',
-      'rollout',
-      'install',
-      'channel',
-      'backuptarget',
-      'backupschedule',
-      'image',
-      'follow',
-    ]),
-    ['follow'],
-  ),
+  kind: since(8, 'refuse', since(7, 'refuse', kindSchema, ['follow']), ['key']),
   name: z.string().max(128),
   message: z.string(),
   /** When it began, in ms since 1970, if the cluster records that. */

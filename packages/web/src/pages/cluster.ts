@@ -104,6 +104,7 @@ export function ClusterPage(): View {
     'follow',
     'channel',
     'backuptarget',
+    'key',
     'clock',
   ]);
   const isLive = useCell(outage) === undefined;

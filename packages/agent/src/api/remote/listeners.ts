@@ -2,7 +2,9 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { describeError } from '@n3x/core/base/errors';
+import { isRenewalLate } from '@n3x/core/machine/warning/expiries';
 import type { Endpoint } from '@n3x/core/model/endpoint';
+import type { HostFacts } from '@n3x/core/model/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { RemoteConfig } from '../../config/config.ts';
 import { isCertifiable } from '../../config/remote-keys.ts';
@@ -14,9 +16,6 @@ import { openTlsKeys, rotateTlsKeys, type TlsKeys } from '../../http/tls-keys.ts
 import { type UNAUTHENTICATED_LIMITS, UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 import type { ApiServer } from '../server.ts';
 import { type ListenerContext, TlsListener } from './tls-listener.ts';
-
-/** Time in ms before the expiry of a certificate from which the journal warns. */
-const WARNS_MS = 14 * 86_400_000;
 
 /** The parts of a host that the remote API needs. */
 export interface RemoteHost extends Pick<ApiServer, 'accept'> {
@@ -62,6 +61,12 @@ export class Listeners {
       answers: () => host.situation().role === 'server',
       clientOf: (peer, { headers }) => this.#proxies.clientOf(peer, headers['x-forwarded-for']?.toString()),
     };
+  }
+
+  /** When the certificate from a CA is valid. */
+  get validity(): HostFacts['certificate'] {
+    const issued = this.#credentials?.issued;
+    return issued && { fromMs: issued.validFromDate.getTime(), toMs: issued.validToDate.getTime() };
   }
 
   /** Whether the certificate from a CA has this name. */
@@ -123,11 +128,10 @@ export class Listeners {
     } catch (error) {
       problems.push(describeError(error));
     }
-    const { validFromDate: start, validToDate: end } = this.#credentials?.issued ?? {};
-    if (start === undefined || end === undefined) return;
-    // Some CAs issue certificates for a day.
-    if (end.getTime() - Date.now() < Math.min(WARNS_MS, (end.getTime() - start.getTime()) / 5)) {
-      problems.push(`api.certificate_file: the certificate is only valid until ${end.toISOString()}: renew it`);
+    const { validity } = this;
+    if (validity !== undefined && isRenewalLate(validity, Date.now())) {
+      const end = new Date(validity.toMs).toISOString();
+      problems.push(`api.certificate_file: the certificate is only valid until ${end}: renew it`);
     }
   }
 

@@ -93,6 +93,7 @@ t.test('certificate files are read again, and half a renewal changes nothing', a
   await write('key', keyText(first.key));
   await lab.configure(`${lab.on}api.certificate_file = "cert"\napi.key_file = "key"`);
   t.same(lab.remote.facts.api, { urls: [`https://${servername}:${lab.port}`], pins: [], certificates: '' });
+  t.same(lab.remote.facts.certificate, { fromMs: 0, toMs: Date.parse('9999-12-31T23:59:59Z') });
   await write('cert', serverCertificate(second.key, [servername]));
   t.match(lab.problems, [/is not the key of the first certificate/]);
   await t.resolves(lab.dial({ servername, ca: first.anchor }));

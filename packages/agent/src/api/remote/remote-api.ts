@@ -1,7 +1,7 @@
 /** The remote API of one host. While it is off, it has no timer and loads no further code. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Endpoint } from '@n3x/core/model/endpoint';
+import type { HostFacts } from '@n3x/core/model/host';
 import type { AgentConfig } from '../../config/config.ts';
 import { ownNames, type Situation } from '../../http/own-names.ts';
 import type { Listeners, RemoteHost } from './listeners.ts';
@@ -21,12 +21,14 @@ export function situationOf(
   return { config: remote, name, addresses, role, clusterAddress: view?.state.cluster?.settings.address };
 }
 
+type RemoteFacts = Pick<HostFacts, 'api' | 'certificate'>;
+
 /** The remote API of one host. */
 export class RemoteApi {
   readonly #host: RemoteHost;
   readonly #onChange: () => void;
   #listeners: Listeners | undefined;
-  #endpoint: Endpoint | undefined;
+  #facts: RemoteFacts = {};
   #timer: NodeJS.Timeout | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #isClosed = false;
@@ -38,8 +40,8 @@ export class RemoteApi {
   }
 
   /** Its part of the host's facts. */
-  get facts(): { readonly api?: Endpoint } {
-    return this.#endpoint === undefined ? {} : { api: this.#endpoint };
+  get facts(): RemoteFacts {
+    return this.#facts;
   }
 
   /** Whether a DNS name in lower case is one of this host. It works while the remote API is off, too. */
@@ -53,10 +55,13 @@ export class RemoteApi {
       const isOn = this.#host.situation().config.listen.length > 0;
       if (this.#isClosed || (!isOn && this.#listeners === undefined)) return;
       clearTimeout(this.#timer);
-      const endpoint = await (await this.#load()).reconcile();
+      const listeners = await this.#load();
+      const api = await listeners.reconcile();
+      const certificate = api && listeners.validity;
+      const facts = { ...(api && { api }), ...(certificate && { certificate }) };
       if (isOn) this.#timer = setTimeout(() => void this.refresh(), POLL_MS).unref();
-      if (isDeepStrictEqual(endpoint, this.#endpoint)) return;
-      this.#endpoint = endpoint;
+      if (isDeepStrictEqual(facts, this.#facts)) return;
+      this.#facts = facts;
       this.#onChange();
     });
   }

@@ -1,6 +1,7 @@
 /** The disk space of the runners that a host holds in advance. A store path counts once, however many of them need it. */
 
 import { formatSizeMib } from '@n3x/core/model/quantity';
+import { COLLECT_GARBAGE } from '@n3x/core/model/space';
 import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
 import { statfs } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
@@ -32,7 +33,7 @@ function shown(bytes: number): string {
 export function requireFreeSpace(bytes: number, { size, free }: DiskSpace): void {
   const keep = Math.min(KEEP_FREE_MAX, size * KEEP_FREE_SHARE);
   if (free - bytes >= keep) return;
-  const message = `needs ${shown(bytes)} for the runner and keeps ${shown(keep)} free, but its Nix store has ${shown(free)}: run nix-collect-garbage there`;
+  const message = `needs ${shown(bytes)} for the runner and keeps ${shown(keep)} free, but its Nix store has ${shown(free)}: run ${COLLECT_GARBAGE} there`;
   throw new DriverFailure(DISK_FULL, message, true);
 }
 

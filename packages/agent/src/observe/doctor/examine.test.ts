@@ -204,9 +204,14 @@ t.test('thresholds of disks', async (t) => {
       500,
     ).status;
   t.same([2, 3, 150].map(slow), ['ok', 'warn', 'bad']);
-  const disk = { bsize: 2 ** 30, blocks: 4000, bavail: 100, files: 0, ffree: 0 };
-  t.same(spaceVerdicts('/x', disk), []);
-  t.match(spaceVerdicts('/x', { ...disk, bavail: 1, files: 9000 }), [{ status: 'warn' }, { status: 'bad' }]);
+  const disk = { places: [], path: '/x', bytes: { size: 2 ** 42, free: 2 ** 37 }, inodes: { size: 0, free: 0 } };
+  t.same(spaceVerdicts(disk), []);
+  const short = { ...disk, bytes: { size: 2 ** 42, free: 2 ** 30 }, inodes: { size: 9000, free: 0 } };
+  t.match(spaceVerdicts(short), [{ status: 'warn' }, { status: 'bad' }]);
+  t.match(spaceVerdicts({ ...short, places: ['store', 'data'] })[0], {
+    message: 'the file system of the Nix store and the data directory has only 1.0 GiB of 4096.0 GiB free',
+    remedy: 'nix-collect-garbage --delete-older-than 7d',
+  });
 });
 
 t.test('a check that hangs or fails is unknown, and does not run twice', async (t) => {

@@ -13,6 +13,7 @@ import { Histogram } from './histogram.ts';
 import { Measurement } from './measurement.ts';
 import { PoolMeter } from './pool-meter.ts';
 import type { HostMetrics, Scope } from './scope.ts';
+import type { SpaceMeter } from './space-meter.ts';
 
 /** Answers that come together wake the event loop only once. */
 const STATS_AT_ONCE = 8;
@@ -60,6 +61,7 @@ export interface Scraped {
   readonly copiedBytes: number;
   readonly spans?: { readonly sent: number; readonly dropped: number };
   readonly pools: readonly Pool[];
+  readonly space: Pick<SpaceMeter, 'measure'>;
   readonly databasePath: string;
   /** Undefined when the usage of VMs is turned off. */
   readonly usage: { sample(): Promise<{ readonly vms: ReadonlyMap<string, VmSample> }> } | undefined;
@@ -111,18 +113,26 @@ export class Exporter implements HostMetrics {
     return expose(host.name, chain(...parts));
   }
 
-  async #ofHost({ version, member, fenceWorks, copiedBytes, spans, pools, databasePath }: Scraped): Promise<Families> {
-    const [storeBytes, rooms] = await Promise.all([
+  async #ofHost(host: Scraped): Promise<Families> {
+    const { version, member, fenceWorks, copiedBytes, spans, pools, space, databasePath } = host;
+    const [storeBytes, rooms, fileSystems] = await Promise.all([
       this.#number.of('the store', () => directoryBytes(databasePath)),
       this.#pools.measure(pools),
+      space.measure(),
     ]);
     const ofPools = (part: 'sizeBytes' | 'freeBytes'): Series[] => rooms.map((room) => [room[part], room.name]);
+    const ofPlaces = (resource: 'bytes' | 'inodes', part: 'size' | 'free'): Series[] =>
+      fileSystems.flatMap((one) => one.places.map((place): Series => [one[resource][part], place]));
     const own: Families = [
       ['n3x_build_info', [[1, version]]],
       ['n3x_api_request_duration_seconds', this.#requestSeries()],
       ['n3x_store_size_bytes', storeBytes],
       ['n3x_pool_size_bytes', ofPools('sizeBytes')],
       ['n3x_pool_free_bytes', ofPools('freeBytes')],
+      ['n3x_filesystem_size_bytes', ofPlaces('bytes', 'size')],
+      ['n3x_filesystem_free_bytes', ofPlaces('bytes', 'free')],
+      ['n3x_filesystem_inodes', ofPlaces('inodes', 'size')],
+      ['n3x_filesystem_free_inodes', ofPlaces('inodes', 'free')],
       ['n3x_volume_copy_bytes_total', copiedBytes],
       ['n3x_trace_spans_total', (['sent', 'dropped'] as const).map((result) => [spans?.[result] ?? 0, result])],
     ];

@@ -4,6 +4,7 @@ import { replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
 import { type Copy, copiesOf } from '@n3x/core/machine/warning/copies';
+import { certificateExpiries, keyExpiries } from '@n3x/core/machine/warning/expiries';
 import { type Host, hostCapacity } from '@n3x/core/model/host';
 import { hostTroubleSchema } from '@n3x/core/model/host-trouble';
 import { moveCauseSchema } from '@n3x/core/model/move';
@@ -107,6 +108,13 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
   yield ['n3x_state_differs', hosts.map(({ name, divergence }) => [Number(divergence !== undefined), name])];
   yield ['n3x_raft_peer_lag_entries', peers.map(({ id, name }) => [lagOf(id), name])];
   yield ['n3x_raft_peer_round_trip_seconds', peers.map(({ id, name }) => [meter.roundTrips.get(id)?.durations, name])];
+  yield [
+    'n3x_credentials_expiring',
+    [
+      [keyExpiries(state, wallMs).length, 'key'],
+      [certificateExpiries(state, wallMs).length, 'certificate'],
+    ],
+  ];
   yield* vmCounts(state, wallMs);
 }
 

@@ -54,6 +54,7 @@ export const METRICS = {
   n3x_hosts: gauge('Hosts that are ready, joining, cordoned, draining, leaving or unreachable. Leader only.', 'state'),
   n3x_hosts_uncovered: gauge('Hosts whose VMs would not all find capacity on other hosts. Leader only.'),
   n3x_moves: gauge('VMs that are moving to another host. Leader only.', 'cause'),
+  n3x_credentials_expiring: gauge('Keys and certificates with a warning about their expiry. Leader only.', 'type'),
   n3x_placements_total: counter('Decisions of this host as leader: placed or unplaceable.', 'result'),
   n3x_failovers_total: counter('VMs that this host, as leader, has taken off a lost host.'),
 
@@ -63,6 +64,10 @@ export const METRICS = {
   n3x_host_memory_allocated_bytes: gauge('Memory that VMs have on this host.'),
   n3x_pool_size_bytes: gauge('Size of the storage of a pool.', 'pool'),
   n3x_pool_free_bytes: gauge('Space that VMs can still use in a pool.', 'pool'),
+  n3x_filesystem_size_bytes: gauge('Size of the file system of a place: store, boot, data or state.', 'place'),
+  n3x_filesystem_free_bytes: gauge('Free space of that file system, without the reserve of root.', 'place'),
+  n3x_filesystem_inodes: gauge('Inodes of that file system. 0 if it has no fixed number.', 'place'),
+  n3x_filesystem_free_inodes: gauge('Free inodes of that file system.', 'place'),
   n3x_volume_copy_bytes_total: counter('Data of volumes that this host has sent to other hosts.'),
   n3x_builds_total: counter('Builds of VMs that were ok, failed or cancelled.', 'result'),
   n3x_build_duration_seconds: histogram('Time of a successful build, with its wait in the queue.'),

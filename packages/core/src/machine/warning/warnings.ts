@@ -18,6 +18,7 @@ import { outageWaitSeconds } from '../../model/outage.ts';
 import { isPoolInMemory, poolNames } from '../../model/pool.ts';
 import { setAsideText } from '../../model/set-aside-text.ts';
 import { hostShapeText } from '../../model/shaping-text.ts';
+import { shortageText } from '../../model/space.ts';
 import { type Vm, type VmPhase, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { VmVolume } from '../../model/volume.ts';
@@ -35,6 +36,7 @@ import { effectiveStatus } from '../vm/effective.ts';
 import { comparisonProblems } from './comparisons.ts';
 import { copiesOf } from './copies.ts';
 import { fullShareProblem, unprotectedProblem } from './data-places.ts';
+import { certificateExpiries, keyExpiries } from './expiries.ts';
 import { followUpProblems } from './follow-ups.ts';
 import { followProblems } from './follows.ts';
 import { harmfulEvents, lostWrites } from './losses.ts';
@@ -97,6 +99,12 @@ export function differingVolumes(vm: Vm): string | undefined {
 function* diskWarnings(host: Host): Generator<Warning> {
   const setAside = host.facts?.setAside ?? [];
   if (setAside.length > 0) yield warning(host, 'aside', 'DataSetAside', setAsideText(host.name, setAside));
+  for (const shortage of host.facts?.shortages ?? []) {
+    const [topic, code] = shortage.isExhausted
+      ? (['exhausted', 'SpaceExhausted'] as const)
+      : (['low', 'SpaceLow'] as const);
+    yield warning(host, `${topic}/${shortage.places[0]}/${shortage.resource}`, code, shortageText(shortage));
+  }
   for (const { id, isFailing, message } of host.facts?.troubledDisks ?? []) {
     // Separate topics, so that a channel also tells when a degraded disk begins to fail.
     yield isFailing
@@ -208,6 +216,11 @@ export function* followUpWarnings(state: ClusterState, wallMs: number): Generato
 export function lossWarnings(state: ClusterState, wallMs: number): Warning[] {
   const all = [...lostWrites(state), ...harmfulEvents(state, wallMs), ...comparisonProblems(state, wallMs)];
   return all.map((loss) => ({ ...warning(loss, loss.topic, loss.code, loss.message), sinceMs: loss.sinceMs }));
+}
+
+function expiryWarnings(state: ClusterState, wallMs: number): Warning[] {
+  const all = [...keyExpiries(state, wallMs), ...certificateExpiries(state, wallMs)];
+  return all.map((one) => warning(one, one.topic, one.code, one.message));
 }
 
 function* imageWarnings(state: ClusterState, image: Image): Generator<Warning> {
@@ -345,6 +358,7 @@ export function generalWarnings(state: ClusterState, wallMs: number): Warning[] 
     ...lossWarnings(state, wallMs),
     ...warningsOfFollows(state, wallMs),
     ...followUpWarnings(state, wallMs),
+    ...expiryWarnings(state, wallMs),
   ];
 }
 

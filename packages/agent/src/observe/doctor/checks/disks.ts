@@ -1,12 +1,20 @@
 /** Checks of disks. */
-import type { StatsFs } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { PoolFacts } from '@n3x/core/model/pool';
-import { constants, stat, statfs } from '../../../base/disk.ts';
+import {
+  COLLECT_GARBAGE,
+  type FileSystemSpace,
+  fileSystemText,
+  type Shortage,
+  shortageRemedy,
+  shortagesOf,
+} from '@n3x/core/model/space';
+import { constants, statfs } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, hasCode } from '../../../base/files.ts';
 import { isInMemory } from '../../../base/in-memory.ts';
+import { byFileSystem, type MeasuredSpace, measureSpace, nearest, spacePaths } from '../../../drivers/host/space.ts';
 import { run } from '../../../drivers/network/programs.ts';
 import { poolDriver } from '../../../drivers/storage/volumes/pool-types.ts';
 import { bad, type CheckResult, ok, warn, word } from '../survey/check-result.ts';
@@ -21,11 +29,6 @@ const WRITING_MS = 3_000;
 
 function sizeText(bytes: number): string {
   return bytes < GIB ? `${Math.floor(bytes / MIB)} MiB` : `${(bytes / GIB).toFixed(1)} GiB`;
-}
-
-/** The directory, or the one in which it would be created. */
-async function nearest(path: string): Promise<string> {
-  return (await exists(path)) ? path : await nearest(dirname(path));
 }
 
 /** Judges the times of synced writes against the shortest election timeout, all in ms. */
@@ -66,12 +69,6 @@ const diskSync: Check = async ({ subject: { config, exec } }) => {
   return [syncVerdict(output.split(' ').map(Number), config.raft.tickMs * config.raft.electionTicks)];
 };
 
-/** Judges free bytes. A large disk is not short of space at a small share. */
-function roomVerdicts(what: string, free: number, size: number, remedy: string): CheckResult[] {
-  if (free >= Math.max(64 * MIB, Math.min(size / 10, 5 * GIB))) return [];
-  return [(free < 64 * MIB ? bad : warn)(`${what} has only ${sizeText(free)} of ${sizeText(size)} free`, remedy)];
-}
-
 /** The command that shows the storage of each type of pool whose images are not in its directory. */
 const STORAGE_COMMANDS: ReadonlyMap<string | undefined, string> = new Map([
   ['lvm-thin', 'lvs -o +data_percent,metadata_percent'],
@@ -79,23 +76,17 @@ const STORAGE_COMMANDS: ReadonlyMap<string | undefined, string> = new Map([
   ['rbd', 'ceph df'],
 ]);
 
-/** Judges the free space and inodes of a file system. */
-export function spaceVerdicts(
-  path: string,
-  disk: Pick<StatsFs, 'bavail' | 'blocks' | 'bsize' | 'files' | 'ffree'>,
-): CheckResult[] {
-  const free = disk.bavail * disk.bsize;
-  const size = disk.blocks * disk.bsize;
-  const remedy = (option: string) =>
-    path.endsWith('/nix/store')
-      ? 'nix-collect-garbage'
-      : `du -xh${option} -d 2 "$(stat -c %m ${word(path)})" | sort -h | tail`;
-  const found = roomVerdicts(path, free, size, remedy(''));
-  // btrfs has no fixed number of inodes, and reports 0.
-  if (disk.ffree < Math.min(disk.files / 20, 100_000)) {
-    found.push((disk.ffree < 100 ? bad : warn)(`${path} has only ${disk.ffree} free inodes`, remedy(' --inodes')));
-  }
-  return found;
+/** Judges the free space and inodes of a file system, as the warnings do. `before` are the shortages that they know. */
+export function spaceVerdicts(space: FileSystemSpace, before?: readonly Shortage[]): CheckResult[] {
+  return shortagesOf(space, before).map((one) => verdictOf(fileSystemText(space), space, one, shortageRemedy(one)));
+}
+
+function verdictOf(what: string, { bytes, inodes }: FileSystemSpace, shortage: Shortage, remedy: string): CheckResult {
+  const left =
+    shortage.resource === 'bytes'
+      ? `${sizeText(bytes.free)} of ${sizeText(bytes.size)} free`
+      : `${inodes.free} free inodes`;
+  return (shortage.isExhausted ? bad : warn)(`${what} has only ${left}`, remedy);
 }
 
 /** The pools of this host as it has reported them. None without a running member. */
@@ -142,34 +133,41 @@ const diskLasts: Check = async (survey) => {
 const diskSpace: Check = async (survey) => {
   const { config, root, exec } = survey.subject;
   const failed = failedPools(survey);
-  const pools = workingPoolPaths(survey);
-  const free = new Map<number | string, number>();
+  const paths = [
+    ...(await spacePaths(config, root)),
+    ...workingPoolPaths(survey).map((path) => [undefined, path] as const),
+  ];
+  const measured: MeasuredSpace[] = [];
   const found: CheckResult[] = [];
-  for (const path of [config.dataDir, join(root, 'nix/store'), config.microvm.stateDir, ...pools]) {
+  for (const [place, path] of paths) {
     try {
-      const place = await nearest(path);
-      const { dev } = await stat(place);
-      const disk = await statfs(place);
-      if (!free.has(dev)) found.push(...spaceVerdicts(place, disk));
-      free.set(dev, disk.bavail * disk.bsize);
+      measured.push(await measureSpace(path, place === undefined ? [] : [place]));
     } catch (error) {
       if (!hasCode(error, 'EIO', 'ESTALE', 'ENOTCONN')) throw error;
       found.push(bad(`${path} cannot be read: ${describeError(error)}`, 'journalctl -k -n 30'));
     }
   }
+  for (const space of byFileSystem(measured)) found.push(...spaceVerdicts(space, survey.host?.facts?.shortages));
+  const free = measured.filter(({ places }) => !places.includes('boot')).map(({ bytes }) => bytes.free);
   for (const pool of config.pools) {
     const remedy = STORAGE_COMMANDS.get(pool.keys?.type);
     if (remedy === undefined || failed.includes(pool.name)) continue;
     try {
       const { freeBytes, sizeBytes } = await poolDriver(pool, exec).room();
-      free.set(pool.name, freeBytes);
-      found.push(...roomVerdicts(`pool ${pool.name}`, freeBytes, sizeBytes, remedy));
+      free.push(freeBytes);
+      const space = {
+        places: [],
+        path: pool.path,
+        bytes: { size: sizeBytes, free: freeBytes },
+        inodes: { size: 0, free: 0 },
+      };
+      found.push(...shortagesOf(space).map((one) => verdictOf(`pool ${pool.name}`, space, one, remedy)));
     } catch (error) {
       if (!(error instanceof DriverFailure)) throw error;
       found.push(warn(`the space of pool ${pool.name} is not known: ${error.message}`, remedy));
     }
   }
-  return [ok(`data, Nix store and pools have at least ${sizeText(Math.min(...free.values()))} free`), ...found];
+  return [ok(`data, Nix store and pools have at least ${sizeText(Math.min(...free))} free`), ...found];
 };
 
 /** The directory of builds, and the root from which the builder sees it. The Nix daemon may have its own /tmp. */
@@ -195,7 +193,7 @@ const buildDir: Check = async (survey) => {
   const free = bavail * bsize;
   const text = `Nix builds in ${path}, ${isTmpfs ? 'a tmpfs ' : ''}with ${sizeText(free)} free`;
   if (free >= (isTmpfs ? 2 * GIB : GIB)) return [ok(text)];
-  const remedy = isTmpfs ? `mount -o remount,size=8G "$(stat -c %m ${word(path)})"` : 'nix-collect-garbage';
+  const remedy = isTmpfs ? `mount -o remount,size=8G "$(stat -c %m ${word(path)})"` : COLLECT_GARBAGE;
   return [(free < 64 * MIB ? bad : warn)(`${text}: large builds fail unless Nix gets a larger build-dir`, remedy)];
 };
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { userInfo } from 'node:os';
 import { describeError } from '@n3x/core/base/errors';
-import { DAY_MS } from '@n3x/core/model/user';
+import { isRenewalLate, keyExpiries } from '@n3x/core/machine/warning/expiries';
 import { stat } from '../../../base/disk.ts';
 import { errorCode, isDenied } from '../../../base/files.ts';
 import { checkConfig } from '../../../config/load.ts';
@@ -107,10 +107,8 @@ const certificate: Check = async ({ subject }) => {
     const leftMs = toMs - Date.now();
     const day = new Date(toMs).toISOString().slice(0, 10);
     if (leftMs <= 0) return [bad(`${files.certificate} expired on ${day}: renew it`, reload)];
-    // Clients of a CA renew short-lived certificates when a third of their time is left.
-    const isLate = leftMs < Math.min(14 * DAY_MS, (toMs - fromMs) / 4);
     return [
-      isLate
+      isRenewalLate({ fromMs, toMs }, Date.now())
         ? warn(`${files.certificate} expires on ${day}: renew it`, reload)
         : ok(`${files.certificate} is valid until ${day}`),
     ];
@@ -120,5 +118,16 @@ const certificate: Check = async ({ subject }) => {
   }
 };
 
+/** The names of keys are not for everybody who may examine a host. */
+const apiKeys: Check = ({ subject: { running } }) => {
+  const state = running?.state;
+  if (state === undefined || state.table('key').size === 0) return [];
+  const { length } = keyExpiries(state, Date.now());
+  if (length === 0) return [ok('no API key in use is about to expire')];
+  const keys =
+    length === 1 ? 'an API key in use expires soon, or has' : `${length} API keys in use expire soon, or have`;
+  return [warn(`${keys} expired`, 'n3xctl cluster status')];
+};
+
 /** The checks by id. */
-export const SERVICE_CHECKS = { socket, config, 'restart-loop': restartLoop, fence, certificate };
+export const SERVICE_CHECKS = { socket, config, 'restart-loop': restartLoop, fence, certificate, 'api-keys': apiKeys };

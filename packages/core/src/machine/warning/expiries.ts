@@ -1,0 +1,68 @@
+/** The credentials that are about to expire. Logins last while they are used, and a host's own certificate never expires. */
+import type { Host } from '../../model/host.ts';
+import { DAY_MS, fullKeyName, type Key } from '../../model/user.ts';
+import type { Warning, WarningCode } from '../../model/warning.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+
+const NOTICE_MS = 14 * DAY_MS;
+/** A key is in use if it was used this long before its notice. That includes monthly jobs. */
+const IN_USE_MS = 32 * DAY_MS;
+/** A key with a shorter life was made for one job. The warning of an expired key also lasts this long. */
+const WEEK_MS = 7 * DAY_MS;
+
+/** A credential that needs a successor. */
+export interface Expiry extends Pick<Warning, 'name' | 'message'> {
+  readonly kind: 'key' | 'host';
+  /** The expiry itself has another topic, so that a channel tells of it too. */
+  readonly topic: string;
+  readonly code: WarningCode;
+}
+
+function endText(endMs: number, wallMs: number): string {
+  const days = Math.ceil((endMs - wallMs) / DAY_MS);
+  return days <= 0 ? 'has expired' : `expires within ${days === 1 ? 'a day' : `${days} days`}`;
+}
+
+/** Whether a certificate should have been renewed. Clients of a CA renew one when a third of its time is left. */
+export function isRenewalLate({ fromMs, toMs }: { fromMs: number; toMs: number }, wallMs: number): boolean {
+  return toMs - wallMs < Math.min(NOTICE_MS, (toMs - fromMs) / 4);
+}
+
+function certificateExpiry({ name, facts }: Host, wallMs: number): Expiry[] {
+  const validity = facts?.certificate;
+  if (validity === undefined || !isRenewalLate(validity, wallMs)) return [];
+  const code = validity.toMs <= wallMs ? 'CertificateExpired' : 'CertificateExpiring';
+  const message = `the certificate of its remote API ${endText(validity.toMs, wallMs)}: renew api.certificate_file`;
+  return [{ kind: 'host', name, topic: code === 'CertificateExpired' ? 'expired' : 'expiring', code, message }];
+}
+
+function keyExpiry(state: ClusterState, key: Key, wallMs: number): Expiry | undefined {
+  const { id, type, user, createdAtMs, expiresAtMs, usedAtMs } = key;
+  const lifeMs = expiresAtMs - createdAtMs;
+  const leftMs = expiresAtMs - wallMs;
+  if (type !== 'machine' || lifeMs < WEEK_MS) return undefined;
+  if (leftMs > Math.min(NOTICE_MS, lifeMs / 2) || leftMs < -WEEK_MS) return undefined;
+  if (user !== undefined && state.table('user').get(user)?.disabled !== false) return undefined;
+  const follow = [...state.table('follow').all()].find((one) => one.key.id === id);
+  const isUsed = usedAtMs !== undefined && expiresAtMs - usedAtMs < NOTICE_MS + IN_USE_MS;
+  if (follow === undefined && !isUsed) return undefined;
+  const handOver =
+    follow === undefined ? 'give it to the program' : `run \`n3xctl follow set ${follow.name} --key KEY\``;
+  const message = `the API key ${fullKeyName(key)} ${endText(expiresAtMs, wallMs)}: create another, ${handOver}, and then run \`n3xctl key revoke ${id}\``;
+  return leftMs <= 0
+    ? { kind: 'key', name: id, topic: 'expired', code: 'KeyExpired', message }
+    : { kind: 'key', name: id, topic: 'expiring', code: 'KeyExpiring', message };
+}
+
+/** The API keys in use that expire soon, or have just expired, at the wall-clock time `wallMs`. */
+export function keyExpiries(state: ClusterState, wallMs: number): Expiry[] {
+  // Channels store warnings, and older builds know none about keys.
+  if (!inForce(state, 8)) return [];
+  return [...state.table('key').all()].flatMap((key) => keyExpiry(state, key, wallMs) ?? []);
+}
+
+/** The same for the certificates that hosts have from a CA. */
+export function certificateExpiries(state: ClusterState, wallMs: number): Expiry[] {
+  return [...state.hosts()].flatMap((host) => certificateExpiry(host, wallMs));
+}
