@@ -4,6 +4,8 @@ name:
 let
   settings = import ./settings.nix;
   host = settings.hosts.${name};
+  # Any value in the host's own configuration replaces such a one.
+  weak = lib.mkOverride 1100;
 in
 {
   networking.hostName = lib.mkForce name;
@@ -41,6 +43,19 @@ in
     fsType = "nfs";
     options = [ "nofail" "x-systemd.automount" ];
   };
+
+  # Each rollout adds a system to the Nix store, and often a kernel to /boot.
+  nix.gc = {
+    automatic = weak true;
+    dates = weak "weekly";
+    randomizedDelaySec = weak "6h";
+    # Do not use -d: it deletes the system that a failed change goes back to.
+    options = weak "--delete-older-than 30d";
+  };
+  nix.settings.min-free = weak (2 * 1024 * 1024 * 1024);
+  nix.settings.max-free = weak (8 * 1024 * 1024 * 1024);
+  boot.loader.systemd-boot.configurationLimit = weak 8;
+  boot.loader.grub.configurationLimit = weak 8;
 
   # A desktop would suspend the host when it is idle.
   systemd.targets.suspend.enable = false;

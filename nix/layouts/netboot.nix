@@ -1,6 +1,9 @@
 # One disk with XFS for the data of a host that always boots from the network.
 {
-  imports = [ ../provision/netboot-host.nix ];
+  imports = [
+    ../provision/netboot-host.nix
+    ./garbage.nix
+  ];
 
   disko.devices.disk.main = {
     device = "/dev/disk/by-n3x/main";

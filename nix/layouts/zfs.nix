@@ -8,7 +8,10 @@ let
   };
 in
 {
-  imports = [ ../provision/class.nix ];
+  imports = [
+    ../provision/class.nix
+    ./garbage.nix
+  ];
 
   disko.devices.disk.main = import ./boot-disk.nix {
     type = "zfs";

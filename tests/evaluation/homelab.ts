@@ -5,6 +5,7 @@ import { allFiles, read } from '../architecture/sources.ts';
 import { fits, type Step, stepsOf } from '../hosts/tutorial/transcript.ts';
 import { declaredBy } from './collections.ts';
 import { MODULE_SOURCES } from './flake.ts';
+import { GARBAGE_DEFAULTS, GARBAGE_FACTS } from './garbage.ts';
 import type { Item, Nix } from './item.ts';
 import { evaluateSystem } from './systems.ts';
 
@@ -55,6 +56,10 @@ export async function evaluateHomelab(nix: Nix): Promise<void> {
   const files = {
     ...template,
     ...Object.fromEntries(HOSTS.map((name) => [`hosts/${name}/configuration.nix`, INSTALLED])),
+    'hosts/n2/configuration.nix': INSTALLED.replace(
+      /}$/,
+      'boot.loader.systemd-boot.configurationLimit = lib.mkDefault 3; }',
+    ),
     // The last host keeps its VMs on its root.
     'settings.nix': (template['settings.nix'] ?? '').replace(/(n3 = .* disk = )"[^"]+"/, '$1null'),
   };
@@ -64,6 +69,7 @@ export async function evaluateHomelab(nix: Nix): Promise<void> {
     neededForBoot = lib.attrNames (lib.filterAttrs (_: one: !lib.elem "nofail" one.options) config.fileSystems);
     groups = lib.sort lib.lessThan config.users.users.alice.extraGroups;
     ports = config.networking.firewall.allowedTCPPorts ++ config.networking.firewall.interfaces.br0.allowedTCPPorts;
+    garbage = ${GARBAGE_FACTS};
   }`;
   for (const name of HOSTS) {
     deepEqual(await evaluateSystem(nix, system(name), files, facts), {
@@ -72,6 +78,7 @@ export async function evaluateHomelab(nix: Nix): Promise<void> {
       neededForBoot: ['/'],
       groups: ['n3x', 'wheel'],
       ports: [22, 7443, 7420],
+      garbage: { ...GARBAGE_DEFAULTS, ...(name === 'n2' && { entries: [3, 8] }) },
     });
   }
 }

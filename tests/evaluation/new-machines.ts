@@ -2,6 +2,7 @@
 import { deepEqual, match, ok, rejects } from 'node:assert/strict';
 import { type DiskLayout, diskLayoutSchema } from '@n3x/core/model/install';
 import { MODULE_SOURCES } from './flake.ts';
+import { GARBAGE_DEFAULTS, GARBAGE_FACTS } from './garbage.ts';
 import type { Item, Nix } from './item.ts';
 import { evaluateSystem } from './systems.ts';
 
@@ -37,8 +38,9 @@ function item(
 function classItem(name: string, modules: string, expected: Partial<DiskLayout>): Item {
   return item(name, `${CLASS} ${modules}`, async (nix, files) => {
     const more = `with config.system.build;
-      [ n3xLayout config.disko.devices._destroyFormatMount n3xInstall.drvPath (config.system.build.n3xImage.drvPath or null) ]`;
-    const [found, script] = (await evaluateSystem(nix, SYSTEM, files, more)) as [unknown, string];
+      [ n3xLayout config.disko.devices._destroyFormatMount ${GARBAGE_FACTS} n3xInstall.drvPath (config.system.build.n3xImage.drvPath or null) ]`;
+    const [found, script, garbage] = (await evaluateSystem(nix, SYSTEM, files, more)) as [unknown, string, unknown];
+    deepEqual(garbage, GARBAGE_DEFAULTS);
     const layout = diskLayoutSchema.parse(found);
     deepEqual(layout, { ...layout, ...expected });
     const allowed = [
