@@ -55,11 +55,10 @@ t.test('a running VM is backed up and exported', async (t) => {
   await prints('db', /writes to its volumes/);
   t.match(await ok(host, 'backup create db'), /db is in vault/);
   await ok(host, `vm export db ${file}`);
-  await until(
-    'the copies are deleted',
-    SLOW_MS,
-    async () => (await readdir(join(disk.path, 'snapshots'))).length === 0,
-  );
+  await until('only the base of the next backup is left', SLOW_MS, async () => {
+    return (await items<SnapshotView>(host, 'volume snapshot list --all')).map(({ state }) => state).join() === 'ended';
+  });
+  t.notMatch((await readdir(join(disk.path, 'snapshots'), { recursive: true })).join(), /volume\.img/);
   t.match(await ctl(host, 'volume set db/one snapshots=1h'), { code: 7, stderr: /schedule backups/ });
 });
 
