@@ -204,6 +204,19 @@ await t.test('a view gives way to a growth, and to a pool that loses its reserve
   await rm(filler);
 });
 
+await t.test('a view whose job somebody has ended makes no replica, although it can be read', async (t) => {
+  const hosts = await aged(t, 'ext4');
+  const guest = await hosts.start();
+  await hosts.take('s1');
+  const jobs = (await guest.ask('query-jobs')) as { id: string }[];
+  await guest.write(0, 0, BLOCK, 1);
+  await hosts.take('s2');
+  for (const { id } of jobs) await guest.ask('job-cancel', { id });
+  t.has(await hosts.target.act(hosts.fetchOf('s1', undefined)), { ok: false });
+  for (const id of ['s1', 's2']) await hosts.source.must({ type: 'drop', id });
+  t.same(await leftIn(guest), []);
+});
+
 await t.test('on ext4, the view of a stopped VM is its file, until that changes', async (t) => {
   const hosts = await aged(t, 'ext4');
   await hosts.take('s1');

@@ -47,6 +47,7 @@ export async function* writeArchive(
       if (data !== undefined) yield* entry(name, data);
     }
   }
+  for (const { pooled } of images) await pooled.view?.confirm();
   yield* entry(INDEX_FILE, Buffer.from(JSON.stringify(index)));
   yield new Uint8Array(2 * TAR_BLOCK);
 }

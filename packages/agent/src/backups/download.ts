@@ -33,7 +33,7 @@ const AHEAD_BYTES = 16 * MIB;
  * take turns instead of working together. The options are `SO_SNDBUFFORCE` and `SO_SNDBUF` of socket(7).
  */
 const WITH_BUFFER = [
-  ...['sh', '-c', 'command -v perl >/dev/null || exec "$@"; PERL_BADLANG=0 exec perl -e "$0" "$@"'],
+  ...['/bin/sh', '-c', 'command -v perl >/dev/null || exec "$@"; PERL_BADLANG=0 exec perl -e "$0" "$@"'],
   `setsockopt(STDOUT, 1, $_, ${AHEAD_BYTES}) and last for 32, 7; exec @ARGV; exit 127`,
 ];
 
@@ -187,9 +187,11 @@ export async function readBackup(restic: Restic, id: string, sink: Sink, from?: 
     };
     await readFrom(restic, id, { begin: (manifest) => sink.begin?.(manifest), piece }, from, listed);
   } catch (error) {
-    if (!(error instanceof ResticError) || error.problem !== 'other') throw error;
-    // A refused login or certificate is no damage.
+    const isCut = error instanceof N3xError && !(error instanceof ResticError) && error.code === 'N3X_CORRUPT';
+    if (!isCut && (!(error instanceof ResticError) || error.problem !== 'other')) throw error;
+    // A refused login or certificate is no damage. Nor is an outage, at which restic before 0.19 may end its dump in silence.
     await restic.open();
+    if (!(error instanceof ResticError)) throw error;
     throw new N3xError('N3X_CORRUPT', `${nameOf(id)} cannot be read from ${restic.target.name}: ${error.said}`);
   } finally {
     over.abort();

@@ -43,6 +43,6 @@ export function folderWith(name: string, entries: readonly (TreeFile | TreeFolde
 }
 
 /** A file that restic always reads, because it has the present time. */
-export function newFile(name: string, bytes: number, content: () => Buffer): TreeFile {
+export function newFile(name: string, bytes: number, content: () => Buffer | Promise<Buffer>): TreeFile {
   return { name, bytes, timeMs: Date.now(), read: async () => content() };
 }

@@ -91,7 +91,7 @@ export class TreeMount implements AsyncDisposable {
 
   async #attach(point: string): Promise<void> {
     const options = `ro,nosuid,nodev,noexec,fd=0,rootmode=40000,user_id=${process.getuid?.()},group_id=${process.getgid?.()}`;
-    const command = ['unshare', '--mount', 'sh', '-c', `${MOUNT} || exit; ${STAY}`, point, options] as const;
+    const command = ['unshare', '--mount', '/bin/sh', '-c', `${MOUNT} || exit; ${STAY}`, point, options] as const;
     const { fd } = this.#device;
     const mounter = await this.#ready(command, fd).catch(async (error: unknown) => {
       if (process.geteuid?.() !== 0 || !(await exists('/run/systemd/system'))) throw error;
@@ -102,7 +102,12 @@ export class TreeMount implements AsyncDisposable {
     const relay = this.#start(RELAY, fd);
     relay.child.stdout.on('data', (chunk: Buffer) => this.#receive(chunk));
     void relay.ended.then((error) => this.#failed.abort(error));
-    const holder = await this.#ready(['sh', '-c', `cd -P "$0" || exit; ${STAY}`, `/proc/${mounter.pid}/root${point}`]);
+    const holder = await this.#ready([
+      '/bin/sh',
+      '-c',
+      `cd -P "$0" || exit; ${STAY}`,
+      `/proc/${mounter.pid}/root${point}`,
+    ]);
     void holder.ended.then((error) => this.#failed.abort(error));
     this.path = `/proc/${holder.pid}/cwd`;
     // Its namespace has a copy of each mount of the host, which would keep their devices busy.

@@ -23,7 +23,7 @@ import {
   pieceName,
   startOf,
 } from './piece-list.ts';
-import { PIECE_TIME_MS, withoutZeroEnd } from './pieces.ts';
+import { type Image, PIECE_TIME_MS, withoutZeroEnd } from './pieces.ts';
 import type { Plan, Run, RunLimits, Source } from './plan.ts';
 import { ResticError } from './restic.ts';
 
@@ -51,6 +51,7 @@ interface Planned {
   /** Of its steps, and of the whole backup. */
   readonly facts: Readonly<Record<'step' | 'whole', Facts>>;
   readonly files: readonly ImageReader[];
+  readonly images: readonly Image[];
 }
 
 class WindowPlan implements Plan {
@@ -115,7 +116,10 @@ class WindowPlan implements Plan {
     const ofStep = stagedBytes === undefined ? facts.step : { volumes: facts.step.volumes, stamp: facts.step.stamp };
     const text = Buffer.from(JSON.stringify(isWhole ? facts.whole : ofStep));
     const manifest = manifestFile(this.#source.manifest, 2);
-    const lastFile = newFile(LIST_FILE, after.bytes, () => after.encode());
+    const lastFile = newFile(LIST_FILE, after.bytes, async () => {
+      for (const { pooled } of this.#planned.images) await pooled.view?.confirm();
+      return after.encode();
+    });
     const root = folderWith('', [
       newFile(MANIFEST_FILE, manifest.length, () => manifest),
       folderWith('volumes', nested(after.folders(), filesOf)),
@@ -183,7 +187,10 @@ export async function planAfter(source: Vm, step: Parent | undefined, whole: Par
   const { cluster, atMs } = source.manifest;
   const { snapshot } = source;
   // Without a base, an earlier backup saves no reading. Its folders are reused better when the stamps begin again.
-  const parent = [step, whole].find((one) => baseIn(one, source) !== undefined) ?? step;
+  const based = [step, whole].find((one) => baseIn(one, source) !== undefined);
+  // After a volume has grown, the steps have no base. One of this snapshot still saves more than the earlier backup.
+  const isOwnStep = step?.facts.source?.cluster === cluster && step.facts.source.snapshot === snapshot;
+  const parent = isOwnStep ? step : (based ?? step);
   const base = baseIn(parent, source);
   const slices = base === undefined ? new Set<number>() : dueSlices(base.readAtMs, base.atMs, atMs);
   const given = await source.images(base !== undefined);
@@ -213,7 +220,7 @@ export async function planAfter(source: Vm, step: Parent | undefined, whole: Par
     whole: { volumes, stamp, base: own && { ...own, stamp, atMs, readAtMs } },
   };
   const files: ImageReader[] = [];
-  const plan = new WindowPlan(source, { parentId: parent?.id, list, due, facts, files });
+  const plan = new WindowPlan(source, { parentId: parent?.id, list, due, facts, files, images });
   try {
     for (const { pooled } of images) files.push(await ImageFile.open(pooled, 'r'));
     return plan;

@@ -40,7 +40,7 @@ function due(purpose: 'replica' | 'move' | 'schedule', uid: string, last: Snapsh
 
 /** Whether the interval has passed since `last`. A snapshot from the future means that a clock was set back. */
 function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
-  const hasEndedUnsent = last.targets.length > 0 && last.holders.some(({ isView, missing }) => isView && missing);
+  const hasEndedUnsent = last.targets.length > 0 && last.holders.every(({ isView, missing }) => isView && missing);
   const hasFailed = last.failure !== undefined || hasEndedUnsent;
   const everyMs = hasFailed ? Math.min(everySeconds * 1000, RETRY_MS) : everySeconds * 1000;
   return Math.abs(wallMs - last.atMs) >= everyMs;

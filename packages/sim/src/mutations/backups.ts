@@ -74,7 +74,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: '',
   }),
   bug('prune-counts-as-damage', 'a restore that a prune has disturbed reports damage', BACKUPS, {
-    find: 'isUnreadable === true && isReader(job) && job.retries?.isUnreadable !== true;',
+    find: 'isUnreadable === true && isReader(job) && retriesOf(job).isUnreadable !== true;',
     replace: 'false;',
   }),
   bug('newest-step-pruned', 'a prune deletes what a failed backup has uploaded', BACKUPS, {

@@ -24,7 +24,7 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
     'view-ends-unread',
     'a view ends before the host of its replica has read it',
     { budget: 10, ...REPLICAS, workload: 'aged-replicas' },
-    { find: 'targets.some((target) => target.hostId !== hostId) ||', replace: '' },
+    { find: 'targets.some((target) => target.hostId !== hostId && isReading(state, target))', replace: 'false' },
   ),
   bug(
     'view-never-ends',

@@ -12,7 +12,14 @@ import { actionColumn, table } from '../parts/table.ts';
 import { filesButton } from './files-button.ts';
 import { formButton } from './form-button.ts';
 
-const STATES = { pending: 'busy', ready: 'good', failed: 'bad', unreachable: 'bad', lost: 'bad' } as const;
+const STATES = {
+  pending: 'busy',
+  ready: 'good',
+  failed: 'bad',
+  unreachable: 'bad',
+  lost: 'bad',
+  ended: 'good',
+} as const;
 /** Most snapshots in the table. */
 const SHOWN = 50;
 

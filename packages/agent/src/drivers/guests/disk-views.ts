@@ -3,8 +3,8 @@
  * docs/internals/decisions/changed-blocks.md has the reasons.
  *
  * A view is a `blockdev-backup` job that copies nothing by itself. Before the guest overwrites a block, the job's filter saves
- * the old data in a file without a name. A `snapshot-access` node joins both, and QEMU's NBD server exports it. Once the job has
- * ended, that node fails every read. All of it lives in QEMU, so it outlasts n3xd, and ends with the guest.
+ * the old data in a file without a name. A `snapshot-access` node joins both, and QEMU's NBD server exports it.
+ * All of it lives in QEMU, so it outlasts n3xd, and ends with the guest.
  *
  * A snapshot that must last needs no view. The same kind of job patches a clone that was made while the guest wrote.
  */
@@ -89,9 +89,12 @@ export async function rawNodeOf(control: Qmp, file: string): Promise<string | un
 
 /** Lets QEMU open the file for the old data of a view, or the clone that it must patch. It must be as large as the disk. */
 export async function addFile(control: Qmp, { name }: DiskView, filename: string): Promise<void> {
-  // Whoever keeps the file syncs it.
-  const options = { driver: 'file', discard: 'unmap', cache: { 'no-flush': true } };
-  await control.execute('blockdev-add', { ...options, 'node-name': `${name}-file`, filename });
+  // Whoever keeps the file syncs it. Nobody syncs old data, so the page cache could lose it unnoticed.
+  const add = (direct: boolean) => {
+    const options = { driver: 'file', discard: 'unmap', cache: { direct, 'no-flush': true } };
+    return control.execute('blockdev-add', { ...options, 'node-name': `${name}-file`, filename });
+  };
+  if ((await unlessRefused(add(true))) === undefined) await add(false);
 }
 
 /** Whether a QEMU can show views. With an I/O thread, an older one aborts when it adds the node, or when a reader leaves. */
@@ -237,7 +240,7 @@ export async function endViews(control: Qmp, prefix = PREFIX): Promise<void> {
   if ((await exportsOf(control, '')).length === 0) await unlessRefused(control.execute('nbd-server-stop'));
 }
 
-/** Whether a guest has a view. */
-export async function hasViews(control: Qmp): Promise<boolean> {
-  return (await jobsOf(control, PREFIX)).length > 0;
+/** Whether a guest has the view with this name, or any. */
+export async function hasViews(control: Qmp, prefix = PREFIX): Promise<boolean> {
+  return (await jobsOf(control, prefix)).length > 0;
 }

@@ -47,7 +47,7 @@ function enabledIn(expansion: unknown): string[] {
 export async function askProcessor(plain: Processor, qemu: string, run: Exec = exec): Promise<Processor> {
   const accelerator = plain.id === EMULATED ? 'tcg' : 'kvm';
   const input = REQUESTS.map((request) => JSON.stringify(request)).join('');
-  const { stdout } = await run(['sh', '-c', SCRIPT, qemu, accelerator, input], { timeoutMs: 30_000 });
+  const { stdout } = await run(['/bin/sh', '-c', SCRIPT, qemu, accelerator, input], { timeoutMs: 30_000 });
   const lines = stdout.split('\n').flatMap((line) => answerSchema.safeParse(parseJson(line)).data ?? []);
   const answers = new Map(lines.map((line) => [line.id, line.return]));
   const features = enabledIn(answers.get('features'));

@@ -1,15 +1,19 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { scratch } from '../../base/test-scratch.ts';
 import { SpaceMeter, type SpaceMeterOptions } from './space-meter.ts';
 
 const GIB = 2 ** 30;
-const root = await scratch(t);
-const config = { dataDir: join(root, 'data'), microvm: { stateDir: join(root, 'vms') } };
 const journal = { log: () => undefined };
 
+async function hostOf(t: Test) {
+  const root = await scratch(t);
+  return { root, config: { dataDir: join(root, 'data'), microvm: { stateDir: join(root, 'vms') } } };
+}
+
 t.test('places on one file system are measured as one, and /boot only on NixOS', async (t) => {
+  const { root, config } = await hostOf(t);
   const meter = new SpaceMeter({ config, journal, root });
   const places = async () => (await meter.measure()).map((one) => one.places);
   t.same(await places(), [['store', 'data', 'state']]);
@@ -20,6 +24,7 @@ t.test('places on one file system are measured as one, and /boot only on NixOS',
 });
 
 t.test('a shortage lasts until there is clearly room, also while its disk fails', async (t) => {
+  const { root, config } = await hostOf(t);
   let free: number | undefined = 4 * GIB;
   const measure: SpaceMeterOptions['measure'] = async (path, places) => {
     const isData = places.includes('data');

@@ -250,6 +250,11 @@ function beginFetch(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<str
   for (const line of lines) busyLines.add(line);
 }
 
+/** A host that is away keeps a view only if it has done much of a long copy. */
+function isReading(state: ClusterState, { hostId, copiedPercent }: SnapshotTarget): boolean {
+  return state.host(hostId)?.reachable === true || copiedPercent !== undefined;
+}
+
 /** Ends this host's view once nobody reads it, and reports its end. False when nothing is left to do for that. */
 function endView(
   { state, hostId, observed, running, trouble }: SnapshotInput,
@@ -261,7 +266,8 @@ function endView(
   const isLogged = canRead(snapshot, hostId);
   if (isLogged && !(isView && isWhole)) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere: false });
   const isWanted =
-    targets.some((target) => target.hostId !== hostId) || activeJobs(state).some((job) => job.snapshot === id);
+    targets.some((target) => target.hostId !== hostId && isReading(state, target)) ||
+    activeJobs(state).some((job) => job.snapshot === id);
   const mayTry = !running.has(id) && (trouble(id)?.type !== 'release' || trouble(id)?.isDue === true);
   if (isView && !(isLogged && isWhole && isWanted) && mayTry) steps.actions.push({ type: 'release', id });
   return isView || isLogged;

@@ -264,7 +264,7 @@ function goesOn(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>
     return slices !== undefined;
   }
   // A prune, also of another cluster, may have moved the data. Only a second attempt tells that from damage.
-  const mayBeSound = isUnreadable === true && isReader(job) && job.retries?.isUnreadable !== true;
+  const mayBeSound = isUnreadable === true && isReader(job) && retriesOf(job).isUnreadable !== true;
   const mayPass = (end.isPassing === true && hasRetryLeft(job)) || (mayBeSound && hasRetryLeft(job, true));
   if (!mayPass && !(end.isPassing && awaitedVm(tx.state, job))) return false;
   pause(tx, job, end.message, isUnreadable);

@@ -29,7 +29,8 @@ export function retriesOf({ retries = NONE, bytes, progress }: BackupJob): Retri
     percent: Math.max(retries.percent, progress?.percent ?? 0),
   };
   const isFurther = furthest.bytes > retries.bytes || furthest.percent > retries.percent;
-  return isFurther ? { ...retries, ...furthest, failures: 0, restarts: 0 } : retries;
+  const { isUnreadable: _, ...rest } = retries;
+  return isFurther ? { ...rest, ...furthest, failures: 0, restarts: 0 } : retries;
 }
 
 /** Whether a job may be tried again after one more failure. `hasAnswered`: its target is known to be there. */

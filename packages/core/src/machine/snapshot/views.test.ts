@@ -51,6 +51,16 @@ t.test('a view that ends unread is taken again within a minute', async (t) => {
   t.ok(next !== undefined && next.id !== id && holds(next, targetId));
 });
 
+t.test('a view does not wait for a host that is away', async (t) => {
+  const { lab, targetId, rounds } = replicated();
+  lab.idle.add(targetId);
+  lab.settle(600);
+  const id = rounds()[0]?.id;
+  lab.reach(targetId, false);
+  lab.settle();
+  t.ok(lab.actions.some((action) => action.type === 'release' && action.id === id));
+});
+
 t.test('the log learns how far a long copy is, and how far the comparison', async (t) => {
   const { lab, targetId, rounds } = replicated();
   const shown = () => replicaHosts(lab.state, lab.db, rounds())[0];

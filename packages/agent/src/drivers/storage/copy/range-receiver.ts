@@ -170,8 +170,12 @@ async function prepare(receiving: Receiving, facts: ImageFacts, isTrusted: boole
   await driver.remove(directory);
   const from = facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
   await checkRoom(receiving, from === undefined ? usedBytes : await bytesFrom(from, facts));
+  // A layer may have to clone its base later, when nobody checks the room for a full copy.
   const mayLayer =
-    isTrusted && receiving.compareMs !== undefined && (facts.base?.changedBytes ?? Infinity) <= LAYER_BYTES;
+    isTrusted &&
+    receiving.compareMs !== undefined &&
+    (facts.base?.changedBytes ?? Infinity) <= LAYER_BYTES &&
+    (await driver.abilities()).snapshots === 'instant';
   if (from === undefined) await driver.create(directory, imageBytes);
   else if (!(mayLayer && (await createLayer(from, image, imageBytes)))) {
     await driver.clone({ from: from.directory, to: directory, isInUse: from.isSimilar === true });

@@ -59,7 +59,10 @@ export async function sendRanges(
     const question = await channel.next();
     if (question === undefined) throw new Error('the reader has left');
     await sending.check(question[0] === KIND.close);
-    if (question[0] === KIND.close) return await channel.send(encode('closed', {}));
+    if (question[0] === KIND.close) {
+      await channel.during(Promise.resolve(sending.image.view?.confirm()));
+      return await channel.send(encode('closed', {}));
+    }
     if (question[0] === KIND.map) {
       await channel.send(encode('ranges', mapOf(survey, decode('map', question).offset)));
       continue;

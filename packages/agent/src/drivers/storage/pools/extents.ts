@@ -64,7 +64,7 @@ export async function listExtents(exec: Exec, file: string): Promise<Extent[] | 
 /** The number of extents of a file that may be in use. The summary of `filefrag` would count only the jumps on the disk. */
 export async function countExtents(exec: Exec, file: string): Promise<number | undefined> {
   const options = { env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS };
-  const result = await exec(['sh', '-c', 'filefrag -v "$0" | tail -n 2', file], options);
+  const result = await exec(['/bin/sh', '-c', 'filefrag -v "$0" | tail -n 2', file], options);
   const last = /^\s*(\d+):/m.exec(result.stdout)?.[1] ?? -1;
   return SUMMARY.test(result.stdout) ? Number(last) + 1 : undefined;
 }

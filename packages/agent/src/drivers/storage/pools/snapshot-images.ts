@@ -14,6 +14,8 @@ export interface ImageView {
   readonly bytes: number;
   readonly usedBytes: number;
   open(): Promise<ImageReader>;
+  /** Rejects unless all reads so far have had the data of its moment. Call this before a copy counts. */
+  confirm(): Promise<void>;
   /** As in `PoolDriver`. */
   data(): Promise<readonly ByteRange[]>;
   /** As in `PoolDriver`. `base` may be a view that has ended. */

@@ -41,6 +41,8 @@ import { VolumeView } from './volume-view.ts';
 const FOLDER = 'snapshots';
 const ENTRY = /^(s\d{1,16})(?:@[0-9a-f]{8})?$/;
 const MIB = 1_048_576;
+/** A view ends below this free space, also in a pool without a reserve. */
+const VIEW_ROOM_MIB = 16;
 
 /** The directory of a snapshot in one pool. */
 interface Place {
@@ -179,7 +181,7 @@ export class SnapshotStore implements SnapshotImages {
     for (const { view, pool } of await this.#views(places, record)) {
       const { reserveMib = 0 } = this.#volumes.pools.find(({ name }) => name === pool) ?? {};
       const hasRoom = async () =>
-        !view.grows || (await this.#volumes.driver(pool).room()).freeBytes >= reserveMib * MIB;
+        !view.grows || (await this.#volumes.driver(pool).room()).freeBytes >= Math.max(VIEW_ROOM_MIB, reserveMib) * MIB;
       if (!(await this.#volumes.reads.run(pool, async () => (await view.isOpen()) && (await hasRoom())))) return false;
     }
     return true;

@@ -50,7 +50,7 @@ export async function drivesToView(
   for (const volume of volumes.filter(isDiskFile)) {
     const { uid, driver, directory } = volume;
     if (await isCopied(volume)) {
-      if ((await staysView()) || (await withControl(guest, hasViews))) slow.push(volume);
+      if ((await staysView()) || (await withControl(guest, (control) => hasViews(control)))) slow.push(volume);
     } else if (fragmented.has(uid) || (await driver.snapshotMs(directory)) > REFLINK_MS_MAX) {
       if (fragmented.size >= FRAGMENTED_MAX) fragmented.clear();
       fragmented.add(uid);

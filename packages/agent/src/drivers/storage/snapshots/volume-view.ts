@@ -9,8 +9,9 @@ import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { link, mkdir, rm, rmdir, stat } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, readJsonFile, unlessMissing } from '../../../base/files.ts';
+import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { readBootId, readProcess } from '../../../base/process-identity.ts';
-import { endViews, readView, removeBitmaps, serverOf, writtenSince } from '../../guests/disk-views.ts';
+import { endViews, hasViews, readView, removeBitmaps, serverOf, writtenSince } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import { ImageFile } from '../copy/image-file.ts';
 import { common, span, union } from '../copy/ranges.ts';
@@ -21,6 +22,9 @@ import { STAMP_FILE } from '../volumes/stamp.ts';
 const VIEW_FILE = 'view.json';
 /** Has the image of a volume that has left this host. */
 const FORMER = 'former';
+
+/** By view. QEMU before 7.2.15, 8.2.8 and 9.2 aborts if two reads of one overlap (`reqlist_init_req` in block/reqlist.c). */
+const reads = new KeyedQueue();
 
 const qemuSchema = z.object({
   vm: z.string(),
@@ -114,9 +118,22 @@ export class VolumeView implements ImageView {
       qemu === undefined ? ImageFile.open(this.#volume, 'r') : readView(guestOf(qemu), { ...qemu, bytes }),
     );
     return {
-      read: (ranges, into) => this.#checked(() => reader.read(ranges, into)),
+      read: (ranges, into) => reads.run(this.#directory, () => this.#checked(() => reader.read(ranges, into))),
       [Symbol.asyncDispose]: () => reader[Symbol.asyncDispose](),
     };
+  }
+
+  async confirm(): Promise<void> {
+    const { qemu } = this.#record;
+    // A read that QEMU has overlapped with a failure to save old data still succeeds. The next one fails.
+    await using reader = await this.open();
+    await reader.read([{ offset: 0, length: 1 }], Buffer.alloc(1));
+    if (qemu === undefined) return;
+    // If somebody has ended its job, it shows the moment of the view below it.
+    await this.#checked(async () => {
+      if (!(await withControl(guestOf(qemu), (control) => hasViews(control, qemu.name))))
+        throw new Error('its job was ended');
+    });
   }
 
   data(): Promise<readonly ByteRange[]> {
@@ -184,7 +201,7 @@ export class VolumeView implements ImageView {
     return ranges && later && common(span(0, this.bytes), union(ranges, later));
   }
 
-  /** QEMU fails the reads of a view that has ended. A file does not. */
+  /** QEMU fails the reads of a view that n3xd has ended. A file does not. */
   async #checked<T>(work: () => Promise<T>): Promise<T> {
     const ended = (cause?: unknown) => {
       const message =
