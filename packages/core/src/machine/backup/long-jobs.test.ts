@@ -243,6 +243,15 @@ t.test('a backup counts as damaged only when a second attempt without a prune ca
   t.same([lab.end(job, lacksPack).state, unreadable()], ['failed', true]);
 });
 
+t.test('a restore that gets further outlasts any number of outages', async (t) => {
+  const lab = new Jobs();
+  const job = lab.restore('back');
+  for (const bytes of [100, 200, 300]) {
+    t.equal(lab.end(job, { ok: false, isUnreadable: true, bytes }).state, 'waiting');
+    lab.after(60);
+  }
+});
+
 t.test('two large backups leave a place for the others', async (t) => {
   const lab = new Jobs();
   lab.pool(1, { sizeMib: 100_000 });
