@@ -72,6 +72,10 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
     { ...CEPH, make: lostOpenings, hosts: 5 },
     { file: 'host/mirrors/start-hold', find: 'isRecorded(known, found)', replace: 'volume.created' },
   ),
+  bug('lost-write-unnoticed', 'an image that has lost a write is attached again below its guest', DAMAGE, {
+    find: 'if (drbd.hasLostWrites === true) return stepAfterLoss(known);',
+    replace: '',
+  }),
   bug('filled-image-unstamped', 'an image that the peer has filled counts as old', DRBD, {
     find: "{ work: { type: 'stamp', epoch }, ...step }",
     replace: 'step',

@@ -6,6 +6,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { vmVolumes } from '@n3x/core/model/vm';
 import { ComparisonRules } from '../checkers/mirror-comparisons.ts';
 import { MirrorRules } from '../checkers/mirrors.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -28,6 +29,8 @@ export class MirrorParts implements Parts {
   readonly #world: () => World;
   readonly #workload: Workload;
   readonly #random: Random;
+  /** The uids of the VMs that were stopped after lost writes. */
+  readonly #stopped = new Set<string>();
   #phase: 'load' | 'healing' | 'clearing' = 'load';
 
   constructor(
@@ -84,6 +87,8 @@ export class MirrorParts implements Parts {
   }
 
   #requests(state: ClusterState, pick: Pick): Command[] {
+    const restarts = this.#restarts(state);
+    if (restarts.length > 0) return restarts;
     if (this.#phase === 'load') {
       const { mirrors = [], live, mirrorChanges, mirrorDamage } = this.#workload;
       if (mirrorDamage) this.#damage(state, pick);
@@ -94,6 +99,21 @@ export class MirrorParts implements Parts {
     return tidyRequests(state, ({ mirror }) => this.#phase === 'clearing' || this.#data.isLost(mirror?.name ?? ''));
   }
 
+  /** What the problem of a mirror that has lost writes tells its user to do. */
+  #restarts(state: ClusterState): Command[] {
+    if (this.#workload.mirrorDamage !== true) return [];
+    return [...state.vms()].flatMap((vm): Command[] => {
+      const { name, uid, power, deleting } = vm;
+      const { drbd } = this.observer.engines;
+      const hasLost = vmVolumes(vm).some(({ mirror, place }) =>
+        drbd.hasLostWrites(place?.hostId ?? 0, mirror?.name ?? ''),
+      );
+      if (hasLost) this.#stopped.add(uid);
+      if (deleting || !this.#stopped.has(uid) || power === (hasLost ? 'stopped' : 'running')) return [];
+      return [{ type: 'vmSetPower', name, ...(hasLost ? { power: 'stopped', force: true } : { power: 'running' }) }];
+    });
+  }
+
   #damage(state: ClusterState, pick: Pick): void {
     const known = mirrored(state, pick([...state.table('mirror').all()])?.name ?? '');
     const { peer } = known?.link ?? {};
@@ -102,6 +122,7 @@ export class MirrorParts implements Parts {
     const { name, sizeMib } = known.mirror;
     const draw = this.#random.below(40);
     if (draw === 0) drbd.failWrite(peer.hostId, name);
+    else if (draw >= 30) drbd.failSource(known.place.hostId, name);
     else if (draw < 20)
       drbd
         .differences(name, known.place.hostId, peer.hostId)

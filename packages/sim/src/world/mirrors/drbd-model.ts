@@ -27,6 +27,8 @@ interface Kernel {
   ask: string | undefined;
   /** Whether it has dropped its image after an error. */
   isDetached?: boolean;
+  /** Set if it has lost a write of its guest. The guest repeats its flush, which succeeds once the image is attached again. */
+  hasLostWrites?: boolean;
   /** The part that it has been asked to compare. A lost connection ends that early. */
   comparison?: { readonly fromMib: number; readonly toMib?: number; stage: 'runs' | 'whole' | 'cut' };
   /** The other end. It may not have noticed yet that the connection is broken. */
@@ -142,6 +144,18 @@ export class DrbdModel implements EngineModel {
     for (const { kernel } of [image, peer]) if (kernel.comparison?.stage === 'runs') delete kernel.comparison;
   }
 
+  /** The disk of a primary refuses a write while it fills its peer. DRBD still acknowledges that write. */
+  failSource(hostId: number, name: string): void {
+    const image = this.#find(hostId, name);
+    if (!isUp(image) || !image.kernel.isPrimary || !image.isWhole || this.#peerOf(image)?.isWhole !== false) return;
+    image.kernel.isDetached = true;
+    image.kernel.hasLostWrites = true;
+  }
+
+  hasLostWrites(hostId: number, name: string): boolean {
+    return this.#find(hostId, name)?.kernel?.hasLostWrites === true;
+  }
+
   inspect(hostId: number): ObservedMirror[] {
     return this.#images
       .filter((image) => image.hostId === hostId)
@@ -158,6 +172,7 @@ export class DrbdModel implements EngineModel {
           imageMib: drbdImageMib(image.fileMib),
           disk: image.kernel.isDetached ? 'failed' : isWhole ? 'good' : 'partial',
           link: this.#linkOf(image),
+          ...(image.kernel.hasLostWrites === true && { hasLostWrites: true as const }),
           ...this.#comparisonOf(image),
         } as const;
         return {
@@ -276,6 +291,7 @@ export class DrbdModel implements EngineModel {
     }
     if (kernel.isFrozen || this.#around.isBusy(hostId, name)) return 'failed';
     kernel.isPrimary = false;
+    kernel.hasLostWrites = false;
     return 'done';
   }
 
@@ -326,6 +342,7 @@ export class DrbdModel implements EngineModel {
   write(hostId: number, name: string, id: number): 'acknowledged' | 'stored' | 'held' {
     const image = this.#find(hostId, name);
     if (!isUp(image) || !image.kernel.isPrimary || image.kernel.isFrozen) return 'held';
+    if (image.kernel.hasLostWrites === true) return image.kernel.isDetached ? 'held' : 'acknowledged';
     image.data.add(id);
     if (image.kernel.link !== 'connected') return 'acknowledged';
     const peer = this.#peerOf(image);
@@ -362,6 +379,7 @@ export class DrbdModel implements EngineModel {
         this.#differences.mark(image, peer, comparison);
         comparison.stage = 'whole';
       }
+      if (peer?.kernel.isDetached === true) continue;
       if (peer?.isWhole !== true || image.isWhole || isDetached || !this.#isDue(COPY_MS)) continue;
       this.#differences.copy(image, peer);
       image.data = new Set(peer.data);
