@@ -105,13 +105,64 @@ async function hostOf(t: Test) {
         isWhole: async () => (await readMirrorStamp(join(path, name))).isFormatted,
       };
     },
-    take(taken: readonly Taken[], guest?: RunningGuest, abort = signal) {
+    take(taken: readonly Taken[], guest?: RunningGuest, abort = signal, more = {}) {
       const hold = <T>(_: string, work: (found: RunningGuest | undefined) => Promise<T>) => work(guest);
       const context = { volumes: store, snapshots, mirrors, guests: { hold } };
-      const action = { type: 'take', id: 's2', vm: 'db', volumes: taken } as const;
+      const action = { type: 'take', id: 's2', vm: 'db', volumes: taken, ...more } as const;
       return takeSnapshot(context, action, { copies: new LiveCopies(journal), fragmented: new Set(), signal: abort });
     },
     copyOf: async (uid: string) => (await volumes.mirrorSource({ snapshot: 's2', uid })).path,
+  };
+}
+
+/** A repository, for the backups of one mirrored volume. */
+async function vaultOf(t: Test, { volumes, mirrors }: Awaited<ReturnType<typeof hostOf>>, taken: Taken) {
+  let readBytes = 0;
+  const home = await scratch(t);
+  await writeFile(join(home, 'key'), 'secret', { mode: 0o600 });
+  const settings = { repository: join(home, 'vault'), keyFile: join(home, 'key') };
+  const target: BackupTarget = { kind: 'backuptarget', name: 'vault', settings, createdAtMs: 0, modifiedIndex: 1 };
+  await tool('restic', 'init', '--no-cache', '--repo', settings.repository, '--password-file', settings.keyFile);
+  const backups = testBackups(() => home);
+  const unused = (): never => {
+    throw new Error('it is not needed');
+  };
+  const work: Work = {
+    signal,
+    mirrors,
+    store: volumes.store,
+    images: volumes.snapshots,
+    restic: (one) => backups.restic(one, signal),
+    stage: async () => join(home, 'stage'),
+    count: (bytes) => {
+      readBytes += bytes;
+    },
+    expect: () => undefined,
+    reach: () => undefined,
+    loop: unused,
+    client: unused,
+  };
+  const { uid, name, pool, sizeMib, fsType } = taken;
+  const parts = [{ uid, line: uid, name, pool, sizeMib, fsType }];
+  const about = { kind: 'snapshot', purpose: 'backup', vm: 'db', hostId: 1, atMs: 0, holders: [], targets: [] };
+  const snapshotOf = (id: string) => snapshotSchema.parse({ ...about, id, name: id, parts, modifiedIndex: 2 });
+  let order = 0;
+  return {
+    async save(id: string, parent?: { id: string; snapshot: string }) {
+      readBytes = 0;
+      const { made } = await save(work, {
+        type: 'save',
+        job: 'j2',
+        target,
+        facts: { cluster: 'home', order: ++order, schedule: null, scheduleIndex: undefined },
+        snapshot: snapshotOf(id),
+        manifest: sampleManifest(sizeMib),
+        ...(parent && { parent: { id: parent.id, base: snapshotOf(parent.snapshot) } }),
+      });
+      return { id: made?.id ?? '', snapshot: id, readBytes };
+    },
+    restore: (backup: string, volume: Parameters<typeof restore>[1]['volumes'][number]) =>
+      restore(work, { type: 'restore', job: 'j3', target, backup, volumes: [volume] }),
   };
 }
 
@@ -211,57 +262,62 @@ await t.test('a copy fails without its opening or its room, and leaves nothing',
 });
 
 await t.test('a stopped VM comes back into mirrors, from its snapshot and from restic', async (t) => {
-  const { volumes, mirrors, mirror, take, copyOf } = await hostOf(t);
+  const host = await hostOf(t);
+  const { mirror, take, copyOf } = host;
   const source = await mirror('data', 5);
   const data = Buffer.concat([randomBytes(MIB), Buffer.alloc(DEVICE_BYTES - MIB - 512), randomBytes(512)]);
   await writeAt(source.device, 0, data);
   await take([source.taken]);
-  const { uid, name, pool, sizeMib, fsType } = source.taken;
+  const { uid } = source.taken;
   t.ok((await stat(await copyOf(uid))).blocks * 512 < 2 * MIB, 'zeros take no room');
   const clone = await mirror();
   await clone.format({ snapshot: 's2', uid });
   t.ok((await clone.durable()).equals(data));
 
-  const home = await scratch(t);
-  await writeFile(join(home, 'key'), 'secret', { mode: 0o600 });
-  const settings = { repository: join(home, 'vault'), keyFile: join(home, 'key') };
-  const target: BackupTarget = { kind: 'backuptarget', name: 'vault', settings, createdAtMs: 0, modifiedIndex: 1 };
-  await tool('restic', 'init', '--no-cache', '--repo', settings.repository, '--password-file', settings.keyFile);
-  const backups = testBackups(() => home);
-  const unused = (): never => {
-    throw new Error('it is not needed');
-  };
-  const work: Work = {
-    signal,
-    mirrors,
-    store: volumes.store,
-    images: volumes.snapshots,
-    restic: (one) => backups.restic(one, signal),
-    stage: async () => join(home, 'stage'),
-    count: () => undefined,
-    expect: () => undefined,
-    reach: () => undefined,
-    loop: unused,
-    client: unused,
-  };
-  const parts = [{ uid, line: uid, name, pool, sizeMib, fsType }];
-  const about = { kind: 'snapshot', id: 's2', name: 's2', purpose: 'backup', vm: 'db', hostId: 1, atMs: 0 };
-  const snapshot = snapshotSchema.parse({ ...about, parts, holders: [], targets: [], modifiedIndex: 2 });
-  const facts = { cluster: 'home', order: 2, schedule: null, scheduleIndex: undefined };
-  const { made } = await save(work, {
-    type: 'save',
-    job: 'j2',
-    target,
-    facts,
-    snapshot,
-    manifest: sampleManifest(sizeMib),
-  });
-  const action = { type: 'restore', job: 'j3', target, backup: made?.id ?? '' } as const;
+  const vault = await vaultOf(t, host, source.taken);
+  const { id } = await vault.save('s2');
   const back = await mirror();
-  await restore(work, { ...action, volumes: [back.filled] });
+  await vault.restore(id, back.filled);
   t.ok((await back.durable()).equals(data));
   t.ok(await back.isWhole());
   const short = await mirror('data', 0, DEVICE_BYTES - 4096);
-  await t.rejects(restore(work, { ...action, volumes: [short.filled] }), /volume data is larger in the backup/);
+  await t.rejects(vault.restore(id, short.filled), /volume data is larger in the backup/);
   t.notOk(await short.isWhole());
+});
+
+await t.test('backups of a running VM copy nothing into the pool, and the second reads only the changes', async (t) => {
+  const host = await hostOf(t);
+  const { volumes, mirror, take, copyOf, path } = host;
+  const root = await mirror('root', 5);
+  const guest = await diskGuest([root.device], ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']);
+  t.teardown(() => guest.end());
+  const vault = await vaultOf(t, host, root.taken);
+  const view = async (id: string) => {
+    await take([root.taken], guest, signal, { id, mayStayView: true });
+    return await readFile(root.device);
+  };
+  const freeMib = async () => statfs(path).then(({ bavail, bsize }) => (bavail * bsize) / MIB);
+  await guest.write(0, DEVICE_BYTES - 512, 512, 7);
+  const before = await freeMib();
+  const first = await view('s3');
+  t.ok(before - (await freeMib()) < 1, 'the view takes no room');
+  await guest.write(0, MIB, 512, 8);
+
+  // QEMU refuses a mirror job beside a view.
+  await take([root.taken], guest);
+  t.ok((await readFile(await copyOf(root.taken.uid))).equals(await readFile(root.device)), 'a lasting snapshot');
+
+  const full = await vault.save('s3');
+  await volumes.snapshots.release('s3');
+  const second = await view('s4');
+  await guest.write(0, 2 * MIB, 512, 9);
+  const changed = await vault.save('s4', full);
+  t.same([full.readBytes, changed.readBytes], [DEVICE_BYTES, 4 * MIB]);
+  for (const [{ id }, expected] of [[full, first] as const, [changed, second] as const]) {
+    const back = await mirror();
+    await vault.restore(id, back.filled);
+    t.ok((await back.durable()).equals(expected));
+  }
+  for (const id of ['s2', 's3', 's4']) await volumes.snapshots.drop(id);
+  t.same([await guest.ask('query-jobs'), await readdir(join(path, 'snapshots'))], [[], []]);
 });

@@ -21,7 +21,7 @@ async function holdRestic({ cluster }: Scene): Promise<void> {
   const restic = (await tool('sh', '-c', 'command -v restic')).trim();
   const held = `head -c ${(STRIKE_MIB + 10) * MIB}; while [ -e ${cluster.directory}/hold ]; do sleep 0.1; done`;
   const script = `#!/bin/sh
-case " $* " in *" --archive "*) [ ! -e ${cluster.directory}/hold ] || { ${restic} "$@" | { ${held}; }; exit 1; } ;; esac
+case " $* " in *" --archive "*" / ") [ ! -e ${cluster.directory}/hold ] || { ${restic} "$@" | { ${held}; }; exit 1; } ;; esac
 exec ${restic} "$@"\n`;
   await mkdir(bin);
   await writeFile(join(bin, 'restic'), script, { mode: 0o755 });

@@ -10,6 +10,13 @@ import type { CopySource } from './copy-target.ts';
 
 const MIB = 1_048_576;
 
+/** What ends a copy early. */
+export interface CopyLimits {
+  readonly signal: AbortSignal;
+  /** Rejects unless the pool can spare so many more bytes. */
+  checkRoom(bytes: number): Promise<void>;
+}
+
 /** It does not release its device. */
 export class MirrorSource implements CopySource {
   readonly volume: HostVolume;
@@ -17,13 +24,20 @@ export class MirrorSource implements CopySource {
   /** QEMU's user cannot enter the directory of a mirror. */
   readonly lent: string;
   readonly #device: HeldDevice;
+  readonly #limits: CopyLimits;
 
   /** `directory` is that of its pool. */
-  constructor(volume: HostVolume & { readonly mirror: OpenMirror }, directory: string, device: HeldDevice) {
+  constructor(
+    volume: HostVolume & { readonly mirror: OpenMirror },
+    directory: string,
+    device: HeldDevice,
+    limits: CopyLimits,
+  ) {
     this.volume = volume;
     this.image = device.path;
     this.lent = join(directory, `.${volume.mirror.name}${LENT_FILE}`);
     this.#device = device;
+    this.#limits = limits;
   }
 
   bytes(): Promise<number> {
@@ -46,12 +60,18 @@ export class MirrorSource implements CopySource {
     return this.#device.sync();
   }
 
-  /** Copies a device that nobody writes to. `checkRoom` rejects unless the pool can spare so many more bytes. */
-  async copy(to: PooledImage, signal: AbortSignal, checkRoom: (bytes: number) => Promise<void>): Promise<void> {
+  /** Copies a device that nobody writes to. */
+  async copy(to: PooledImage): Promise<void> {
+    await this.clone(to);
+    await to.driver.seal(to.directory);
+  }
+
+  /** Copies the device, and leaves the copy unsealed. */
+  async clone(to: PooledImage): Promise<void> {
+    const { signal, checkRoom } = this.#limits;
     await this.sync();
     const bytes = await this.bytes();
     await to.driver.create(to.directory, bytes);
     await this.#device.copyTo({ path: await to.driver.open(to.directory), bytes }, signal, checkRoom);
-    await to.driver.seal(to.directory);
   }
 }

@@ -181,7 +181,8 @@ export class SnapshotStore implements SnapshotImages {
     for (const { view, pool } of await this.#views(places, record)) {
       const { reserveMib = 0 } = this.#volumes.pools.find(({ name }) => name === pool) ?? {};
       const hasRoom = async () =>
-        !view.grows || (await this.#volumes.driver(pool).room()).freeBytes >= Math.max(VIEW_ROOM_MIB, reserveMib) * MIB;
+        !view.grows ||
+        (await this.#volumes.snapshotDriver(pool).room()).freeBytes >= Math.max(VIEW_ROOM_MIB, reserveMib) * MIB;
       if (!(await this.#volumes.reads.run(pool, async () => (await view.isOpen()) && (await hasRoom())))) return false;
     }
     return true;

@@ -1,9 +1,8 @@
 /** Takes one snapshot of some volumes, at one moment of their guest. */
 
 import { assert } from '@n3x/core/base/assert';
-import { isMachineVolume, TPM_VOLUME } from '@n3x/core/model/boot-limits';
+import { TPM_VOLUME } from '@n3x/core/model/boot-limits';
 import type { Moment } from '@n3x/core/model/snapshot';
-import type { HostVolume } from '@n3x/core/model/volume';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
@@ -22,7 +21,7 @@ import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
 import { MountedShares } from './mounted-shares.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
-import { drivesToView, filesToView } from './view-choice.ts';
+import { drivesToView, filesToView, isOfMachine } from './view-choice.ts';
 import { type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
 import { fileMark, VolumeView } from './volume-view.ts';
 
@@ -102,13 +101,16 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   await snapshots.drop(id);
   const found = await findVolumes(context.volumes, action);
   await using held = new AsyncDisposableStack();
-  const devices = await holdMirrors(context, action, held);
+  const devices = await holdMirrors(context, action, held, copying.signal);
   const guest = vm === undefined ? undefined : await guests.hold(vm, async (running) => running);
   const mayStayView = action.mayStayView === true;
-  const drives = guest === undefined ? [] : await drivesToView(guest, found, { ...copying, mayStayView });
+  const drives =
+    guest === undefined
+      ? []
+      : await drivesToView(guest, { volumes: found, mirrors: devices }, { ...copying, mayStayView });
   const files = guest === undefined && mayStayView ? await filesToView(found) : [];
-  const viewed = [...files, ...drives.map(({ volume }) => volume)];
-  const views = [...files, ...drives.flatMap(({ volume, isView }) => (isView ? volume : []))];
+  const viewed = [...files, ...drives.map(({ volume }) => volume)].map(({ uid }) => uid);
+  const views = [...files, ...drives.flatMap(({ volume, isView }) => (isView ? volume : []))].map(({ uid }) => uid);
   const copyPools = await checkPools(snapshots, found, action, views);
   for (const { volume } of devices) copyPools.add(volume.pool);
   const shares = held.use(new MountedShares(context.vmHost, found, copyPools));
@@ -119,10 +121,10 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
       return to === undefined ? [] : { from, to };
     };
     return {
-      plain: found.flatMap((from) => (viewed.includes(from) ? [] : part(from, from.uid))),
+      plain: found.flatMap((from) => (viewed.includes(from.uid) ? [] : part(from, from.uid))),
       drives: drives.flatMap((from) => part(from, from.volume.uid)),
       files: files.flatMap((from) => part(from, from.uid)),
-      mirrored: devices.flatMap((from) => part(from, from.volume.uid)),
+      mirrored: devices.flatMap((from) => (viewed.includes(from.volume.uid) ? [] : part(from, from.volume.uid))),
       shares,
     };
   };
@@ -144,8 +146,7 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
       await cloneAll(plain);
       await shares.release();
       for (const { from, to } of files) await viewFile(from, to);
-      for (const { from, to } of mirrored)
-        await from.copy(to, copying.signal, (bytes) => checkCopyRoom(context, from.volume.pool, bytes));
+      for (const { from, to } of mirrored) await from.copy(to);
     };
     if (vm === undefined) return await ofStopped(clone);
     return await guests.hold(vm, (now) => {
@@ -205,7 +206,7 @@ async function byQemu(
       await views.start(control);
       await shares.hold();
       await cloneAll(instant);
-      for (const { from, to } of small) await from.copy(to, signal, () => Promise.resolve());
+      for (const { from, to } of small) await from.copy(to);
     };
     const moment = await guests.hold(guest.name, async (now) => {
       if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
@@ -227,21 +228,25 @@ async function byQemu(
   return moment;
 }
 
-function isOfMachine(volume: Pick<HostVolume, 'name' | 'fsType'>): boolean {
-  return volume.fsType === 'none' && isMachineVolume(volume);
-}
-
 async function holdMirrors(
   context: TakeContext,
   { volumes }: Take,
   held: AsyncDisposableStack,
+  signal: AbortSignal,
 ): Promise<MirrorSource[]> {
   const all: MirrorSource[] = [];
   for (const { mirror, ...volume } of volumes) {
     if (mirror === undefined) continue;
     assert(context.mirrors !== undefined, 'a host with mirrors has their driver');
     const device = held.use(await context.mirrors.hold(volume.pool, mirror));
-    const source = new MirrorSource({ ...volume, mirror }, context.volumes.pool(volume.pool), device);
+    // The volumes of a machine are copied while the guest waits, and take next to no room.
+    const checkRoom = async (bytes: number) => {
+      if (!isOfMachine(volume)) await checkCopyRoom(context, volume.pool, bytes);
+    };
+    const source = new MirrorSource({ ...volume, mirror }, context.volumes.pool(volume.pool), device, {
+      signal,
+      checkRoom,
+    });
     await source.checkSize();
     all.push(source);
   }
@@ -264,12 +269,12 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
   return all;
 }
 
-/** Rejects unless every pool has snapshots and room. Returns the pools whose snapshots are copies. Views take no room. */
+/** Rejects unless every pool has snapshots and room. Returns the pools whose snapshots are copies. `views` has the uids that take no room. */
 async function checkPools(
   snapshots: SnapshotStore,
   found: readonly FoundVolume[],
   action: Take,
-  views: readonly FoundVolume[],
+  views: readonly string[],
 ): Promise<Set<string>> {
   const copying = new Set<string>();
   for (const pool of new Set(found.map((volume) => volume.pool))) {
@@ -280,7 +285,7 @@ async function checkPools(
       throw new DriverFailure('Unsupported', `the pool ${pool} cannot take snapshots${why}`, false);
     }
     if (can.snapshots === 'copy') copying.add(pool);
-    const usedBytes = volumes.reduce((sum, volume) => sum + (views.includes(volume) ? 0 : volume.usedBytes), 0);
+    const usedBytes = volumes.reduce((sum, volume) => sum + (views.includes(volume.uid) ? 0 : volume.usedBytes), 0);
     const promisedMib = action.volumes.find((volume) => volume.pool === pool)?.promisedMib;
     await (can.snapshots === 'copy' ? snapshots.checkRoom(pool, usedBytes, promisedMib) : snapshots.checkRoom(pool, 0));
   }

@@ -1,5 +1,4 @@
 /** The volumes of a snapshot whose moment a running guest's QEMU fixes, because their pool would be slow. */
-import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
 import { type FileHandle, link, open, rm } from '../../../base/disk.ts';
@@ -11,9 +10,8 @@ import { findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
-import { LENT_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
-import type { FoundVolume } from '../volumes/volume-store.ts';
+import type { DriveSource } from './drive-source.ts';
 import { processMark, VolumeView } from './volume-view.ts';
 
 /** Time in ms between two polls of the jobs, at first and at most. */
@@ -21,7 +19,7 @@ const POLL_MS = { first: 10, longest: 1_000 };
 
 /** A volume, and its names in QEMU. */
 export interface Drive extends qemu.DiskView {
-  readonly volume: FoundVolume;
+  readonly volume: DriveSource;
   /** Whether it stays a view. Otherwise it gets an image. */
   readonly isView: boolean;
 }
@@ -33,7 +31,7 @@ export interface ViewedPart {
 }
 
 /** Those of the volumes that a guest has as raw drives. */
-export function drivesOf(guest: RunningGuest, volumes: readonly FoundVolume[], isView: boolean): Promise<Drive[]> {
+export function drivesOf(guest: RunningGuest, volumes: readonly DriveSource[], isView: boolean): Promise<Drive[]> {
   return withControl(guest, async (control) => {
     const drives: Drive[] = [];
     for (const volume of volumes) {
@@ -67,15 +65,14 @@ export class ViewedVolumes implements AsyncDisposable {
     for (const part of this.#parts) await this.#record(part);
     if (this.#areViews || this.#parts.length === 0) return;
     await withControl(this.#guest, (control) => qemu.recordWrites(control, this.#drives));
-    for (const { from, to } of this.#parts)
-      await to.driver.clone({ from: from.volume.directory, to: to.directory, isInUse: true });
+    for (const { from, to } of this.#parts) await from.volume.clone(to);
   }
 
   /** Gives QEMU its files. Call this and the next two methods while nothing starts, stops or moves the guest. */
   async lend(): Promise<void> {
     for (const { from, to } of this.#parts) {
       // QEMU may not enter the directory of a snapshot. Without its name, the file of a view ends with that, or with QEMU.
-      const lent = join(from.volume.directory, `.view${LENT_FILE}`);
+      const { lent } = from.volume;
       await rm(lent, { force: true });
       if (!from.isView) await link(await to.driver.open(to.directory), lent);
       try {

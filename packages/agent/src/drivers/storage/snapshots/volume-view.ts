@@ -3,6 +3,7 @@
  * QEMU does that (../../guests/disk-views.ts). The file of a stopped guest does so until it changes.
  */
 import { join } from 'node:path';
+import { assert } from '@n3x/core/base/assert';
 import { describeError } from '@n3x/core/base/errors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
@@ -38,8 +39,8 @@ const qemuSchema = z.object({
 });
 const recordSchema = z.object({
   format: z.literal(1),
-  /** The directory of the volume. */
-  volume: z.string(),
+  /** The directory of the volume. The device of a mirror has none, and only QEMU shows views of it. */
+  volume: z.string().optional(),
   bytes: z.int(),
   usedBytes: z.int(),
   qemu: qemuSchema.optional(),
@@ -73,12 +74,12 @@ async function isAlive({ pid, process }: QemuView): Promise<boolean> {
 export class VolumeView implements ImageView {
   readonly #directory: string;
   readonly #record: ViewRecord;
-  readonly #volume: PooledImage;
+  readonly #volume: PooledImage | undefined;
 
   private constructor({ directory, driver }: PooledImage, record: ViewRecord) {
     this.#directory = directory;
     this.#record = record;
-    this.#volume = { directory: record.volume, driver };
+    this.#volume = record.volume === undefined ? undefined : { directory: record.volume, driver };
   }
 
   /** The view in the directory of a snapshot's volume. Undefined when that has none. */
@@ -103,7 +104,7 @@ export class VolumeView implements ImageView {
   /** Whether it may still be readable. This does not wait for QEMU. */
   async isOpen(): Promise<boolean> {
     const { qemu, file, volume } = this.#record;
-    if (qemu === undefined) return file === (await fileMark(volume));
+    if (qemu === undefined) return volume !== undefined && file === (await fileMark(volume));
     return (await isAlive(qemu)) && qemu.server !== undefined && (await serverOf(qemu.pid)) === qemu.server;
   }
 
@@ -114,9 +115,11 @@ export class VolumeView implements ImageView {
 
   async open(): Promise<ImageReader> {
     const { qemu, bytes } = this.#record;
-    const reader = await this.#checked<ImageReader>(() =>
-      qemu === undefined ? ImageFile.open(this.#volume, 'r') : readView(guestOf(qemu), { ...qemu, bytes }),
-    );
+    const reader = await this.#checked<ImageReader>(() => {
+      if (qemu !== undefined) return readView(guestOf(qemu), { ...qemu, bytes });
+      assert(this.#volume !== undefined, 'a view without QEMU is that of a file');
+      return ImageFile.open(this.#volume, 'r');
+    });
     return {
       read: (ranges, into) => reads.run(this.#directory, () => this.#checked(() => reader.read(ranges, into))),
       [Symbol.asyncDispose]: () => reader[Symbol.asyncDispose](),
@@ -137,16 +140,18 @@ export class VolumeView implements ImageView {
   }
 
   data(): Promise<readonly ByteRange[]> {
-    const { driver, directory } = this.#volume;
-    return this.#checked(async () => (await this.#withLater(await driver.data(directory))) ?? span(0, this.bytes));
+    const volume = this.#volume;
+    return this.#checked(
+      async () => (await this.#withLater(await volume?.driver.data(volume.directory))) ?? span(0, this.bytes),
+    );
   }
 
   changes(base: PooledImage): Promise<readonly ByteRange[] | undefined> {
     const { qemu, file, bytes } = this.#record;
-    const { driver, directory } = this.#volume;
+    const volume = this.#volume;
     return this.#checked(async () => {
       if (!(base.view instanceof VolumeView))
-        return await this.#withLater(await driver.changes(base.directory, directory));
+        return await this.#withLater(await volume?.driver.changes(base.directory, volume.directory));
       const { qemu: since, file: before } = base.view.#record;
       if (qemu === undefined || since === undefined) return file !== undefined && file === before ? [] : undefined;
       // Another QEMU has no bitmap of that name.
@@ -156,14 +161,16 @@ export class VolumeView implements ImageView {
 
   /** Keeps the image of its volume, which is about to be removed. A replica that comes back then needs only the differences. */
   async keepVolume(): Promise<void> {
+    if (this.#volume === undefined) return;
     const former = join(this.#directory, FORMER);
     await mkdir(former, { recursive: true });
-    await unlessMissing(link(join(this.#record.volume, IMAGE_FILE), join(former, IMAGE_FILE)), 'EEXIST');
+    await unlessMissing(link(join(this.#volume.directory, IMAGE_FILE), join(former, IMAGE_FILE)), 'EEXIST');
   }
 
   /** The volume as it is now, or as it was when it left. Undefined when it is gone. */
   async volume(): Promise<PooledImage | undefined> {
-    for (const directory of [join(this.#directory, FORMER), this.#record.volume]) {
+    if (this.#volume === undefined) return undefined;
+    for (const directory of [join(this.#directory, FORMER), this.#volume.directory]) {
       if (await exists(join(directory, IMAGE_FILE))) return { directory, driver: this.#volume.driver };
     }
     return undefined;
