@@ -265,6 +265,10 @@
       type = "strings";
       description = "folder from \"n3xctl device list\", and where the guest mounts it: NAME:/PATH";
     };
+    switch = {
+      type = "bool";
+      description = "a NixOS guest switches to each new build in place, and reboots only if it must";
+    };
     nixpkgs = {
       type = "string";
       description = "nixpkgs to build the guest from: a flake reference, or \"default\" for the cluster's own (default: the input of this name, if the flake has one)";
@@ -577,6 +581,10 @@
     shares = {
       type = "strings";
       description = "folder from \"n3xctl device list\", and where the guest mounts it: NAME:/PATH";
+    };
+    switch = {
+      type = "bool";
+      description = "a NixOS guest switches to each new build in place, and reboots only if it must";
     };
     nixpkgs = {
       type = "string";

@@ -186,6 +186,7 @@ export const OTHER_FIELDS: Readonly<Record<string, readonly string[]>> = {
     'sharedStorage',
     'disposable',
   ],
+  'it matters only for a NixOS guest with systemd, which the lab does not have': ['switch'],
   'the lab has no other hypervisor, no device and no KVM': [
     'source.hypervisor',
     'source.devices',

@@ -118,6 +118,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, object>>>
       flake: 'github:acme/vms#web',
       networks: ['backend'],
       zone: 'a',
+      switch: true,
       sharedStorage: ['/mnt/nas'],
       require: { disk: 'ssd' },
       features: ['kvm'],

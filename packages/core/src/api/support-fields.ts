@@ -11,7 +11,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
   state phase power reason message summary note severity cause step membership role removed verdict uncovered overQuota
   failover strategy policy hypervisor mode protocol fsType mountPoint shape bridge link system features kernel firewall shaping
   version n3xVersion supervisor reads peerId fromClusterId addresses address ipv4 ipv6 subnet gateway vxlan exclude dns macs mac family
-  interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner foreignRunner stateVersion built.template maxUnavailable offline
+  interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner switchedRunner foreignRunner stateVersion built.template maxUnavailable offline
   firmware firmwares os machine machineType diskBus bus nic order oldest newest deprecated diskCache io.*
   purpose consistency snapshot line backend mirror engine snapshots by keep hosts devices gpus inMemory shortages.*
   bridges blockedNetworks.* dhcp outside leased claimed processor models flags cpu part whyCold liveObstacle runState

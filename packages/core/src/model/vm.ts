@@ -104,6 +104,8 @@ export const vmSpecSchema = z
     restart: restartSchema.optional(),
     /** Seconds that a guest may take to shut down before it is killed. */
     stopTimeoutSeconds: z.int().min(1).max(3600).default(60),
+    /** A running NixOS guest switches to a new build in place, and reboots only if it must. */
+    switch: since(8, 'refuse', z.literal(true).optional()),
     /** It starts when these VMs or sets are ready, and stops before them. */
     after: since(7, 'refuse', afterSchema.optional()),
     /** Seconds after which it starts without them. 300 when absent. */
@@ -112,6 +114,10 @@ export const vmSpecSchema = z
   .superRefine((spec, context) => {
     const { source } = spec;
     if (source.kind !== 'inline') return;
+    if (spec.switch === true && source.boot !== undefined) {
+      const message = 'only a NixOS guest switches in place: leave out --switch for an image-based VM';
+      context.addIssue({ code: 'custom', path: ['switch'], message });
+    }
     const asked: readonly (readonly [Probe | undefined, readonly string[]])[] = [
       [spec.readiness, ['readiness']],
       [spec.health?.probe, ['health', 'probe']],
@@ -202,9 +208,19 @@ export const vmStatusSchema = z.strictObject({
   currentRunner: z.string().max(512).optional(),
   /** Store path of the runner that the process was started from. */
   bootedRunner: z.string().max(512).optional(),
-  /** Who has reported these two. */
+  /** Store path of the runner whose system the guest has switched to since its boot. */
+  switchedRunner: since(8, 'omit', z.string().max(512).optional()),
+  /** Set from the beginning of a switch until the guest has confirmed that it keeps the system. */
+  switching: since(8, 'omit', z.literal(true).optional()),
+  /** Why the build of this generation needs or needed a reboot, although the spec asks for a switch. */
+  rebootCause: since(
+    8,
+    'omit',
+    z.strictObject({ generation: z.int().min(1), message: z.string().max(512) }).optional(),
+  ),
+  /** Who has reported these runners. */
   agentId: agentIdSchema,
-  /** One of these two, if n3x did not build it. */
+  /** The current or the booted runner, if n3x did not build it. */
   foreignRunner: since(8, 'omit', z.string().max(512).optional()),
   /** Resources that the built configuration needs, read from its evaluation. */
   evaluated: evaluatedSchema.optional(),
@@ -226,7 +242,7 @@ export const vmStatusSchema = z.strictObject({
   emulated: since(7, 'omit', z.literal(true).optional()),
   /** Set from a pause after which its agent could not set its clock, until that works again. */
   clockNotSet: since(7, 'omit', z.literal(true).optional()),
-  /** The failed units that its guest has last reported. Only generated NixOS guests report them. */
+  /** The failed units that its guest has last reported. A guest from a user's flake needs `guest-switch` for that. */
   failedUnits: since(8, 'omit', failedUnitsSchema.optional()),
   /** Set while it waits for the VMs in `after`: the Raft index at which it began. */
   waitIndex: since(7, 'omit', z.int().min(1).optional()),

@@ -111,6 +111,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('source', 'shares', each(parseShare))
       .removedBy('none')
       .ofGuest(),
+    flag('--switch', 'a NixOS guest switches to each new build in place, and reboots only if it must')
+      .sets(
+        'spec',
+        'switch',
+        one((): true => true),
+      )
+      .removedBy('false'),
     flag('--nixpkgs <ref>', 'nixpkgs to build the guest from')
       .sets('source', 'nixpkgs', one(parseWholeFlake))
       .removedBy('default')

@@ -137,6 +137,7 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   health: { ...FOR_GUEST, privileged: (health) => ofProbe(health?.probe) },
   restart: POLICY,
   stopTimeoutSeconds: { ...POLICY, test: () => 1 },
+  switch: POLICY,
   priority: { ...POLICY, privileged: ofPriority },
   disposable: POLICY,
   sharedStorage: { ...POLICY, test: 'kept' },

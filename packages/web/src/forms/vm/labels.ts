@@ -50,6 +50,7 @@ const WORDS: Readonly<Record<string, readonly [label: string, hint?: string]>> =
   spread: ['Spread VMs with'],
   pack: ['Pack VMs with', 'prefer to run VMs with this label together: KEY=VALUE[:host|zone][:WEIGHT]'],
   costWeight: ['Weight of host costs'],
+  switch: ['Update without a reboot'],
   priority: ['Priority'],
   sharedStorage: ['Paths that all hosts share'],
   disposable: ['Its disks are disposable'],
