@@ -30,6 +30,7 @@ import { benchGuests } from './guests.ts';
 import { benchHistory } from './history.ts';
 import { benchIdle } from './idle.ts';
 import { benchImages } from './images.ts';
+import { benchLargeBackup } from './large-backup.ts';
 import { benchList } from './list.ts';
 import { benchLiveMoves } from './live-moves.ts';
 import { foreignLoad, machineText, processes, restingLoad } from './machine.ts';
@@ -72,6 +73,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   aging: benchAging,
   apply: onCluster(benchApply),
   backups: benchBackups,
+  large: benchLargeBackup,
   boot: onCluster(benchBoot),
   memory: onCluster(benchMemory),
   create: onCluster(benchCreate),

@@ -102,6 +102,11 @@ export const SECTIONS = {
     about:
       "n3xd's code for backups runs in the benchmark's process, with a repository in a directory. Plain restic gets the same image as one file, and both restores end with a sync. The data is random, and `N3X_BACKUP_MIB` sets its size. Times are medians of three. The volume of 2 TiB is sparse, and has one block of data in each of its pieces.",
   },
+  large: {
+    title: 'A large backup',
+    about:
+      'One n3xd backs up a running VM whose disk is full of random data, and restores it. The repository is a directory on the same disk. The memory is the resident memory of n3xd, without restic.',
+  },
   files: {
     title: 'One file from a backup',
     about:
