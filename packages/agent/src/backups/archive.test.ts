@@ -7,7 +7,8 @@ import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { tarHeader } from '@n3x/core/base/tar';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
-import { intoImages, readArchive, writeArchive } from './archive.ts';
+import { readArchive, writeArchive } from './archive.ts';
+import { intoImages } from './image-writer.ts';
 import { type Piece, piecesOf, WINDOW } from './pieces.ts';
 import { sampleImage, sampleManifest } from './test-backups.ts';
 

@@ -7,8 +7,7 @@ import { parseJson } from '@n3x/core/base/json';
 import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
 import { z } from 'zod';
-import { type FileHandle, open } from '../base/disk.ts';
-import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
+import { type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 
 /** Most bytes of `whole.json` without its list of pieces. */
 const INDEX_REST_BYTES = 65_536;
@@ -16,8 +15,6 @@ const INDEX_REST_BYTES = 65_536;
 const LIST_BYTES_MAX = 256 * 1_048_576;
 /** The text before that list. */
 const LIST_START = '"pieces":{';
-/** Written data is synced after this many bytes, so that other writers never wait for much of it. */
-const SYNC_BYTES = 64 * 1_048_576;
 const MIB = 1_048_576;
 
 /** The formats differ only in their pieces. So the number in `vm.json` stays in this file, and a manifest always has 1. */
@@ -182,43 +179,5 @@ export async function readArchive(
     await sink.piece(position, offset, data);
     list.add(name, data.length);
     end = { position, offset: offset + data.length };
-  }
-}
-
-/**
- * Runs `read` with a function that writes pieces into empty images. Zeros stay holes, and the pieces of a volume
- * without a path are dropped. Durable when it resolves. `onSynced` hears that an image is durable up to a byte, or wholly.
- */
-export async function intoImages(
-  paths: readonly (string | undefined)[],
-  read: (piece: Sink['piece']) => Promise<void>,
-  onSynced?: (position: number, offset: number | 'all') => Promise<void>,
-): Promise<void> {
-  const files: (FileHandle | undefined)[] = [];
-  try {
-    for (const path of paths) files.push(path === undefined ? undefined : await open(path, 'r+'));
-    let unsynced = 0;
-    let current = 0;
-    await read(async (position, start, data) => {
-      for (; current < position; current++) {
-        await files[current]?.datasync();
-        await onSynced?.(current, 'all');
-      }
-      const file = files[position];
-      if (file === undefined) return;
-      for (const { offset, length } of filled(data, 1)) {
-        for (let done = 0; done < length; ) {
-          done += (await file.write(data, offset + done, length - done, start + offset + done)).bytesWritten;
-        }
-        unsynced += length;
-      }
-      if (unsynced < SYNC_BYTES) return;
-      unsynced = 0;
-      await file.datasync();
-      await onSynced?.(position, start + data.length);
-    });
-    for (const file of files) await file?.sync();
-  } finally {
-    for (const file of files) await file?.close();
   }
 }

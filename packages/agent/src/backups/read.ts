@@ -8,8 +8,9 @@ import { z } from 'zod';
 import { MIB } from '../drivers/storage/mirrors/engine.ts';
 import type { RawImage } from '../drivers/storage/mirrors/held-device.ts';
 import type { Filling } from '../drivers/storage/volumes/volume-store.ts';
-import { intoImages, readArchive, type Sink } from './archive.ts';
+import { readArchive, type Sink } from './archive.ts';
 import { type Place, readBackup } from './download.ts';
+import { intoImages } from './image-writer.ts';
 import { checkRepository, checkSlice } from './repository.ts';
 import type { Restic } from './restic.ts';
 import type { Work } from './work.ts';
@@ -89,22 +90,21 @@ async function fill(
   };
   await withUnfilled(work, volumes, source, (images) => {
     const from = resumeAt(images);
-    let bytes = from?.bytes ?? 0;
-    work.count(bytes);
+    const before = from?.bytes ?? 0;
+    work.count(before);
     const paths = images.map((image) => image?.path);
     const readInto = (write: Sink['piece']): Promise<void> => {
       const piece: Sink['piece'] = async (position, offset, data) => {
         if (offset + data.length > (images[position]?.bytes ?? Number.POSITIVE_INFINITY))
           throw tooSmall(saved[position]?.name);
         work.count(data.length);
-        bytes += data.length;
         await write(position, offset, data);
       };
       return read({ begin, piece }, from);
     };
-    return intoImages(paths, readInto, async (position, offset) => {
+    return intoImages(paths, readInto, async ({ position, offset, bytes }) => {
       const image = images[position];
-      await image?.note?.({ offset: offset === 'all' ? image.bytes : offset, bytes });
+      await image?.note?.({ offset: offset === 'all' ? image.bytes : offset, bytes: before + bytes });
     });
   });
 }

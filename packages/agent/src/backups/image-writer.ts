@@ -1,0 +1,59 @@
+/** Writes the pieces of a saved VM into its volumes. */
+import { type FileHandle, open } from '../base/disk.ts';
+import type { Sink } from './archive.ts';
+import { filled } from './pieces.ts';
+
+/** A sync begins after this many bytes, while the writes go on. At most twice as much is not durable, so other syncs stay short. */
+const SYNC_BYTES = 64 * 1_048_576;
+
+/** An image is durable up to `offset`, or wholly. `bytes` counts all pieces up to there. */
+export interface Synced {
+  readonly position: number;
+  readonly offset: number | 'all';
+  readonly bytes: number;
+}
+
+/**
+ * Runs `read` with a function that writes pieces into empty images. Zeros stay holes, and the pieces of a volume
+ * without a path are dropped. Durable when it resolves.
+ */
+export async function intoImages(
+  paths: readonly (string | undefined)[],
+  read: (piece: Sink['piece']) => Promise<void>,
+  onSynced?: (synced: Synced) => Promise<void>,
+): Promise<void> {
+  const files: (FileHandle | undefined)[] = [];
+  let syncing = Promise.resolve();
+  let bytes = 0;
+  let unsynced = 0;
+  let current = 0;
+  const beginSync = async (offset: Synced['offset']): Promise<void> => {
+    const synced = { position: current, offset, bytes };
+    await syncing;
+    unsynced = 0;
+    syncing = Promise.resolve(files[current]?.datasync()).then(() => onSynced?.(synced));
+    // The next sync, or the end, reports its failure.
+    void Promise.allSettled([syncing]);
+  };
+  try {
+    for (const path of paths) files.push(path === undefined ? undefined : await open(path, 'r+'));
+    await read(async (position, start, data) => {
+      for (; current < position; current++) await beginSync('all');
+      bytes += data.length;
+      const file = files[position];
+      if (file === undefined) return;
+      for (const { offset, length } of filled(data, 1)) {
+        for (let done = 0; done < length; ) {
+          done += (await file.write(data, offset + done, length - done, start + offset + done)).bytesWritten;
+        }
+        unsynced += length;
+      }
+      if (unsynced >= SYNC_BYTES) await beginSync(start + data.length);
+    });
+    await syncing;
+    for (const file of files) await file?.sync();
+  } finally {
+    await Promise.allSettled([syncing]);
+    for (const file of files) await file?.close();
+  }
+}
