@@ -112,6 +112,8 @@ export async function tryMirroredGuest(t: Test, scene: RecordScene, engine: Engi
   await scene.ctl('host set n2 --label first=yes');
   for (const [name, step] of Object.entries(STEPS)) {
     await t.test(name, { timeout }, (t) => step(t, scene, engine));
-    if (!t.passing()) return;
+    if (t.passing()) continue;
+    t.comment(await scene.ctl('events'));
+    return;
   }
 }

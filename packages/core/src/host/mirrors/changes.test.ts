@@ -38,7 +38,7 @@ await t.test('both images grow, then the device, and the guest hears of it befor
   t.same([steps(1), steps(2)], [['enlarge'], ['enlarge']]);
   t.same([steps(1, large), steps(2, large)], [['grow'], []]);
   t.same(steps(1, large, 400), ['announce']);
-  lab.shownMib = 400;
+  lab.growth = { shownMib: 400 };
   t.same(steps(1, large, 400), ['volumeGrown']);
 });
 
@@ -49,6 +49,16 @@ await t.test('growth needs a peer that is in sync and has room, and tells when i
   lab.apply({ type: 'mirrorBehind', hostId: 1, name });
   t.same(steps(1, { link: 'searching', imageMib: drbdImageMib(400) }), ['volumeGrown']);
   t.match(said(lab.apply({ type: 'volumeGrow', uid, sizeMib: 500 })), 'its image on n2 is out of date');
+});
+
+await t.test('the copy of the new space is no problem of its growth', async (t) => {
+  const { lab, uid, name, steps } = opened();
+  const large = { imageMib: drbdImageMib(400) };
+  lab.apply({ type: 'volumeGrow', uid, sizeMib: 400 });
+  lab.growth = { begunMib: 400 };
+  lab.apply({ type: 'mirrorBehind', hostId: 1, name });
+  t.same(steps(1, { ...large, link: 'unequal' }, 302), []);
+  t.same(steps(1, { ...large, link: 'searching' }, 302), ['volumeGrown'], 'but a lost connection is');
 });
 
 await t.test(

@@ -6,29 +6,35 @@ import type { ObservedMirror } from '../../ports/mirrors.ts';
 import { hasSmallerPending } from '../volumes/changes.ts';
 import { isRecorded, type MirrorStep } from './step.ts';
 
-/** What a host remembers of its actions on one mirror. */
+/** What a host remembers of the growth of one open mirror. */
 export interface Growth {
+  /** The size in MiB of the last `grow` that it has begun. */
+  readonly begunMib?: number;
   /** The size in MiB that the last `announce` has shown to the guest. */
-  readonly shownMib: number | undefined;
-  /** Why the last action failed. */
-  readonly failure: string | undefined;
+  readonly shownMib?: number;
 }
 
-/** Why the peer holds the growth up. */
-function peerProblem(state: ClusterState, { mirror, link: { peer } }: Mirrored): string | undefined {
+/** Why the peer holds the growth up. `isCopying`: it is behind because the growth itself copies the new space. */
+function peerProblem(
+  state: ClusterState,
+  { mirror, link: { peer } }: Mirrored,
+  isCopying: boolean,
+): string | undefined {
   if (peer === undefined) return undefined;
   const problem = mirror.members.find(({ hostId }) => hostId === peer.hostId)?.problem;
   if (problem !== undefined) return `on ${peer.host}, ${problem}`;
-  return peer.inSync && state.host(peer.hostId)?.reachable === true ? undefined : `it waits for its peer ${peer.host}`;
+  return (peer.inSync || isCopying) && state.host(peer.hostId)?.reachable === true
+    ? undefined
+    : `it waits for its peer ${peer.host}`;
 }
 
-/** The step of a host that has nothing else to do for the mirror. */
+/** The step of a host that has nothing else to do for the mirror. `failure` is why its last action failed. */
 export function growthStep(
   state: ClusterState,
   known: Mirrored,
   found: ObservedMirror | undefined,
   hostId: number,
-  { shownMib = 0, failure }: Growth,
+  { begunMib, shownMib = 0, failure }: Growth & { readonly failure: string | undefined },
 ): MirrorStep {
   const { volume, vm, place } = known;
   const { uid, sizeMib } = volume;
@@ -40,7 +46,8 @@ export function growthStep(
   const report = { type: 'volumeGrown', hostId, uid, sizeMib } as const;
   if (shownMib >= sizeMib) return { command: report };
   if ((found.sizeMib ?? 0) >= sizeMib) return enlarge ?? { work: { type: 'announce', vm: vm.name } };
-  const problem = (failure ?? peerProblem(state, known))?.slice(0, 256);
+  const isCopying = begunMib === sizeMib && (found.drbd?.link === 'unequal' || found.drbd?.link === 'equal');
+  const problem = (failure ?? peerProblem(state, known, isCopying))?.slice(0, 256);
   const news = problem !== undefined && problem !== volume.problem && { command: { ...report, problem } };
   const mayGrow = (found.drbd?.link ?? 'equal') === 'equal' && found.drbd?.isComparing !== true;
   return { ...news, ...(enlarge ?? (mayGrow && { work: { type: 'grow' } })) };

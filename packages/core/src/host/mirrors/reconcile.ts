@@ -16,7 +16,7 @@ import { isLostOrUnapplied } from '../lost-future.ts';
 import { comparisonStep, type Part } from './comparison.ts';
 import { withContent } from './content-step.ts';
 import { answerStep, drbdStep, hasGoodImage } from './drbd-step.ts';
-import { growthStep } from './growth.ts';
+import { type Growth, growthStep } from './growth.ts';
 import { rbdStep } from './rbd-step.ts';
 import { isBusy, type MirrorProposal, type MirrorStep } from './step.ts';
 
@@ -33,8 +33,7 @@ export interface MirrorInput {
   readonly storageAddress: string | null | undefined;
   /** Whether this host has deleted its part of a mirror. */
   readonly isRemoved: (name: string) => boolean;
-  /** The size in MiB that the last `announce` of a mirror has shown to its guest. */
-  readonly shownMib: (name: string) => number | undefined;
+  readonly growth: (name: string) => Growth | undefined;
   readonly wallMs: number;
   /** The last part of a comparison that DRBD has finished here. */
   readonly ended: Part | undefined;
@@ -101,7 +100,7 @@ function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
     if (isBusy(step)) return step;
     const comparing = comparisonStep(known, found, host.id, input);
     if (isBusy(comparing)) return comparing;
-    return growthStep(state, known, found, host.id, { shownMib: input.shownMib(name), failure });
+    return growthStep(state, known, found, host.id, { ...input.growth(name), failure });
   };
   if (engine === 'rbd') return [stepOf((one) => rbdStep(one, found, host.id, failures))];
   const member = members.find(({ hostId }) => hostId === host.id);

@@ -8,6 +8,7 @@ import type { FoundMirrors, MirrorAction, ObservedMirror } from '../../ports/mir
 import { Attempts } from '../attempts.ts';
 import { type Schedule, type Turn, type WholeTurn, Worker } from '../worker.ts';
 import { ComparedPart } from './comparison.ts';
+import type { Growth } from './growth.ts';
 import { reconcileMirrors } from './reconcile.ts';
 
 /** A VM may be waiting, so the delays are short. */
@@ -34,7 +35,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
   /** The last action of each lane, while the reconciler keeps asking for it. */
   readonly #attempts = new Attempts<{ readonly failure?: string }>(AGAIN);
   readonly #removed = new Set<string>();
-  readonly #shownMib = new Map<string, number>();
+  readonly #growths = new Map<string, Growth>();
   readonly #part = new ComparedPart();
   #hasDrbd = false;
   #observed: ReadonlyMap<string, ObservedMirror> | undefined;
@@ -70,7 +71,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
     if (outcome.ok && type === 'remove') this.#removed.add(mirror.name);
     // A former peer may become the peer again.
     if (type === 'setUp') this.#removed.delete(mirror.name);
-    if (outcome.ok && type === 'announce') this.#shownMib.set(mirror.name, mirror.sizeMib);
+    if (outcome.ok && type === 'announce') this.#growths.set(mirror.name, { shownMib: mirror.sizeMib });
     if (!outcome.ok)
       this.host.ports.journal.log('warn', 'host.mirrorFailed', { mirror: mirror.name, action: type, ...failure });
   }
@@ -104,7 +105,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
       wallMs,
       ended: this.#part.ended,
       isRemoved: (name) => this.#removed.has(name),
-      shownMib: (name) => this.#shownMib.get(name),
+      growth: (name) => this.#growths.get(name),
       failure: (name) => {
         const last = this.#attempts.get(name);
         return last?.failure === undefined ? undefined : { message: last.failure, count: last.attempts };
@@ -115,13 +116,13 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
     for (const action of actions) {
       if (mustWait(action, busy.get(laneOf(action))) || this.#attempts.isWaiting(laneOf(action), action.type, nowMs))
         continue;
+      if (action.type === 'grow') this.#growths.set(action.mirror.name, { begunMib: action.mirror.sizeMib });
       this.#begin(state, action, nowMs);
     }
     for (const { key, command } of proposals) this.host.offer(key, command);
     const wanted = new Set([...busy.keys(), ...actions.map(laneOf)]);
     this.#attempts.forget((lane, { notBeforeMs }) => !wanted.has(lane) && nowMs >= notBeforeMs);
     for (const name of this.#removed) if (state.table('mirror').get(name) === undefined) this.#removed.delete(name);
-    for (const name of this.#shownMib.keys())
-      if (this.#observed.get(name)?.isOpen !== true) this.#shownMib.delete(name);
+    for (const name of this.#growths.keys()) if (this.#observed.get(name)?.isOpen !== true) this.#growths.delete(name);
   }
 }

@@ -1,5 +1,6 @@
 /** A cluster for tests of mirrors. Invariants are checked after every entry. */
 import type { Part } from '../../host/mirrors/comparison.ts';
+import type { Growth } from '../../host/mirrors/growth.ts';
 import { reconcileMirrors } from '../../host/mirrors/reconcile.ts';
 import type { MirrorEngine } from '../../model/mirror.ts';
 import type { VmSpecInput } from '../../model/vm.ts';
@@ -52,8 +53,8 @@ export class MirrorLab extends JudgedCluster {
     });
   }
 
-  /** The size that hosts have shown to guests. */
-  shownMib: number | undefined;
+  /** What the hosts remember of a growth. */
+  growth: Growth | undefined;
   /** The clock of the hosts, and the last part that they have compared. */
   wallMs = SAMPLE_START_MS;
   ended: Part | undefined;
@@ -145,7 +146,7 @@ export class MirrorLab extends JudgedCluster {
       wallMs: this.wallMs,
       ended: this.ended,
       isRemoved: () => false,
-      shownMib: () => this.shownMib,
+      growth: () => this.growth,
       failure: () => (count === 0 ? undefined : { message: 'it failed', count }),
     };
     const { actions, proposals } = reconcileMirrors({
