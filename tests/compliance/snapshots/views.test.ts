@@ -232,6 +232,14 @@ await t.test('on ext4, the view of a stopped VM is its file, until that changes'
   t.notOk((await readFile(join(hosts.paths[0], 'snapshots/s3/v1-0/view.json'), 'utf8')).includes('qemu'));
 });
 
+await t.test('on ext4, a stopped VM needs no room for its backup', async (t) => {
+  const hosts = await aged(t, 'ext4');
+  const { bavail, bsize } = await statfs(hosts.paths[0]);
+  await tool('fallocate', '-l', String(bavail * bsize - 8 * MIB), join(hosts.paths[0], 'filler'));
+  await hosts.take('s1');
+  t.ok(await has(hosts.source, 's1', await hosts.contents()));
+});
+
 const CHANGE = fc.record({
   verb: fc.constantFrom('write -q -P 5', 'write -q -P 6', 'write -q -z', 'write -q -z -u', 'discard -q'),
   drive: fc.nat(1),

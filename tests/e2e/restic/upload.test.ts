@@ -105,10 +105,11 @@ for (const isForOldHosts of [false, true]) {
       t.ok(await vm.isCurrent(second.id, { position: 0, offset: 60 * MIB }));
 
       const guide = await readFile(new URL('../../../docs/guides/backups.md', import.meta.url), 'utf8');
-      const recipe = /```\n(truncate[^`]+)```/.exec(guide)?.[1]?.replace('20G', '81M');
+      const recipe = /```\n(test -f[^`]+)```/.exec(guide)?.[1]?.replace('20480M', '81M');
+      const [, selection = ''] = /^restic restore (.+) --target/m.exec(guide) ?? [];
       const plain = ['--no-cache', '--repo', vm.path, '--password-file', vm.target.settings.keyFile];
       const out = join(vm.home, 'out');
-      await must(['restic', ...plain, 'restore', second.id, '--target', out]);
+      await must(['restic', ...plain, 'restore', ...selection.split(' '), '--target', out]);
       await must(['env', '-C', out, 'sh', '-ec', `${recipe}`]);
       t.equal((await run(['cmp', vm.image.path, join(out, 'data.img')])).code, 0);
       t.equal(JSON.parse(await readFile(join(out, 'vm.json'), 'utf8')).format, isForOldHosts ? 1 : 2);

@@ -16,13 +16,15 @@ import { copy } from './copy.ts';
 import { receiveFile, restore, verify } from './read.ts';
 import { checkRepository, forget, isAppendOnly } from './repository.ts';
 import { Restic, ResticError } from './restic.ts';
-import { type ResticHost, resticHost } from './restic-host.ts';
+import { cacheOf, type ResticHost, resticHost } from './restic-host.ts';
 import { save, sendFile } from './save.ts';
 import { MEMORY_DIRECTORY } from './tree-stage.ts';
 import type { Work } from './work.ts';
 
 /** Fewest ms between two reports of an action's progress. */
 const MOVED_MS = 1_000;
+/** A check has a cache of its own, which stays when restic is killed. */
+const CHECK_CACHE = 'restic-check-cache-';
 
 /** What the driver needs of its host. */
 export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'mirrors'> {
@@ -89,7 +91,7 @@ export class BackupDriver implements BackupPort {
   readonly #options: BackupDriverOptions;
   readonly #host: ResticHost;
   readonly #running = new Map<number, { readonly job: string; abort(): void; readonly ended: Promise<void> }>();
-  /** The removal of the stages that an earlier n3xd has left, by directory. None of them rejects. */
+  /** The removal of what an earlier n3xd has left, by directory. None of them rejects. */
   readonly #sweeps = new Map<string, Promise<void>>();
   /** Undefined unless it is started. */
   #unsubscribe: (() => void) | undefined;
@@ -107,8 +109,10 @@ export class BackupDriver implements BackupPort {
       reset: () => this.#sweepJobs(true),
     });
     for (const directory of [this.#home, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
-      this.#sweeps.set(directory, this.#sweep(directory));
+      // Earlier builds had their stages in the pools, and at first one for all targets.
+      this.#sweeps.set(directory, this.#sweep(directory, this.#stagePrefix));
     }
+    this.#sweeps.set(cacheOf(this.#host), this.#sweep(cacheOf(this.#host), CHECK_CACHE));
   }
 
   /** Ends all work. The jobs stay in the log, and the next n3xd goes on with them. */
@@ -167,11 +171,10 @@ export class BackupDriver implements BackupPort {
     return this.#unsubscribe !== undefined && job !== undefined && isActive(job);
   }
 
-  async #sweep(directory: string): Promise<void> {
+  async #sweep(directory: string, prefix: string): Promise<void> {
     try {
-      // Earlier builds had their stages in the pools, and at first one for all targets.
-      const stages = (await readdir(directory)).filter((name) => `${name}-`.startsWith(this.#stagePrefix));
-      for (const name of stages) await rm(join(directory, name), { recursive: true, force: true });
+      const names = (await readdir(directory)).filter((name) => `${name}-`.startsWith(prefix));
+      for (const name of names) await rm(join(directory, name), { recursive: true, force: true });
     } catch (error) {
       if (isMissing(error)) return;
       this.#options.journal.log('warn', 'backup.sweepFailed', { directory, error: describeError(error) });
@@ -216,6 +219,7 @@ export class BackupDriver implements BackupPort {
         report();
       },
     };
+    await this.#sweeps.get(cacheOf(this.#host));
     const outcome = await act(work, action).then(
       (result): BackupOutcome => ({ ...result, ok: true }),
       (error: unknown) => failure(error, name),

@@ -44,6 +44,11 @@ export function resticHost(
   return { name, directory, limits, journal, runs, locks: new LockWatch(runs, limits.staleMs) };
 }
 
+/** The folder of restic's caches. */
+export function cacheOf({ directory }: ResticHost): string {
+  return join(directory, 'cache');
+}
+
 /** A limit, for a message. */
 export function limitText(ms: number): string {
   return ms < 120_000 ? `${Math.round(ms / 1000)} s` : `${Math.round(ms / 60_000)} minutes`;

@@ -1,11 +1,10 @@
 /** One process of restic. It is ended when it stalls, loses its lock, or repeats a request in vain. */
-import { join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { exec, type RunResult, signalGroup, signalProcess } from '../base/exec.ts';
 import { pause } from '../base/waiting.ts';
 import type { Access } from './credentials.ts';
 import type { OwnRun } from './own-runs.ts';
-import { limitText, type ResticHost } from './restic-host.ts';
+import { cacheOf, limitText, type ResticHost } from './restic-host.ts';
 import { type Finding, findingOf, losesLock, mayLeaveLock, type Retry, retryIn } from './restic-words.ts';
 import { Stall } from './stall.ts';
 
@@ -26,6 +25,20 @@ const LINE_MAX = 8192;
 const REQUESTS_MAX = 10_000;
 /** The commands that need the repository for themselves. */
 const EXCLUSIVE = new Set(['check', 'forget', 'prune']);
+
+/** The commands that write into a repository that exists. */
+const WRITING = new Set(['backup', 'copy', 'forget', 'prune']);
+/**
+ * restic writes into a directory through this descriptor. By its path, it would go on below the mount point of a disk that
+ * somebody has unmounted, and report a snapshot whose data is in two places.
+ */
+const PINNED = '/proc/self/fd/9';
+const PIN = [
+  '/bin/sh',
+  '-c',
+  `{ command exec 9<"$RESTIC_REPOSITORY"; } 2>/dev/null && RESTIC_REPOSITORY=${PINNED}; exec "$@"`,
+  'sh',
+];
 
 /** Options of one run. */
 export interface ResticRun {
@@ -78,6 +91,8 @@ class ResticProcess {
   readonly #stall: Stall;
   readonly #locks: boolean;
   readonly #isExclusive: boolean;
+  /** The directory that it writes to. */
+  readonly #pinned: string | undefined;
   readonly #givenUp = new AbortController();
   readonly #over = new AbortController();
   readonly #abandoned = Promise.withResolvers<RunResult>();
@@ -96,17 +111,20 @@ class ResticProcess {
     this.#stall = new Stall(launch.host.limits.stallMs);
     this.#locks = !launch.args.includes('--no-lock');
     this.#isExclusive = EXCLUSIVE.has(launch.args[0] ?? '');
+    const [repository] = launch.repositories;
+    this.#pinned = WRITING.has(launch.args[0] ?? '') && repository?.startsWith('/') ? repository : undefined;
   }
 
   async run(): Promise<Ended> {
     const { host, access, args, signal, cwd = '/', output, prefix = [] } = this.#launch;
-    const cache = join(host.directory, 'cache');
+    const cache = cacheOf(host);
     const fromMs = Date.now();
     // Deleting files moves few bytes, so restic's counters must show that it goes on.
     const showsCounters = this.#isExclusive || this.#launch.onLine !== undefined;
     const env = showsCounters ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
     let watching: Promise<OwnRun[]> | undefined;
-    const running = exec([...PREFIX, ...prefix, 'restic', '--cache-dir', cache, ...access.options, ...args], {
+    const pin = this.#pinned === undefined ? [] : PIN;
+    const running = exec([...PREFIX, ...prefix, ...pin, 'restic', '--cache-dir', cache, ...access.options, ...args], {
       env,
       timeoutMs: RUN_MS,
       keepBytes: OUTPUT_BYTES_MAX,
@@ -125,7 +143,12 @@ class ResticProcess {
     const own = (await watching) ?? [];
     const mayLeave = this.#timers.length > 0 || mayLeaveLock(result);
     for (const run of own) await (mayLeave ? host.runs.close(run) : host.runs.drop([run]));
-    return this.#judge(result, cache);
+    return this.#judge({ ...result, stderr: this.#withPath(result.stderr) }, cache);
+  }
+
+  /** restic's words, with the path that the user knows. */
+  #withPath(text: string): string {
+    return text.replaceAll(PINNED, () => this.#pinned ?? PINNED);
   }
 
   #judge(result: RunResult, cache: string): Ended {
@@ -192,7 +215,7 @@ class ResticProcess {
     }
     const lines = (this.#rest + chunk.toString()).split('\n');
     this.#rest = (lines.pop() ?? '').slice(0, LINE_MAX);
-    for (const line of lines) {
+    for (const line of lines.map((one) => this.#withPath(one))) {
       const retry = retryIn(line);
       if (retry !== undefined) this.#stall.retried();
       if (retry === undefined ? losesLock(line) : this.#isInVain(retry)) this.#giveUp({ line, retry });

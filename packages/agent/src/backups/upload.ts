@@ -124,6 +124,8 @@ class Uploader {
     const { restic, stage, manifest, facts } = this.#upload;
     const args = [
       ...['backup', '--json', '--quiet', '--ignore-inode', '--ignore-ctime', '--host', facts.cluster],
+      // This removes the cache of a target that has not been used for 30 days.
+      '--cleanup-cache',
       ...['--time', new Date(manifest.atMs).toISOString().slice(0, 19).replace('T', ' ')],
       ...['--tag', [...tags, ...tagsOf(manifest, facts)].join(',')],
       ...(parentId === undefined ? ['--force', '.'] : ['--parent', parentId, '.']),

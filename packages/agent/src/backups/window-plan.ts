@@ -121,12 +121,13 @@ class WindowPlan implements Plan {
       return after.encode();
     });
     const root = folderWith('', [
-      newFile(MANIFEST_FILE, manifest.length, () => manifest),
+      // Whoever restores a step with plain restic must not take it for a backup.
+      ...(isWhole ? [newFile(MANIFEST_FILE, manifest.length, () => manifest)] : []),
       folderWith('volumes', nested(after.folders(), filesOf)),
       folderWith(LIST_FOLDER, [newFile(FACTS_FILE, text.length, () => text), lastFile]),
     ]);
     const knownFiles = before.count() - taken.replaced;
-    return { isWhole, tree: { root, lastFile, newFiles: taken.files + 3, knownFiles } };
+    return { isWhole, tree: { root, lastFile, newFiles: taken.files + (isWhole ? 3 : 2), knownFiles } };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -8,8 +8,9 @@ import type { NixOptions } from './nix-calls.ts';
 /** A repository on this host that is missing. For a locked one, Git says so, and Nix then blames the revision. */
 const NO_REPOSITORY =
   /^fatal: '(\/[^']*)' does not appear to be a git repository$[\s\S]* of repository 'file:\/\/\1'|error: Git repository "(\/[^"]*)" does not exist/m;
-/** Failures of a build that say nothing about what is built: a cache or the daemon of Nix broke off. */
-const BROKEN_OFF = /^error: (?:Nix daemon disconnected|unexpected end-of-file|some substitutes for the outputs)/i;
+/** Failures of a build that say nothing about what is built: a cache or the daemon of Nix broke off, or garbage was collected. */
+const BROKEN_OFF =
+  /^error: (?:Nix daemon disconnected|unexpected end-of-file|some substitutes for the outputs|path '[^']+' is not valid)/i;
 /** A source that could not be downloaded, in the log of its build: codes of curl(1) for a network that does not work. */
 const OFFLINE = /> curl: \((?:5|6|7|28|35|52|55|56)\)/;
 /** A builder that got SIGKILL, as Nix or the builder's shell sees it. */

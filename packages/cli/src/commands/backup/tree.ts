@@ -14,7 +14,7 @@ const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4
 const KEY_FILE = ['--key-file <path>', 'the password that encrypts the repository'] as const;
 const NO_SECRETS = ['--no-secrets', "do not let its key open the cluster's secrets"] as const;
 const JOB = { until: 'the job has ended', waits: true } as const;
-const FULL_COPY = 'A pool without instant snapshots, as on ext4, needs free space for a full copy of the data.';
+const FULL_COPY = 'A share on ext4, and a mirror of a stopped VM, need free space in the pool for a full copy.';
 const NEW_VM = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
 addresses and host ports. If no host can keep one of its settings, it comes back without that, and a note says how to
 put it back.`;

@@ -135,11 +135,12 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
   const saved = results[0]?.state;
   const unsaved = saved?.failure === undefined ? '' : `; the cluster's state is not saved: ${saved.failure}`;
   const host = state.host(job.hostId);
+  const again = begun.isRepeated ? ' in the last attempt' : '';
   const isViewed = snapshot !== undefined && hasViewed(snapshot, job.hostId);
   const isBase = isViewed || snapshot?.parts.every(({ pool }) => host && poolAbilities(host, pool)?.changes) === true;
   return {
     ...succeeded(
-      `read ${sizeText(bytes)}, stored ${sizeText(made.addedBytes)} of new data${noteOf(snapshot)}${unsaved}`,
+      `read ${sizeText(bytes)}, stored ${sizeText(made.addedBytes)} of new data${again}${noteOf(snapshot)}${unsaved}`,
     ),
     ...(saved && { state: saved }),
     made: { id: made.id, atMs: manifest.atMs, isBase },

@@ -118,6 +118,20 @@ t.test('a schedule goes on after a clock was far ahead, and repeats a failure', 
   t.equal(lab.due(slotMs), 1);
 });
 
+t.test('a full pool leaves the record of changes alone, which takes no room', async (t) => {
+  const lab = new BackedUp();
+  lab.makesViews = true;
+  lab.run(NOW);
+  lab.end('backup');
+  const base = lab.db.backups?.good[0]?.base;
+  lab.run(NOW);
+  lab.run({ type: 'backupEnd', ...lab.job('backup'), ok: false, message: '', bytes: 0, isPoolFull: true });
+  t.same(
+    lab.all('backup').map(({ id }) => id),
+    [base],
+  );
+});
+
 t.test('the snapshot of the last backup never blocks the next', async (t) => {
   const lab = new BackedUp();
   const backUp = () => {

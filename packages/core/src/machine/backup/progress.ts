@@ -2,6 +2,7 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type BackupJob, isActive } from '../../model/backup-job.ts';
+import { hasViewed } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { shortId } from '../../model/vm-backups.ts';
 import { inForce } from '../in-force.ts';
@@ -151,8 +152,10 @@ export function dropSnapshots(tx: Transaction): number {
 function dropBases(tx: Transaction, job: BackupJob, { isPoolFull }: Outcome): boolean {
   const vm = vmOf(tx, job);
   const hasFailed = tx.state.table('snapshot').get(job.snapshot ?? '')?.failure !== undefined;
-  const bases =
+  const idle =
     vm !== undefined && (hasFailed || isPoolFull) && inForce(tx.state, 6) ? idleBases(tx.state, vm, job) : [];
+  // An ended view takes no room.
+  const bases = idle.filter((base) => !hasViewed(base, base.hostId));
   for (const base of bases) tx.delete(base);
   return bases.length > 0;
 }

@@ -15,6 +15,8 @@ import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 
 /** Time in ms between two checks of the pools. */
 const POLL_MS = 10_000;
+/** An open view fills its pool as fast as its guest writes. So the pause is then only this many ms, or 20 times the check. */
+const VIEW_POLL_MS = 1_000;
 /** Time in ms that actions get when n3xd ends. */
 const CLOSE_MS = 2_000;
 
@@ -41,11 +43,15 @@ export class SnapshotDriver implements SnapshotPort {
   readonly #unreadable = new Set<string>();
   /** Why the last drop of a snapshot has failed, by id. */
   readonly #undropped = new Map<string, string>();
+  #hasViews = false;
   readonly #watcher = new Watcher({
     inspect: () => this.#options.snapshots.list((id, error) => this.#isUnreadable(id, error)),
-    report: (found) => this.#options.onObserved(found),
+    report: (found) => {
+      this.#hasViews = found.some(({ isView, isWhole }) => isView === true && isWhole);
+      this.#options.onObserved(found);
+    },
     onError: (error) => this.#options.journal.log('error', 'snapshot.lookFailed', { error: String(error) }),
-    pollMs: POLL_MS,
+    pollMs: (tookMs) => (this.#hasViews ? Math.min(POLL_MS, Math.max(VIEW_POLL_MS, 20 * tookMs)) : POLL_MS),
   });
 
   constructor(options: SnapshotDriverOptions) {

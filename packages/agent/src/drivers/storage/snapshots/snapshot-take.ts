@@ -111,7 +111,7 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   const files = guest === undefined && mayStayView ? await filesToView(found) : [];
   const viewed = [...files, ...drives.map(({ volume }) => volume)].map(({ uid }) => uid);
   const views = [...files, ...drives.flatMap(({ volume, isView }) => (isView ? volume : []))].map(({ uid }) => uid);
-  const copyPools = await checkPools(snapshots, found, action, views);
+  const copyPools = await checkPools(snapshots, found, action, { views, isStopped: guest === undefined });
   for (const { volume } of devices) copyPools.add(volume.pool);
   const shares = held.use(new MountedShares(context.vmHost, found, copyPools));
   await shares.flush();
@@ -274,7 +274,7 @@ async function checkPools(
   snapshots: SnapshotStore,
   found: readonly FoundVolume[],
   action: Take,
-  views: readonly string[],
+  { views, isStopped }: { readonly views: readonly string[]; readonly isStopped: boolean },
 ): Promise<Set<string>> {
   const copying = new Set<string>();
   for (const pool of new Set(found.map((volume) => volume.pool))) {
@@ -285,6 +285,9 @@ async function checkPools(
       throw new DriverFailure('Unsupported', `the pool ${pool} cannot take snapshots${why}`, false);
     }
     if (can.snapshots === 'copy') copying.add(pool);
+    // The files of a stopped guest are read in place, so its backup works in a pool that is nearly full.
+    if (isStopped && volumes.every(({ uid, stamp }) => views.includes(uid) || isOfMachine(stamp)) && views.length > 0)
+      continue;
     const usedBytes = volumes.reduce((sum, volume) => sum + (views.includes(volume.uid) ? 0 : volume.usedBytes), 0);
     const promisedMib = action.volumes.find((volume) => volume.pool === pool)?.promisedMib;
     await (can.snapshots === 'copy' ? snapshots.checkRoom(pool, usedBytes, promisedMib) : snapshots.checkRoom(pool, 0));
