@@ -14,7 +14,21 @@ t.test('durations as people write them', async (t) => {
 });
 
 t.test('anything else is refused', async (t) => {
-  for (const text of ['', 'soon', '10', 's', '1w', '-1s', '1h 30m', '1,5h', '1e3s']) {
+  for (const text of ['', 'soon', '10', 's', '1M', '-1s', '1h 30', '5 mins', 'infinity', '1,5h', '1e3s']) {
     t.equal(parseDurationMs(text).ok, false, text);
+  }
+});
+
+t.test("systemd's spellings", async (t) => {
+  for (const [text, seconds] of [
+    ['5min', 300],
+    ['30sec', 30],
+    ['1h 30min', 5400],
+    ['2 hours', 7200],
+    ['55s500msec', 55.5],
+    ['1w', 604_800],
+    ['1y 12month', 63_115_200],
+  ] as const) {
+    t.same(parseDurationMs(text), { ok: true, ms: seconds * 1000 }, text);
   }
 });

@@ -1,22 +1,34 @@
-/** Durations as users write them: `500ms`, `90s`, `1h30m`, `7d`. */
+/** Durations as users write them: `500ms`, `90s`, `1h30m`, `7d`, and systemd's `5min` and `1 hour 30 min`. */
 
 /** Result of reading a duration. */
 export type DurationResult =
   | { readonly ok: true; readonly ms: number }
   | { readonly ok: false; readonly reason: string };
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** The units of systemd.time(7) from ms on, without `M`: that is a month there, and a typo for a minute here. */
+const SPELLINGS: readonly (readonly [RegExp, number])[] = [
+  [/^(?:ms|msec)$/, 1],
+  [/^(?:s|sec|seconds?)$/, 1000],
+  [/^(?:m|min|minutes?)$/, 60_000],
+  [/^(?:h|hr|hours?)$/, 3_600_000],
+  [/^(?:d|days?)$/, 86_400_000],
+  [/^(?:w|weeks?)$/, 604_800_000],
+  [/^months?$/, 2_629_800_000],
+  [/^(?:y|years?)$/, 31_557_600_000],
+];
+const PART = /(\d{1,15}(?:\.\d+)?) *([a-z]+) */gy;
 
 /** Reads a duration into whole ms. The reason of a refusal says what would be right. */
 export function parseDurationMs(text: string): DurationResult {
   const written = text.trim();
-  if (!/^(\d{1,15}(\.\d+)?(ms|s|m|h|d))+$/.test(written)) {
-    return { ok: false, reason: `"${text}" is not a duration: write for example 90s, 30m, 1h30m or 7d` };
-  }
   let ms = 0;
-  for (const [, amount, unit] of written.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/g)) {
-    ms += Number(amount) * (UNIT_MS[unit ?? ''] ?? 0);
+  for (const [, amount, unit = ''] of written.matchAll(PART)) {
+    ms += Number(amount) * (SPELLINGS.find(([spelling]) => spelling.test(unit))?.[1] ?? Number.NaN);
   }
+  if (written === '' || written.replace(PART, '') !== '' || Number.isNaN(ms))
+    return { ok: false, reason: `"${text}" is not a duration: write for example 90s, 30m, 1h30m or 7d` };
   return { ok: true, ms: Math.round(ms) };
 }
 

@@ -22,7 +22,7 @@ t.test('durations', async (t) => {
   ] as const) {
     t.equal(parseDuration('--timeout', text), ms, text);
   }
-  for (const text of ['', 'soon', '10', '-1s', '1 s', '1w', '0s', '1000d', '1s2', 's'].filter(
+  for (const text of ['', 'soon', '10', '-1s', '1 S', '1M', '0s', '1000d', '1s2', 's'].filter(
     (text) => text !== '10',
   )) {
     t.throws(() => parseDuration('--timeout', text), { ...usage, message: /^--timeout: "/ }, text);

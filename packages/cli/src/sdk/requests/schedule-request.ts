@@ -1,5 +1,6 @@
 /** The flags of a backup schedule. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
+import { parseDurationMs } from '@n3x/core/model/duration';
 import { parseRetention, type Retention } from '@n3x/core/model/retention';
 import { plainTime } from '@n3x/core/model/spellings';
 import { UsageError } from '../errors/usage-error.ts';
@@ -47,8 +48,9 @@ export function readSelect(given: readonly string[]): Record<string, string> {
 }
 
 function readDays(flag: string, text: string): number {
-  const days = Number(/^(\d+)d$/.exec(text.trim())?.[1]);
-  if (days >= 1 && days <= 366) return days;
+  const span = parseDurationMs(text);
+  const days = span.ok ? span.ms / 86_400_000 : 0;
+  if (Number.isInteger(days) && days >= 1 && days <= 366) return days;
   throw new UsageError(`--${flag}: "${text}" is no number of days: write 1d to 366d, or turn it off with --no-${flag}`);
 }
 
