@@ -23,7 +23,7 @@ t.test('a plan changes nothing, a failed apply leaves no trace, and a second app
     const objects = () => [...state.objects()].filter(({ kind }) => kind !== 'request');
     for (let round = 0; round < 12; round++) {
       const name = COLLECTIONS[random.below(2)] ?? '';
-      const request = randomFiles(random, name);
+      const request = randomFiles(random, name, state);
       const before = objects();
       const { view, command } = complete(planCollection(state, name, request, context));
       if (view.objects.some(({ action }) => action === 'refuse')) continue;
@@ -42,6 +42,6 @@ t.test('a plan changes nothing, a failed apply leaves no trace, and a second app
 });
 
 t.test('racing applies do what they have shown, or nothing', async (t) => {
-  const least = { applies: 30, outdatedPlans: 10, appliesTakenBack: 1, pruned: 10 };
-  holds(t, 'collections', ['calm', 'default', 'flaky'], least);
+  const least = { applies: 30, outdatedPlans: 10, appliesTakenBack: 1, pruned: 10, volumesApplied: 5 };
+  holds(t, 'collections', ['calm', 'default', 'flaky', 'calm', 'default'], least);
 });

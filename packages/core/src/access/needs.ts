@@ -56,6 +56,7 @@ const STEP_ROUTES = {
   imageDelete: 'deleteImage',
   vmProtect: 'protectVm',
   vmCreate: 'createVm',
+  volumeCreate: 'createVolume',
   vmUpdate: 'updateVm',
   vmDelete: 'deleteVm',
   vmSetCreate: 'createSet',
@@ -165,7 +166,11 @@ export function itemNeeds(state: ClusterState, collection: string, item: Item): 
   const before = findDeclarable(state, item);
   const takes = owns && before !== undefined && before.collection?.name !== collection;
   const project = projectOfObject(state, kind, name);
-  const routes = [...steps.map(routeOf), ...(takes ? [CHANGED_BY[kind]] : [])];
+  // `contentNeeds` has the need of a new volume, under the volume's own name.
+  const routes = [
+    ...steps.filter(({ type }) => type !== 'volumeCreate').map(routeOf),
+    ...(takes ? [CHANGED_BY[kind]] : []),
+  ];
   const ofVolumes = (item.volumes ?? []).flatMap((volume) => [
     ...(volume.sizeMib === undefined ? [] : [vmVolumeNeed('volume.grow', name, volume.name)]),
     ...(volume.settings === undefined ? [] : [vmVolumeNeed('volume.set', name, volume.name)]),

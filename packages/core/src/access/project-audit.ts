@@ -16,7 +16,7 @@ const INTO_A_VM: ReadonlySet<string> = new Set(['volumeAttach', 'backupRestore']
 /** The project of a step of an apply, which the log has as `COMMAND:NAME`. Objects of the cluster have none. */
 function projectOfStep(step: string): string | undefined {
   const [command = '', name = ''] = step.split(':');
-  if (/^(?:vm|image|backupSchedule)/.test(command)) return projectOf(name);
+  if (/^(?:vm|volume|image|backupSchedule)/.test(command)) return projectOf(name);
   return command.startsWith('project') ? name : undefined;
 }
 

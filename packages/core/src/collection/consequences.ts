@@ -11,6 +11,7 @@ import { DECLARED_MAX } from '../model/collection.ts';
 import type { Note } from '../model/note.ts';
 import { type Vm, vmPriority } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, type VmSet } from '../model/vm-set.ts';
+import { addedVolumeNotes } from '../notes/added-volumes.ts';
 import { notesOn } from '../notes/notes.ts';
 import { effectNotes, specOf } from '../notes/vm-change.ts';
 import { placeTogether } from '../scheduler/set-placement.ts';
@@ -32,13 +33,21 @@ export function addNotes(planned: Planned, notes: readonly Note[]): void {
   }
 }
 
+/** A guest that gets its new disks while it runs has a new build too, but only for its next start. */
+function effectsOn(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
+  const revision = after.kind === 'vm' && after.power === 'running' ? after.revision : undefined;
+  if (revision?.live === undefined || revision.index !== state.index) return effectNotes(before, after);
+  return [{ code: 'NoRestart', message: 'the running guest gets its new disks without a restart' }];
+}
+
 /** Adds the notes of a new or changed object. `state` is the state after the plan, whose objects may need each other. */
 export function addConsequences(state: ClusterState, planned: Planned, before: Declarable | undefined): void {
   const after = findDeclarable(state, planned);
   if (after === undefined || !['create', 'change'].includes(planned.action)) return;
-  const effects = before !== undefined && 'uid' in before && 'uid' in after ? effectNotes(before, after) : [];
+  const effects = before !== undefined && 'uid' in before && 'uid' in after ? effectsOn(state, before, after) : [];
   planned.restarts = effects.some(({ code }) => code === 'GuestRestarts');
-  addNotes(planned, [...effects, ...notesOn(state, before, after)]);
+  const added = before?.kind === 'vm' && after.kind === 'vm' ? addedVolumeNotes(before.spec, after.spec) : [];
+  addNotes(planned, [...effects, ...added, ...notesOn(state, before, after)]);
 }
 
 /** The members of a set that need a host. Notes why the others cannot be created. */

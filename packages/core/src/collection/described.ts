@@ -10,9 +10,20 @@ import { volumeCalled } from '../machine/collection/volumes.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { notStoppedRefusal } from '../machine/volume/quiet.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { NEW_CLUSTER_SETTINGS } from '../model/cluster.ts';
-import { chosenMacs, mapVolumes, type Vm, type VmSpec, type Volume, vmVolumes } from '../model/vm.ts';
+import {
+  chosenMacs,
+  isFenced,
+  mapVolumes,
+  type Vm,
+  type VmSpec,
+  type Volume,
+  vmVolumes,
+  withVolumeSpecs,
+} from '../model/vm.ts';
+import { declaredVolumes } from '../model/vm-data.ts';
 import { DEFAULT_POOL } from '../model/volume.ts';
 
 type DeclaredVm = Extract<Declaration, { kind: 'vm' }>;
@@ -48,9 +59,19 @@ export function describedWhole(object: Declarable): Declaration {
   return { ...described(object), ...(object.kind === 'vm' && settingsOf(object)) };
 }
 
+/** A first volume changes the default of `failover`, but a process keeps the rule that it was started under. */
+function withRunningFailover(state: ClusterState, vm: Vm, declared: VmSpec): VmSpec {
+  const isOffByVolumes = !isFenced(declared) && isFenced(withVolumeSpecs(declared, []));
+  // A file that ends a failover which could really happen must not be taken as unchanged.
+  const hasCopies = vm.spec.maxLossSeconds !== undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
+  if (!isOffByVolumes || !isFenced(vm.spec) || hasCopies || !inForce(state, 8)) return declared;
+  const mayRun = vm.assignment !== null && notStoppedRefusal(state, vm, '') !== undefined;
+  return mayRun ? { ...declared, failover: 'restart' } : declared;
+}
+
 /** The spec to store for a declared one. A volume keeps its entry if the file describes it as it is, or lets it grow. */
 export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSpec {
-  return mapVolumes(declared, (volume) => {
+  return mapVolumes(withRunningFailover(state, vm, declared), (volume) => {
     const stored = volumeSpecs(vm.spec).find(({ name }) => name === volume.name);
     if (stored === undefined) return volume;
     const now = asItIs(vm, stored);
@@ -71,7 +92,9 @@ export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSp
 export function volumeChanges(state: ClusterState, declared: DeclaredVm): VolumeChange[] {
   const vm = state.vm(declared.name);
   const settings = new Map(Object.entries(declared.volumes ?? {}));
-  return volumeSpecs(declared.spec).flatMap(({ name, sizeMib }) => {
+  // The guest's own configuration declares these, so a file gives them only their settings.
+  const ofGuest = declaredVolumes(vm ?? {});
+  return [...volumeSpecs(declared.spec), ...ofGuest].flatMap(({ name, sizeMib }) => {
     const real = volumeCalled(state, declared, name);
     const stored = vm && volumeSpecs(vm.spec).find((one) => one.name === name);
     const isLarger = stored !== undefined && real !== undefined && sizeMib > real.sizeMib;

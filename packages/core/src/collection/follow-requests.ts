@@ -5,7 +5,9 @@ import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { parseJson } from '../base/json.ts';
 import { findDeclarable, isDeleting, referenceText } from '../machine/collection/members.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Changing, Follow, FollowItem, FollowStep } from '../model/follow.ts';
+import { type Vm, type VmSpec, withVolumeSpecs } from '../model/vm.ts';
 import { described } from './described.ts';
 
 /** The body that plans the rollout of a commit. Hosts that have left since its plan are left out. */
@@ -24,6 +26,14 @@ function declarationIn(item: FollowItem): Declaration {
   throw new N3xError(ERROR_CODES.version, `this n3xd cannot read the declaration of ${referenceText(item)}`);
 }
 
+/** A volume that the commit has added stays with its VM. It loses its mount point, so that the guest sees its earlier files. */
+function withPresentVolumes(vm: Vm, earlier: VmSpec): VmSpec {
+  const volumes = volumeSpecs(vm.spec).map(
+    ({ mountPoint: _, ...now }) => volumeSpecs(earlier).find(({ name }) => name === now.name) ?? now,
+  );
+  return withVolumeSpecs(earlier, volumes);
+}
+
 /** The way back deletes nothing, so volumes and sets keep the size that they have grown to. */
 function atPresentSize(state: ClusterState, declared: Declaration): Declaration {
   if (declared.kind === 'vmset')
@@ -33,7 +43,7 @@ function atPresentSize(state: ClusterState, declared: Declaration): Declaration 
     };
   const vm = declared.kind === 'vm' ? state.vm(declared.name) : undefined;
   if (vm === undefined || declared.kind !== 'vm') return declared;
-  const present = described({ ...vm, spec: declared.spec });
+  const present = described({ ...vm, spec: withPresentVolumes(vm, declared.spec) });
   return present.kind === 'vm' ? { ...declared, spec: present.spec } : declared;
 }
 

@@ -24,11 +24,12 @@ import {
 } from '../model/network.ts';
 import { VXLAN_MAX } from '../model/network-limits.ts';
 import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
-import type { VmSpec } from '../model/vm.ts';
+import { unknownVolumeText } from '../model/spec-rules.ts';
 import { wantedAddresses } from '../model/vm-address.ts';
 import { declaredVolumes, leavesDataBehind, mayLoseData } from '../model/vm-data.ts';
 import { templateRevision } from '../model/vm-set.ts';
 import { specToStore } from './described.ts';
+import { specSteps } from './spec-steps.ts';
 
 type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
 
@@ -114,29 +115,20 @@ function projectSteps(state: ClusterState, { name, quotas, strategy, approved }:
   return [{ type: 'projectCreate', name, quotas, ...(strategy && { strategy }) }, ...(approve ? [set] : [])];
 }
 
-/** The order of volumes is the order of the guest's disks. The state machine refuses another one without naming that. */
-function orderRefusal(before: VmSpec, after: VmSpec): string | undefined {
-  const names = (spec: VmSpec) => volumeSpecs(spec).map(({ name }) => name);
-  const old = names(before);
-  const next = names(after);
-  if (same(old, next) || !same(old.toSorted(), next.toSorted())) return undefined;
-  return `the order of volumes cannot change: list them as ${old.join(', ')}`;
-}
-
 function vmSteps(state: ClusterState, declared: Declared<'vm'>, uid: () => string): Step[] | string {
   const { name, power, volumes = {} } = declared;
   const vm = state.vm(name);
   const spec = vm === undefined ? declared.spec : specToStore(state, vm, declared.spec);
   const known = [...volumeSpecs(spec), ...declaredVolumes(vm ?? {})];
   const unknown = Object.keys(volumes).find((one) => !known.some((volume) => volume.name === one));
-  if (unknown !== undefined) return `"volumes" names ${unknown}, which spec.source.volumes lacks: correct the name`;
+  if (unknown !== undefined) return unknownVolumeText(spec, unknown);
   const protect: Step[] = declared.protected && !vm?.protected ? [{ type: 'vmProtect', name, isOn: true }] : [];
   if (vm === undefined) return [{ type: 'vmCreate', name, uid: uid(), spec, power: power ?? 'running' }, ...protect];
   if (vm.memberOf !== undefined) return `it belongs to the set ${vm.memberOf.set}: declare the set instead`;
-  const steps: Step[] = [];
-  if (!same(vm.spec, spec)) steps.push({ type: 'vmUpdate', name, spec, rebuild: false });
+  const steps = specSteps(state, vm, spec);
+  if (typeof steps === 'string') return steps;
   if (power !== undefined && power !== vm.power) steps.push({ type: 'vmSetPower', name, power });
-  return orderRefusal(vm.spec, spec) ?? [...steps, ...protect];
+  return [...steps, ...protect];
 }
 
 function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => string): Step[] | string {

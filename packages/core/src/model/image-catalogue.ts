@@ -1,4 +1,5 @@
 /** Images that users can name without a URL. Each boots by UEFI and has cloud-init. */
+import { isCatalogueRef } from './image-names.ts';
 
 /** Where a vendor keeps the newest build of a release. The content changes, and the URLs stay. */
 export interface CatalogueEntry {
@@ -52,4 +53,10 @@ export const IMAGE_CATALOGUE: readonly CatalogueEntry[] = [
 /** The entry with this name, if there is one. */
 export function catalogueEntry(name: string): CatalogueEntry | undefined {
   return IMAGE_CATALOGUE.find((one) => one.name === name);
+}
+
+/** Why this build cannot use an image that is named like an entry. */
+export function catalogueProblem(ref: string): string | undefined {
+  if (!isCatalogueRef(ref) || catalogueEntry(ref) !== undefined) return undefined;
+  return `the catalogue has no image ${ref}: it has ${IMAGE_CATALOGUE.map(({ name }) => name).join(', ')}`;
 }

@@ -485,6 +485,12 @@ export function isHalted(vm: Vm): boolean {
   return halt.restarts === vm.restarts && halt.generation >= wishGeneration(vm);
 }
 
+/** The spec with these volumes. That of a user's own flake has none, and stays as it is. */
+export function withVolumeSpecs(spec: VmSpec, volumes: readonly Volume[]): VmSpec {
+  const { source } = spec;
+  return source.kind === 'inline' ? { ...spec, source: { ...source, volumes: [...volumes] } } : spec;
+}
+
 /** The spec with each of its volumes changed. */
 export function mapVolumes(spec: VmSpec, map: (volume: Volume) => Volume): VmSpec {
   const { source } = spec;

@@ -2,7 +2,8 @@
 import { parseAttribute } from '../model/flake-attribute.ts';
 import { isInStore, isPinned } from '../model/flake-refs.ts';
 import type { Note } from '../model/note.ts';
-import type { Vm, VmSpec } from '../model/vm.ts';
+import { sizeFromFlakeText } from '../model/spec-rules.ts';
+import { type Vm, type VmSpec, vmSpecSchema } from '../model/vm.ts';
 
 /** A note if the flake of a VM or set can never change. */
 export function fixedFlakeNotes(name: string, { source }: VmSpec): Note[] {
@@ -10,6 +11,15 @@ export function fixedFlakeNotes(name: string, { source }: VmSpec): Note[] {
   const what = isInStore(source.ref) ? 'a copy in the Nix store' : 'locked to one version';
   const message = `the flake of ${name} is ${what}, so --rebuild cannot bring a change: name its repository with \`n3xctl vm update ${name} --flake FLAKE\``;
   return [{ code: 'FixedFlake', message }];
+}
+
+/** A note if the spec of a user's own flake gets a size. `before` is its spec so far. */
+export function flakeSizeNotes(spec: VmSpec, before?: VmSpec): Note[] {
+  if (spec.source.kind !== 'flake') return [];
+  const isSet = (field: 'memoryMib' | 'vcpu') =>
+    spec[field] !== before?.[field] && spec[field] !== vmSpecSchema.shape[field].def.defaultValue;
+  const settings = [...(isSet('memoryMib') ? ['memory'] : []), ...(isSet('vcpu') ? ['vcpu'] : [])];
+  return settings.length === 0 ? [] : [{ code: 'SizeFromFlake', message: sizeFromFlakeText(settings) }];
 }
 
 /** For a guest of `microvm.vms` that is released on `host`: how that host's configuration takes it back. */

@@ -12,6 +12,7 @@ import { bootOf, type InlineSource, isFenced, type VmSpec } from '../model/vm.ts
 import { DEFAULT_POOL } from '../model/volume.ts';
 import { hypervisorNotes } from './hypervisor.ts';
 import { maxLossNotes } from './max-loss.ts';
+import { flakeSizeNotes } from './own-flake.ts';
 
 const PRIVATE_KEY = /-----BEGIN [A-Z0-9 ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{58}/;
 
@@ -103,7 +104,7 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
     const message = 'the cluster has no IPv4 address for its ports yet: run "n3xctl cluster set address=ADDRESS"';
     notes.push({ code: 'NoClusterAddress', message });
   }
-  notes.push(...exposedSecrets(spec));
+  notes.push(...exposedSecrets(spec), ...flakeSizeNotes(spec, before));
   if (spec.secrets !== undefined && source.kind === 'flake') {
     const message = "the guest gets its secrets only if its flake imports n3x's nixosModules.guest-secrets";
     notes.push({ code: 'SecretsNeedModule', message });

@@ -10,6 +10,7 @@ import {
 } from '@n3x/core/machine/collection/members';
 import { differences, same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { vmVolumes } from '@n3x/core/model/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { AppliedProposal } from './reference-machine.ts';
@@ -52,7 +53,7 @@ function keyOf({ request, base, items }: CollectionApply): string {
 
 /** Compares each apply with the plan that its user has seen. */
 export class CollectionRules {
-  readonly counts = { applies: 0, outdatedPlans: 0, appliesTakenBack: 0, pruned: 0 };
+  readonly counts = { applies: 0, outdatedPlans: 0, appliesTakenBack: 0, pruned: 0, volumesApplied: 0 };
   readonly #shown = new Map<string, Shown>();
   #before: Objects = new Map();
 
@@ -92,6 +93,7 @@ export class CollectionRules {
       const effect = effectOf(change);
       checkAsShown(change, effect, plan.get(key));
       checkOwnership(change, effect, request);
+      this.counts.volumesApplied += checkVolumes(change);
       if (effect !== 'delete') continue;
       this.counts.pruned += 1;
       checkDeletion(change, request, state);
@@ -130,6 +132,15 @@ function checkAsShown(
 function checkOwnership({ old, next, isMember, fail }: Change, effect: Effect, request: PlanRequest): void {
   const isTouched = !same(effect, []) || old?.collection?.name !== next?.collection?.name;
   if (old !== undefined && isTouched && !isMember && !request.take) fail(APPLY_HARMLESS, 'touches a foreign object');
+}
+
+/** A VM keeps each volume as the same disk of its guest. Gives the number of its new volumes. */
+function checkVolumes({ old, next, fail }: Change): number {
+  if (old?.kind !== 'vm' || next?.kind !== 'vm') return 0;
+  const had = vmVolumes(old).map(({ uid }) => uid);
+  const has = vmVolumes(next).map(({ uid }) => uid);
+  if (!same(had, has.slice(0, had.length))) fail(APPLY_HARMLESS, 'takes a volume away, or moves it');
+  return has.length - had.length;
 }
 
 function checkDeletion({ old, isMember, fail }: Change, request: PlanRequest, state: ClusterState): void {

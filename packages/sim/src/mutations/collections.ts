@@ -25,6 +25,14 @@ export const COLLECTION_MUTATIONS: readonly Mutation[] = [
     find: 'tx.newVolumes += vmVolumes(draft.vm).length;',
     replace: '',
   }),
+  bug('added-volumes-share-a-uid', 'two volumes that one apply adds are the same', WHERE, {
+    find: 'tx.newVolumes += 1;',
+    replace: '',
+  }),
+  bug('added-volume-comes-first', 'a new volume gives the other disks of its guest other names', WHERE, {
+    find: 'vmVolumes(vm).toSpliced(at, 0, volume)',
+    replace: 'vmVolumes(vm).toSpliced(0, 0, volume)',
+  }),
   bug('prune-deletes-data', 'a pruned VM loses its volumes', WHERE, {
     find: "'vmSetDelete', name, keepVolumes: true",
     replace: "'vmSetDelete', name",

@@ -14,9 +14,23 @@ import { HOLD_SECONDS } from './networks.ts';
 /** The collections. They share a few names, and the quota of one project. */
 export const COLLECTIONS = ['red', 'blue'] as const;
 
-/** Files of a collection, as a user may have edited them. */
-export function randomFiles(random: Random, collection: string): PlanRequest {
+/** A VM has at most so many volumes here. */
+const VOLUMES_MAX = 4;
+
+/** Files of a collection, as a user may have edited them. They name the volumes of `state`, and sometimes further ones. */
+export function randomFiles(random: Random, collection: string, state: ClusterState): PlanRequest {
   const oneIn = (count: number): boolean => random.below(count) === 0;
+  const volumesOf = (name: string, first: readonly object[]): object[] => {
+    const { source } = state.vm(name)?.spec ?? {};
+    if (source?.kind !== 'inline') return [...first];
+    const count = oneIn(12) ? 1 + random.below(2) : 0;
+    const added = Array.from({ length: count }, (_, at) => `v${state.index}-${at}`).map((volume) => ({
+      name: volume,
+      sizeMib: 8,
+      ...(oneIn(2) && { mountPoint: `/${volume}` }),
+    }));
+    return [...source.volumes, ...added].slice(0, VOLUMES_MAX);
+  };
   const network = `${collection}-net`;
   const spec = (source: object) => ({
     source: { kind: 'inline', ...source },
@@ -35,8 +49,10 @@ export function randomFiles(random: Random, collection: string): PlanRequest {
   };
   const usual = [
     { kind: 'network', name: network, spec: { ipv4, holdSeconds: HOLD_SECONDS } },
-    vm(`${collection}-web`, { interfaces: [{ type: 'tap', network }] }),
-    ...['db', 'files'].map((name) => vm(`${collection}-${name}`, { volumes: [{ name: 'data', sizeMib: 16 }] })),
+    vm(`${collection}-web`, { interfaces: [{ type: 'tap', network }], volumes: volumesOf(`${collection}-web`, []) }),
+    ...['db', 'files'].map((name) =>
+      vm(`${collection}-${name}`, { volumes: volumesOf(`${collection}-${name}`, [{ name: 'data', sizeMib: 16 }]) }),
+    ),
     { kind: 'vmset', name: `${collection}-set`, replicas: random.below(3), template: spec({}) },
     ...(collection === 'red' ? [{ kind: 'project', name: 'tight', quotas: { vms: { maximum: 1 } } }] : []),
   ];
@@ -53,7 +69,7 @@ export function collectionUsers(world: World, random: Random, trace: Trace, rule
   const context = { uid: () => `c${sequence++}`, sees: () => true, refusal: () => undefined };
   const applying = (state: ClusterState): Asked[] => {
     const collection = COLLECTIONS[random.below(2)] ?? 'red';
-    const request = randomFiles(random, collection);
+    const request = randomFiles(random, collection, state);
     const plan = complete(planCollection(state, collection, request, context));
     if (plan.view.objects.some(({ action }) => action === 'refuse')) return [];
     rules.planned(request, plan, state);

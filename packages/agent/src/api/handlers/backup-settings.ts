@@ -5,7 +5,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import { withFiles } from '@n3x/core/model/backup-target';
 import { noteFields, noteLists } from '@n3x/core/model/note';
-import { isTimeZone } from '@n3x/core/model/time-zones';
+import { timeZoneProblem } from '@n3x/core/model/time-zones';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { targetSecretsNotes } from '@n3x/core/notes/backups';
 import { notesOn } from '@n3x/core/notes/notes';
@@ -105,8 +105,8 @@ async function setBackupSchedule(call: Call<'setBackupSchedule'>): Promise<Route
 
 /** Throws `N3X_INVALID` for an unknown time zone. The state machine cannot: zones differ between builds. */
 export function checkZone(timeZone: string): void {
-  if (isTimeZone(timeZone)) return;
-  throw new N3xError('N3X_INVALID', `${timeZone} is no time zone: name one like UTC or Europe/Berlin`);
+  const problem = timeZoneProblem(timeZone);
+  if (problem !== undefined) throw new N3xError('N3X_INVALID', problem);
 }
 
 async function putSchedule(

@@ -283,7 +283,7 @@ t.test('wrong images, schedules and settings are refused, and a schedule changes
     [{ ...NIGHTLY, timeZone: 'Europe/Nowhere' }, /no time zone/],
     [{ ...image('a'), source: { type: 'upload' } }, /image create a FILE/],
     [{ ...image('a'), source: { type: 'catalogue', entry: 'debian/1' } }, /catalogue has no/],
-    [vm('db', DATA, { volumes: { date: {} } }), /names date/],
+    [vm('db', DATA, { volumes: { date: {} } }), /settings for a volume date/],
   ] as const) {
     t.match((await plan([object])).objects, [{ action: 'refuse', notes: [why] }]);
   }

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { damagedKeys } from '@n3x/core/model/damaged-keys';
 import { vmSpecSchema } from '@n3x/core/model/vm';
 import t from 'tap';
 import { childEnvironment, exec } from '../../base/exec.ts';
 import { scratch } from '../../base/test-scratch.ts';
-import { damagedKeys } from './damaged-keys.ts';
 
 const specWith = (key: string) => vmSpecSchema.parse({ source: { kind: 'inline', sshKeys: [key] } });
 

@@ -9,6 +9,7 @@ import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { findImpossible } from '@n3x/core/guest/hypervisor-limits';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
+import { damagedKeys } from '@n3x/core/model/damaged-keys';
 import { flakeRefs } from '@n3x/core/model/flake-refs';
 import { newUses, specImages } from '@n3x/core/model/image-uses';
 import type { Issue } from '@n3x/core/model/issues';
@@ -20,7 +21,6 @@ import { specOf } from '@n3x/core/notes/vm-change';
 import type { Call } from '../calls/call.ts';
 import { checkCatalogue } from '../calls/catalogue.ts';
 import { invalid } from '../calls/problems.ts';
-import { damagedKeys } from './damaged-keys.ts';
 import { DeviceCheck } from './device-check.ts';
 
 /** A VM or a set as a request wants it. */

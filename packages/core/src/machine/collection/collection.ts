@@ -13,6 +13,7 @@ import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { VM } from '../vm/kind.ts';
+import { VOLUME } from '../volume/kind.ts';
 import { applyVolumeGrow, applyVolumeSet } from '../volume/settings.ts';
 import type { CollectionApply, Item, Step } from './commands.ts';
 import { baseOf, findDeclarable, referenceText, settingsDigest } from './members.ts';
@@ -28,6 +29,7 @@ const RULES: { readonly [T in keyof Steps]: Rule<Steps[T]> } = {
   ...DEVICE.rules,
   ...VM.rules,
   ...VM_SET.rules,
+  volumeCreate: VOLUME.rules.volumeCreate,
 };
 
 function takeStep<T extends keyof Steps>(tx: Transaction, type: T, step: Steps[T], term: number): Verdict {

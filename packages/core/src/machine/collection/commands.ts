@@ -21,6 +21,7 @@ import { NETWORK_COMMANDS } from '../network/commands.ts';
 import { PROJECT_COMMANDS } from '../project/commands.ts';
 import { VM_SET_COMMANDS } from '../set/commands.ts';
 import { VM_COMMANDS } from '../vm/commands.ts';
+import { VOLUME_COMMANDS } from '../volume/commands.ts';
 
 /** The commands that a plan consists of, with the kind of object that each one changes. */
 const STEP_KINDS = {
@@ -41,6 +42,7 @@ const STEP_KINDS = {
   deviceDelete: 'device',
   vmProtect: 'vm',
   vmCreate: 'vm',
+  volumeCreate: 'vm',
   vmUpdate: 'vm',
   vmSetPower: 'vm',
   vmDelete: 'vm',
@@ -59,6 +61,7 @@ const SCHEMAS = [
   ...DEVICE_COMMANDS,
   ...VM_COMMANDS,
   ...VM_SET_COMMANDS,
+  ...VOLUME_COMMANDS,
 ];
 type StepSchema = Extract<(typeof SCHEMAS)[number], { shape: { type: { value: keyof typeof STEP_KINDS } } }>;
 
@@ -68,10 +71,13 @@ assert(first !== undefined, 'there are steps');
 /** One command within a plan. */
 export type Step = z.infer<StepSchema>;
 
+/** Maximum steps of one object, apart from its new volumes. */
+const STEPS_MAX = 4;
+
 const stepSchema = since(
   6,
   'refuse',
-  z.discriminatedUnion('type', [first, ...others]),
+  since(8, 'refuse', z.discriminatedUnion('type', [first, ...others]), ({ type }) => type === 'volumeCreate'),
   ({ type }) => type === 'vmProtect' || !isFirstKind(STEP_KINDS[type]),
 );
 
@@ -87,7 +93,7 @@ const itemSchema = z
   .strictObject({
     kind: since(6, 'refuse', z.enum(DECLARED_KINDS), ['backuptarget', 'backupschedule', 'image', 'device']),
     name: vmNameSchema,
-    steps: z.array(stepSchema).max(4),
+    steps: since(8, 'refuse', z.array(stepSchema).max(STEPS_MAX + VOLUMES_MAX), ({ length }) => length > STEPS_MAX),
     /** Of a VM. They change after the steps. */
     volumes: since(6, 'refuse', z.array(volumeChangeSchema).max(VOLUMES_MAX).optional()),
     /** Whether the object belongs to the collection afterwards. If not, it keeps its owner. */

@@ -7,7 +7,8 @@ import { emulationProblem } from '../../model/emulation.ts';
 import { NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
 import { specImages } from '../../model/image-uses.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
-import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { forwardProblem, maxLossProblem } from '../../model/spec-rules.ts';
+import { isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { DeclaredVolume, StoredVolume } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
@@ -105,24 +106,13 @@ export function specRefusal(state: ClusterState, name: string, spec: VmSpec, set
       { kind: 'host', name: host },
     );
   }
-  const mayHaveVolumes = spec.source.kind === 'inline' || inForce(state, PLACES_SINCE);
-  if (spec.maxLossSeconds !== undefined && (!isFenced(spec) || !mayHaveVolumes || spec.disposable === true)) {
-    const message = `VM ${name} has a limit for lost data, which needs --failover restart and volumes that n3x manages and keeps`;
-    return no(ERROR_CODES.invalid, message, { issues: [{ path: 'maxLossSeconds', message }] });
-  }
+  const message = maxLossProblem(name, spec, spec.source.kind === 'inline' || inForce(state, PLACES_SINCE));
+  if (message !== undefined) return no(ERROR_CODES.invalid, message, { issues: [{ path: 'maxLossSeconds', message }] });
   const missing = missingSecret(state, name, spec) ?? deviceRefusal(state, name, spec);
   if (missing !== undefined || spec.source.kind !== 'inline') return missing;
-  const seen = new Set<string>();
-  for (const forward of spec.source.forwards) {
-    if (forward.hostPort === undefined) continue;
-    const key = `${forward.protocol}/${forward.hostPort}`;
-    if (seen.has(key)) {
-      return no(ERROR_CODES.invalid, `VM ${name} forwards host port ${key} twice: give each forward its own`, {
-        issues: [{ path: 'source.forwards', message: `host port ${key} twice` }],
-      });
-    }
-    seen.add(key);
-  }
+  const twice = forwardProblem(name, spec);
+  if (twice !== undefined)
+    return no(ERROR_CODES.invalid, twice.message, { issues: [{ path: 'source.forwards', message: twice.issue }] });
   return bootRefusal(name, spec) ?? macRefusal(state, name, spec);
 }
 

@@ -202,10 +202,14 @@ function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Ver
   );
 }
 
+/** Where a further volume comes in the list of a spec. A firmware tries the disks in their order. */
+export function positionOfNew(spec: VmSpec, { name }: Pick<Volume, 'name'>): number {
+  return name === ROOT_VOLUME && bootOf(spec.source) !== undefined ? 0 : volumeSpecs(spec).length;
+}
+
 /** The VM with its new volume, or the reason why it cannot have it. */
 function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume, taken: StoredVolume[] = []): Draft {
-  // A firmware tries the disks in their order.
-  const at = asked.name === ROOT_VOLUME && bootOf(vm.spec.source) !== undefined ? 0 : volumeSpecs(vm.spec).length;
+  const at = positionOfNew(vm.spec, asked);
   const listed = withList(tx, vm, volumeSpecs(vm.spec).toSpliced(at, 0, asked), vmVolumes(vm).toSpliced(at, 0, volume));
   return draftPlaced(tx, vm, listed, volume, taken);
 }
@@ -439,12 +443,13 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
   const { assignment } = found.vm;
   const host = assignment === null ? undefined : tx.state.host(assignment.hostId);
   const place = host === undefined ? {} : { place: { hostId: host.id, host: host.name, since: tx.index } };
-  const volume: VmVolume = { ...freshVolume(asked, volumeUid(tx.index, 0)), ...place };
+  const volume: VmVolume = { ...freshVolume(asked, volumeUid(tx.index, tx.newVolumes)), ...place };
   const draft = draftAttached(tx, found.vm, volume, asked);
   if ('refusal' in draft) return draft.refusal;
   const images = specImages(draft.vm.spec).filter((use) => use.volume?.name === asked.name);
   const unusable = imageRefusal(tx.state, draft.vm.name, images);
   if (unusable !== undefined) return unusable;
+  tx.newVolumes += 1;
   put(tx, runner === undefined ? draft.vm : keptRunning(found.vm, draft.vm, runner, volume.uid));
   tell(tx, draft.vm, volume, 'VolumeAdded', `VM ${draft.vm.name} gets a new volume ${volume.name}`);
   return done({ generation: draft.vm.generation });

@@ -1,18 +1,19 @@
 /** Finds ssh keys that have lost a part or their line break. sshd would skip them, and lock their owner out. */
-import { keysOf, keysWithout } from '@n3x/core/model/guest-keys';
-import type { Issue } from '@n3x/core/model/issues';
-import { containsSshKey } from '@n3x/core/model/ssh-key';
-import type { VmSpec } from '@n3x/core/model/vm';
+import { keysOf, keysWithout } from './guest-keys.ts';
+import type { Issue } from './issues.ts';
+import { containsSshKey } from './ssh-key.ts';
+import type { VmSpec } from './vm.ts';
 
 const LENGTH_BYTES = 4;
 
 /** A key is a list of strings, each after its length (RFC 4251, section 5). Undefined if the last one is cut off. */
-function stringsOf(blob: Buffer): Buffer[] | undefined {
-  const strings: Buffer[] = [];
+function stringsOf(blob: string): string[] | undefined {
+  const strings: string[] = [];
   let at = 0;
   while (at + LENGTH_BYTES <= blob.length) {
-    const end = at + LENGTH_BYTES + blob.readUInt32BE(at);
-    strings.push(blob.subarray(at + LENGTH_BYTES, end));
+    const length = [...blob.slice(at, at + LENGTH_BYTES)].reduce((sum, byte) => sum * 256 + byte.charCodeAt(0), 0);
+    const end = at + LENGTH_BYTES + length;
+    strings.push(blob.slice(at + LENGTH_BYTES, end));
     at = end;
   }
   return at === blob.length ? strings : undefined;
@@ -21,10 +22,10 @@ function stringsOf(blob: Buffer): Buffer[] | undefined {
 /** Whether a key that begins with its type has all its parts. */
 export function isWhole(key: string): boolean {
   const [type = '', text = ''] = key.split(' ');
-  const strings = text.length % 4 === 0 ? stringsOf(Buffer.from(text, 'base64')) : undefined;
+  const strings = text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? stringsOf(atob(text)) : undefined;
   // After the type, Ed25519 has one value and the others have two. A security key adds its application.
   const count = (type.includes('ed25519') ? 2 : 3) + (type.startsWith('sk-') ? 1 : 0);
-  return strings?.length === count && strings[0]?.toString() === type;
+  return strings?.length === count && strings[0] === type;
 }
 
 /** The damaged keys of a spec, unless the VM has had them `before`. */

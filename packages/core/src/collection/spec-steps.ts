@@ -1,0 +1,64 @@
+/** The steps that give an existing VM another spec. They create its new volumes, and never take one away. */
+import type { Step } from '../machine/collection/commands.ts';
+import { inForce } from '../machine/in-force.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { needsBuild } from '../machine/vm/spec-changes.ts';
+import { positionOfNew } from '../machine/volume/attach.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
+import { plugProblem } from '../model/hot-plug.ts';
+import { type Vm, type VmSpec, type Volume, withVolumeSpecs } from '../model/vm.ts';
+import { whileStoppedText } from '../model/ways-around.ts';
+
+const namesOf = (volumes: readonly Volume[]) => volumes.map(({ name }) => name);
+
+/** The order of volumes is the order of the guest's disks. The state machine refuses another one without naming that. */
+function orderRefusal(present: readonly Volume[], wanted: readonly Volume[]): string | undefined {
+  const old = namesOf(present);
+  const next = namesOf(wanted);
+  if (same(old, next) || !same(old.toSorted(), next.toSorted())) return undefined;
+  return `the order of volumes cannot change: list them as ${old.join(', ')}`;
+}
+
+/** Somebody has detached a volume, and a file names it still or again. An empty one would look like lost data. */
+function emptyTwinRefusal(state: ClusterState, vm: Vm, added: readonly Volume[]): string | undefined {
+  for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
+    const twin = added.find((one) => one.name === name);
+    if (formerVm !== vm.name || twin === undefined || deleting === true) continue;
+    const mount = twin.mountPoint === undefined ? '' : ` --mount ${twin.mountPoint}`;
+    const attach = whileStoppedText(vm.name, `volume attach ${uid} ${vm.name}${mount}`);
+    return `volume ${name} would start empty, while its data is in the detached volume ${uid}: leave it out, give it another name, or run ${attach}`;
+  }
+  return undefined;
+}
+
+/** The steps from the spec of `vm` to `spec`, or the reason why there are none. */
+export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec): Step[] | string {
+  const { name } = vm;
+  const update = (to: VmSpec, rebuild = false): Step => ({ type: 'vmUpdate', name, spec: to, rebuild });
+  const present = volumeSpecs(vm.spec);
+  const wanted = volumeSpecs(spec);
+  const added = wanted.filter((one) => !namesOf(present).includes(one.name));
+  const { source } = spec;
+  // The refusal of an update names the verb that does it by hand.
+  const isPossible = inForce(state, 8) && source.kind === 'inline' && vm.spec.source.kind === 'inline';
+  if (!isPossible || added.length === 0 || added.some(({ from }) => from !== undefined))
+    return orderRefusal(present, wanted) ?? (same(vm.spec, spec) ? [] : [update(spec)]);
+  const staying = wanted.filter((one) => !added.includes(one));
+  // A renamed volume is one that goes, and that refusal says more.
+  if (staying.length < present.length) return [update(withVolumeSpecs(spec, staying))];
+
+  // A running guest takes a new disk without a restart. The update then mounts it, as a build that must prove itself.
+  const fresh = added.map(({ mountPoint: _mountPoint, from: _from, ...volume }) => volume);
+  const listed = fresh.reduce<readonly Volume[]>(
+    (all, volume) => all.toSpliced(positionOfNew(withVolumeSpecs(vm.spec, all), volume), 0, volume),
+    present,
+  );
+  const refusal = emptyTwinRefusal(state, vm, added) ?? orderRefusal(listed, wanted);
+  if (refusal !== undefined) return refusal;
+  const creating = fresh.map((volume): Step => ({ type: 'volumeCreate', name, volume }));
+  const created = withVolumeSpecs(vm.spec, listed);
+  const needsRestart = vm.power === 'running' && added.some((one) => plugProblem(source, one.name) !== undefined);
+  if (!needsRestart && same(created, spec)) return creating;
+  return [...creating, update(spec, needsRestart && !needsBuild(created, spec))];
+}

@@ -1,0 +1,25 @@
+/** Notes on the volumes that a new spec adds to an existing VM. */
+import { volumeSpecs } from '../machine/volume/volumes.ts';
+import type { Note } from '../model/note.ts';
+import { smallDiskNotes } from '../model/root-disk.ts';
+import { bootOf, type VmSpec } from '../model/vm.ts';
+
+/** Whether the guest keeps files below this path on a disk. */
+function hasFilesAt(spec: VmSpec, path: string): boolean {
+  const isAbove = (mountPoint: string) => `${path}/`.startsWith(mountPoint.replace(/\/?$/, '/'));
+  return (
+    bootOf(spec.source) !== undefined || volumeSpecs(spec).some(({ mountPoint }) => mountPoint && isAbove(mountPoint))
+  );
+}
+
+/** What the new volumes of `after` mean for the files of the guest. */
+export function* addedVolumeNotes(before: VmSpec, after: VmSpec): Generator<Note> {
+  for (const volume of volumeSpecs(after)) {
+    const { name, mountPoint } = volume;
+    if (volumeSpecs(before).some((one) => one.name === name)) continue;
+    yield* smallDiskNotes(volume);
+    if (mountPoint === undefined || !hasFilesAt(before, mountPoint)) continue;
+    const message = `volume ${name} starts empty, and hides any files that the guest has in ${mountPoint}: to keep using them, mount it elsewhere first, and copy them`;
+    yield { code: 'FilesHidden', message };
+  }
+}
