@@ -7,13 +7,13 @@ in
     networks.home = { bridge = "br0"; dhcp = "external"; };
 
     backupTargets.nas = { repository = "/mnt/nas/backups"; keyFile = "/run/n3x/secrets/backup"; };
-    backupSchedules.nightly = { at = "02:30"; keep = "7d,4w,12m"; timeZone = "UTC"; };
+    backupSchedules.nightly = { at = "02:30"; keep = { daily = 7; weekly = 4; monthly = 12; }; timeZone = "UTC"; };
 
     vms.deb = {
       image = "debian/13";
       disk = "20G";
-      net = [ "home" ];
-      maxLoss = "3m";
+      net.home = { };
+      maxLoss = "3min";
       sshKeys = [ settings.sshKey ];
     };
   };

@@ -8,6 +8,15 @@
   pkgs ? inputs.nixpkgs.legacyPackages.x86_64-linux,
   # Further arguments of the modules here.
   specialArgs ? { },
+  # The package whose n3xctl runs the check on a system, or null. n3x has a package only for Linux.
+  packageFor ?
+    system:
+    if lib.hasSuffix "-linux" system && inputs ? nixpkgs.legacyPackages.${system} then
+      inputs.nixpkgs.legacyPackages.${system}.callPackage ../package.nix { }
+    else if lib.hasSuffix "-linux" system && pkgs.stdenv.hostPlatform.system == system then
+      pkgs.callPackage ../package.nix { }
+    else
+      null,
 }:
 let
   groups = import ./options.nix;
@@ -55,6 +64,8 @@ let
 
   isReference = module: lib.isString module && lib.hasInfix "#" module;
 
+  mapValues = change: lib.mapAttrs (_: change);
+
   # The options that are set, as plain data.
   plain =
     table: values:
@@ -64,7 +75,9 @@ let
         inherit (table.${name}) type;
       in
       if type ? each then
-        lib.mapAttrs (_: plain type.each) value
+        mapValues (plain type.each) value
+      else if type ? entries then
+        (if lib.isList value then map else mapValues) (one: if lib.isAttrs one then plain type.entries one else one) value
       else if type == "modules" then
         lib.filter isReference value
       else
@@ -125,16 +138,6 @@ let
     );
 
   forEach = set: make: lib.concatLists (lib.mapAttrsToList make set);
-in
-{
-  version = 1;
-  inherit collections;
-
-  guestModules = lib.concatMapAttrs (_: { vms, sets, ... }: lib.concatMapAttrs guestModule (vms // sets)) declared;
-
-  guests = lib.concatMapAttrs (
-    _: collection: lib.mapAttrs' (name: block: lib.nameValuePair (keyOf name) block.guest) (blocksOf collection)
-  ) declared;
 
   places = lib.filterAttrs (_: place: place != null) (
     lib.listToAttrs (
@@ -146,13 +149,46 @@ in
     )
   );
 
-  # `nix flake check` does not look into an output that it does not know.
+  guestModules = lib.concatMapAttrs (_: { vms, sets, ... }: lib.concatMapAttrs guestModule (vms // sets)) declared;
+
+  version = 1;
+
+  content = {
+    hosts = if inputs ? self then lib.attrNames (inputs.self.nixosConfigurations or { }) else null;
+    n3x = {
+      inherit version collections places;
+      guests = lib.attrNames guestModules;
+    };
+  };
+
+  # Nix shows nothing of what a check prints when it passes, so n3xctl cannot give this warning.
+  unusedSizes = forEach collections (
+    _:
+    { vms, sets, ... }:
+    lib.attrNames (lib.filterAttrs (_: guest: guest ? flake && (guest ? memory || guest ? vcpu)) (vms // sets))
+  );
+  warned = lib.warnIf (unusedSizes != [ ]) (
+    "n3x: `memory` and `vcpu` do not change a guest with its own configuration: "
+    + "set microvm.mem and microvm.vcpu in that of ${lib.concatStringsSep ", " unusedSizes}"
+  );
+in
+{
+  inherit
+    version
+    collections
+    guestModules
+    places
+    ;
+
+  guests = lib.concatMapAttrs (
+    _: collection: lib.mapAttrs' (name: block: lib.nameValuePair (keyOf name) block.guest) (blocksOf collection)
+  ) declared;
+
   checks = lib.genAttrs [ "x86_64-linux" "aarch64-linux" "x86_64-darwin" "aarch64-darwin" ] (system: {
-    n3x = builtins.deepSeq collections (derivation {
+    n3x = import ./check.nix {
       inherit system;
-      name = "n3x-collections";
-      builder = "/bin/sh";
-      args = [ "-c" ": >$out" ];
-    });
+      content = warned content;
+      package = packageFor system;
+    };
   });
 }

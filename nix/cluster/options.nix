@@ -16,16 +16,36 @@
       description = "connect the VMs to this bridge, which the hosts already have";
     };
     trunk = {
-      type = "string";
-      description = "with `bridge`, for routers: the VLANs that VMs get with tags, such as untagged,20,30-32";
+      type = "words";
+      description = "with `bridge`, for routers: the VLANs that VMs get with tags, such as [ \"untagged\" 20 \"30-32\" ]";
     };
     dhcp = {
       type = { choices = [ "external" ]; };
       description = "with `bridge`, and its default: your router gives out the addresses";
     };
     allow = {
-      type = "strings";
-      description = "all rules, each as from=VMS,to=VMS,port=PORT, or any or none; see `network acl allow`";
+      type = {
+        entries = {
+          from = {
+            type = "strings";
+            description = "KEY=VALUE, vm:NAME or project:NAME. A VM must match each (default: all VMs)";
+          };
+          to = {
+            type = "strings";
+            description = "the same, or outside:SUBNET or outside:internet";
+          };
+          ports = {
+            type = "words";
+            description = "like 443, \"8000-8099\" or \"53/udp\" (default: all)";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "the connections that its VMs may open (default: all)";
     };
     mtu = {
       type = "int";
@@ -113,13 +133,13 @@
       description = "only VMs with this label; default: all with volumes";
     };
     at = {
-      type = "string";
-      description = "times of the day, like 02:30 or 06:00,18:00";
+      type = "words";
+      description = "times of the day, like \"02:30\" or [ \"06:00\" \"18:00\" ]";
       required = true;
     };
     keep = {
-      type = "string";
-      description = "what to keep: 7d,4w,12m is one each of 7 days, 4 weeks and 12 months";
+      type = "retention";
+      description = "which backups to keep";
       required = true;
     };
     timeZone = { type = "string"; description = "the zone of `at` (default: UTC)"; };
@@ -133,11 +153,11 @@
     };
     copyTo = { type = "string"; description = "copy each backup to this second target"; };
     verify = {
-      type = "string";
+      type = "duration";
       description = "read all data of its targets this often, like 7d";
     };
     test = {
-      type = "string";
+      type = "duration";
       description = "boot the last backup of each VM this often, like 30d";
     };
     extra = {
@@ -166,27 +186,25 @@
   };
   devices = {
     hosts = {
-      type = {
-        each = {
-          pci = {
-            type = "pairs";
-            description = "PCI passthrough: the id of each function of its IOMMU group, like { \"0000:01:00.0\" = \"10de:1b80\"; }";
-          };
-          rom = {
-            type = "hostFile";
-            description = "with `pci`: a file on that host with an option ROM for the device";
-          };
-          usb = {
-            type = "string";
-            description = "USB passthrough: the id as VENDOR:PRODUCT. It needs serial or port";
-          };
-          serial = { type = "string"; description = "serial number of the USB device"; };
-          folder = {
-            type = "hostFile";
-            description = "a folder within shares.roots of the host";
-          };
-          port = { type = "string"; description = "port of the USB device, like 1-2"; };
+      type.each = {
+        pci = {
+          type = "pairs";
+          description = "PCI passthrough: the id of each function of its IOMMU group, like { \"0000:01:00.0\" = \"10de:1b80\"; }";
         };
+        rom = {
+          type = "hostFile";
+          description = "with `pci`: a file on that host with an option ROM for the device";
+        };
+        usb = {
+          type = "string";
+          description = "USB passthrough: the id as VENDOR:PRODUCT. It needs serial or port";
+        };
+        serial = { type = "string"; description = "serial number of the USB device"; };
+        folder = {
+          type = "hostFile";
+          description = "a folder within shares.roots of the host";
+        };
+        port = { type = "string"; description = "port of the USB device, like 1-2"; };
       };
       description = "what it is on each host";
       required = true;
@@ -207,23 +225,90 @@
     };
     vcpu = {
       type = { range = [ 1 1024 ]; };
-      description = "virtual CPUs (default: 1)";
+      description = "virtual CPUs (default: 1). With `flake`, set microvm.vcpu there instead";
     };
     memory = {
       type = "size";
-      description = "memory, for example 512M or 4G (default: 1G)";
+      description = "memory (default: 1G). With `flake`, set microvm.mem there instead";
     };
     disk = {
       type = "size";
       description = "a new VM keeps all its files on a disk of this size, from 256M (default: it starts empty each time; with `image`, 10G or the size of a larger image)";
     };
     volumes = {
-      type = "strings";
-      description = "further disks: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, image=, bus=, from=UID, keep";
+      type = {
+        entries = {
+          name = {
+            type = "string";
+            description = "name of the volume (default: the name of the entry)";
+          };
+          size = {
+            type = "size";
+            description = "it can grow, but never shrink";
+            required = true;
+          };
+          mountPoint = {
+            type = "string";
+            description = "where the guest mounts it (default: nowhere)";
+          };
+          fsType = {
+            type = { choices = [ "ext4" "xfs" "btrfs" "ext2" "ext3" "vfat" "none" ]; };
+            description = "default: ext4, and none for a disk that an image-based VM does not mount";
+          };
+          pool = {
+            type = "string";
+            description = "pool on its host (default: default)";
+          };
+          keep = { type = "bool"; description = "keep it when the VM is deleted"; };
+          from = {
+            type = "string";
+            description = "uid of a detached volume, which a new VM takes";
+          };
+          image = {
+            type = "string";
+            description = "of an image-based VM: the image that it begins as";
+          };
+          bus = {
+            type = { choices = [ "virtio" "scsi" "sata" "ide" ]; };
+            description = "of an image-based VM (default: that of its other disks)";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "further disks";
     };
     forwards = {
-      type = "strings";
-      description = "forward a port of the host to the guest: [HOST:]GUEST[/udp]. With ,cluster it is a port of the cluster's virtual IP";
+      type = {
+        entries = {
+          guestPort = {
+            type = { range = [ 1 65535 ]; };
+            description = "port of the guest";
+            required = true;
+          };
+          hostPort = {
+            type = { range = [ 1 65535 ]; };
+            description = "port of its host (default: n3x chooses)";
+          };
+          clusterPort = {
+            type = { range = [ 1 65535 ]; };
+            description = "port of the cluster's virtual IP, in place of `hostPort`";
+          };
+          protocol = {
+            type = { choices = [ "tcp" "udp" ]; };
+            description = "default: tcp";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "ports that lead to the guest. A number in a list is a guest's port";
     };
     modules = {
       type = "modules";
@@ -262,8 +347,26 @@
       description = "PCI or USB passthrough: a device from \"n3xctl device list\"";
     };
     shares = {
-      type = "strings";
-      description = "folder from \"n3xctl device list\", and where the guest mounts it: NAME:/PATH";
+      type = {
+        entries = {
+          name = {
+            type = "string";
+            description = "device that is a folder (default: the name of the entry)";
+          };
+          mountPoint = {
+            type = "string";
+            description = "where the guest mounts it";
+            required = true;
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "mountPoint";
+      };
+      description = "folders from \"n3xctl device list\"";
     };
     switch = {
       type = "bool";
@@ -286,7 +389,7 @@
       description = "images in its CD-ROM drives; a change reaches the VM while it runs";
     };
     boot = {
-      type = "string";
+      type = "words";
       description = "boot order of disk, cdrom and net; net alone means disk,net (default: disk,cdrom)";
     };
     userData = {
@@ -343,12 +446,65 @@
       description = "most reads and writes of all its volumes in a second";
     };
     net = {
-      type = "strings";
-      description = "interface: the name of a network, user, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, ,routed to tap, and ,mac=MAC or ,mac=auto to any";
+      type = {
+        entries = {
+          network = {
+            type = "string";
+            description = "network of n3x (default: the name of the entry, if that has no `type`, `bridge` or `link`)";
+          };
+          type = {
+            type = { choices = [ "user" "tap" "bridge" "macvtap" ]; };
+            description = "default: what the other fields imply. The names user and tap mean these types";
+          };
+          address = {
+            type = "strings";
+            description = "its addresses on the network, one per IP version (default: free ones)";
+          };
+          mac = {
+            type = "string";
+            description = "MAC address (default: n3x chooses)";
+          };
+          bridge = { type = "string"; description = "bridge of the hosts"; };
+          link = {
+            type = "string";
+            description = "interface of the hosts, for macvtap";
+          };
+          mode = {
+            type = { choices = [ "bridge" "private" "vepa" "passthru" ]; };
+            description = "of macvtap (default: bridge)";
+          };
+          routed = {
+            type = "bool";
+            description = "the host routes the addresses to this tap";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "network interfaces (default: one with user networking)";
     };
     networks = {
-      type = "strings";
-      description = "with `flake`: reserve addresses of a network, NAME[,address=IP]";
+      type = {
+        entries = {
+          network = {
+            type = "string";
+            description = "network of n3x (default: the name of the entry)";
+          };
+          address = {
+            type = "strings";
+            description = "its addresses on the network, one per IP version (default: free ones)";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "with `flake`: reserve addresses of these networks";
     };
     zone = {
       type = "string";
@@ -368,16 +524,66 @@
       description = "run only on hosts with this feature, for example kvm";
     };
     near = {
-      type = "strings";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
       description = "affinity: run only beside another VM with this label";
     };
     apart = {
-      type = "strings";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
       description = "anti-affinity: never run beside another VM with this label";
     };
     atMost = {
-      type = "strings";
-      description = "limit VMs with a label per host or zone: N:KEY=VALUE[:host|zone]";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          max = {
+            type = { range = [ 1 10000 ]; };
+            description = "maximum number of such VMs";
+            required = true;
+          };
+          per = {
+            type = { choices = [ "host" "zone" ]; };
+            description = "default: host";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "limit the VMs with this label per host or zone";
     };
     strategy = {
       type = {
@@ -386,16 +592,69 @@
       description = "how to choose the host (default: the cluster's)";
     };
     prefer = {
-      type = "strings";
-      description = "prefer hosts with this label: KEY=VALUE[:WEIGHT]";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          weight = { type = { range = [ 1 1000 ]; }; description = "default: 50"; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
+      description = "prefer hosts with this label";
     };
     spread = {
-      type = "strings";
-      description = "prefer to spread VMs with this label: KEY=VALUE[:host|zone][:WEIGHT]";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          per = {
+            type = { choices = [ "host" "zone" ]; };
+            description = "default: host";
+          };
+          weight = { type = { range = [ 1 1000 ]; }; description = "default: 50"; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
+      description = "prefer to spread the VMs with this label";
     };
     pack = {
-      type = "strings";
-      description = "prefer to pack VMs with this label together, written like `spread`";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          per = {
+            type = { choices = [ "host" "zone" ]; };
+            description = "default: host";
+          };
+          weight = { type = { range = [ 1 1000 ]; }; description = "default: 50"; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
+      description = "prefer to pack the VMs with this label together";
     };
     costWeight = {
       type = { range = [ 1 1000 ]; };
@@ -490,24 +749,19 @@
       description = "nobody can delete it or its data; only `n3xctl vm unprotect` ends that";
     };
     protection = {
-      type = {
-        each = {
-          replicate = {
-            type = "string";
-            description = "time between two replicas, or off";
-          };
-          replicas = {
-            type = { range = [ 1 4 ]; };
-            description = "number of hosts with a replica";
-          };
-          snapshots = {
-            type = "duration";
-            description = "time between two scheduled snapshots";
-          };
-          keep = {
-            type = "string";
-            description = "which scheduled snapshots to keep, like 24,7d";
-          };
+      type.each = {
+        replicate = { type = "string"; description = "time between two replicas, or off"; };
+        replicas = {
+          type = { range = [ 1 4 ]; };
+          description = "number of hosts with a replica";
+        };
+        snapshots = {
+          type = "duration";
+          description = "time between two scheduled snapshots";
+        };
+        keep = {
+          type = "retention";
+          description = "which scheduled snapshots to keep";
         };
       };
       description = "settings of `n3xctl volume set` for each volume. The volume of `disk` is root";
@@ -524,23 +778,90 @@
     };
     vcpu = {
       type = { range = [ 1 1024 ]; };
-      description = "virtual CPUs (default: 1)";
+      description = "virtual CPUs (default: 1). With `flake`, set microvm.vcpu there instead";
     };
     memory = {
       type = "size";
-      description = "memory, for example 512M or 4G (default: 1G)";
+      description = "memory (default: 1G). With `flake`, set microvm.mem there instead";
     };
     disk = {
       type = "size";
       description = "a new VM keeps all its files on a disk of this size, from 256M (default: it starts empty each time; with `image`, 10G or the size of a larger image)";
     };
     volumes = {
-      type = "strings";
-      description = "further disks: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, image=, bus=, from=UID, keep";
+      type = {
+        entries = {
+          name = {
+            type = "string";
+            description = "name of the volume (default: the name of the entry)";
+          };
+          size = {
+            type = "size";
+            description = "it can grow, but never shrink";
+            required = true;
+          };
+          mountPoint = {
+            type = "string";
+            description = "where the guest mounts it (default: nowhere)";
+          };
+          fsType = {
+            type = { choices = [ "ext4" "xfs" "btrfs" "ext2" "ext3" "vfat" "none" ]; };
+            description = "default: ext4, and none for a disk that an image-based VM does not mount";
+          };
+          pool = {
+            type = "string";
+            description = "pool on its host (default: default)";
+          };
+          keep = { type = "bool"; description = "keep it when the VM is deleted"; };
+          from = {
+            type = "string";
+            description = "uid of a detached volume, which a new VM takes";
+          };
+          image = {
+            type = "string";
+            description = "of an image-based VM: the image that it begins as";
+          };
+          bus = {
+            type = { choices = [ "virtio" "scsi" "sata" "ide" ]; };
+            description = "of an image-based VM (default: that of its other disks)";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "further disks";
     };
     forwards = {
-      type = "strings";
-      description = "forward a port of the host to the guest: [HOST:]GUEST[/udp]. With ,cluster it is a port of the cluster's virtual IP";
+      type = {
+        entries = {
+          guestPort = {
+            type = { range = [ 1 65535 ]; };
+            description = "port of the guest";
+            required = true;
+          };
+          hostPort = {
+            type = { range = [ 1 65535 ]; };
+            description = "port of its host (default: n3x chooses)";
+          };
+          clusterPort = {
+            type = { range = [ 1 65535 ]; };
+            description = "port of the cluster's virtual IP, in place of `hostPort`";
+          };
+          protocol = {
+            type = { choices = [ "tcp" "udp" ]; };
+            description = "default: tcp";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "ports that lead to the guest. A number in a list is a guest's port";
     };
     modules = {
       type = "modules";
@@ -579,8 +900,26 @@
       description = "PCI or USB passthrough: a device from \"n3xctl device list\"";
     };
     shares = {
-      type = "strings";
-      description = "folder from \"n3xctl device list\", and where the guest mounts it: NAME:/PATH";
+      type = {
+        entries = {
+          name = {
+            type = "string";
+            description = "device that is a folder (default: the name of the entry)";
+          };
+          mountPoint = {
+            type = "string";
+            description = "where the guest mounts it";
+            required = true;
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "mountPoint";
+      };
+      description = "folders from \"n3xctl device list\"";
     };
     switch = {
       type = "bool";
@@ -603,7 +942,7 @@
       description = "images in its CD-ROM drives; a change reaches the VM while it runs";
     };
     boot = {
-      type = "string";
+      type = "words";
       description = "boot order of disk, cdrom and net; net alone means disk,net (default: disk,cdrom)";
     };
     userData = {
@@ -660,12 +999,65 @@
       description = "most reads and writes of all its volumes in a second";
     };
     net = {
-      type = "strings";
-      description = "interface: the name of a network, user, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, ,routed to tap, and ,mac=MAC or ,mac=auto to any";
+      type = {
+        entries = {
+          network = {
+            type = "string";
+            description = "network of n3x (default: the name of the entry, if that has no `type`, `bridge` or `link`)";
+          };
+          type = {
+            type = { choices = [ "user" "tap" "bridge" "macvtap" ]; };
+            description = "default: what the other fields imply. The names user and tap mean these types";
+          };
+          address = {
+            type = "strings";
+            description = "its addresses on the network, one per IP version (default: free ones)";
+          };
+          mac = {
+            type = "string";
+            description = "MAC address (default: n3x chooses)";
+          };
+          bridge = { type = "string"; description = "bridge of the hosts"; };
+          link = {
+            type = "string";
+            description = "interface of the hosts, for macvtap";
+          };
+          mode = {
+            type = { choices = [ "bridge" "private" "vepa" "passthru" ]; };
+            description = "of macvtap (default: bridge)";
+          };
+          routed = {
+            type = "bool";
+            description = "the host routes the addresses to this tap";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "network interfaces (default: one with user networking)";
     };
     networks = {
-      type = "strings";
-      description = "with `flake`: reserve addresses of a network, NAME[,address=IP]";
+      type = {
+        entries = {
+          network = {
+            type = "string";
+            description = "network of n3x (default: the name of the entry)";
+          };
+          address = {
+            type = "strings";
+            description = "its addresses on the network, one per IP version (default: free ones)";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "with `flake`: reserve addresses of these networks";
     };
     zone = {
       type = "string";
@@ -685,16 +1077,66 @@
       description = "run only on hosts with this feature, for example kvm";
     };
     near = {
-      type = "strings";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
       description = "affinity: run only beside another VM with this label";
     };
     apart = {
-      type = "strings";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
       description = "anti-affinity: never run beside another VM with this label";
     };
     atMost = {
-      type = "strings";
-      description = "limit VMs with a label per host or zone: N:KEY=VALUE[:host|zone]";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          max = {
+            type = { range = [ 1 10000 ]; };
+            description = "maximum number of such VMs";
+            required = true;
+          };
+          per = {
+            type = { choices = [ "host" "zone" ]; };
+            description = "default: host";
+          };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+      };
+      description = "limit the VMs with this label per host or zone";
     };
     strategy = {
       type = {
@@ -703,16 +1145,69 @@
       description = "how to choose the host (default: the cluster's)";
     };
     prefer = {
-      type = "strings";
-      description = "prefer hosts with this label: KEY=VALUE[:WEIGHT]";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          weight = { type = { range = [ 1 1000 ]; }; description = "default: 50"; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
+      description = "prefer hosts with this label";
     };
     spread = {
-      type = "strings";
-      description = "prefer to spread VMs with this label: KEY=VALUE[:host|zone][:WEIGHT]";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          per = {
+            type = { choices = [ "host" "zone" ]; };
+            description = "default: host";
+          };
+          weight = { type = { range = [ 1 1000 ]; }; description = "default: 50"; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
+      description = "prefer to spread the VMs with this label";
     };
     pack = {
-      type = "strings";
-      description = "prefer to pack VMs with this label together, written like `spread`";
+      type = {
+        entries = {
+          key = {
+            type = "string";
+            description = "key of the label (default: the name of the entry)";
+          };
+          value = { type = "string"; description = "its value"; required = true; };
+          per = {
+            type = { choices = [ "host" "zone" ]; };
+            description = "default: host";
+          };
+          weight = { type = { range = [ 1 1000 ]; }; description = "default: 50"; };
+          enable = { type = "bool"; description = "false leaves the entry out"; };
+          order = {
+            type = "int";
+            description = "lower numbers come first, and entries without a number come last";
+          };
+        };
+        short = "value";
+      };
+      description = "prefer to pack the VMs with this label together";
     };
     costWeight = {
       type = { range = [ 1 1000 ]; };

@@ -55,6 +55,25 @@ t.test('hosts get the commit from the remote, so it must be there', async (t) =>
   t.equal(await moduleOfDb(), `git+file://${remote}?ref=main&rev=${rev}`);
 });
 
+t.test('each spelling of the checkout gives hosts its remote', async (t) => {
+  const { directory } = flake;
+  const rev = flake.git('rev-parse', 'HEAD');
+  const refFor = async (written: string) => {
+    const { stdout, stderr } = await ctl(`apply --flake ${written} --collection home --no-guests --prune`, empty);
+    const { source } = (await empty.vm('db')).spec;
+    await empty.ok(['vm', 'delete', 'db', '--yes']);
+    return source.kind === 'inline' && source.modules[0]?.kind === 'flake' ? source.modules[0].ref : stdout + stderr;
+  };
+  const pinned = `git+file://${remote}?ref=main&rev=${rev}`;
+  for (const written of ['.', './', '~/infra', directory, 'git+file:.', `git+file://${directory}`]) {
+    t.equal(await refFor(`${written}?submodules=1`), `${pinned}&submodules=1`, written);
+  }
+  for (const written of ['path:.', `path:${directory}`, '.?ref=main', `.?rev=${rev}`])
+    t.equal(await refFor(written), pinned, written);
+  t.equal(await refFor(`git+file://${directory}/.git?ref=main`), `git+file://${directory}/.git?ref=main&rev=${rev}`);
+  await empty.ok(['network', 'delete', 'lan', '--yes']);
+});
+
 t.test('a guest stays at its commit until its system changes', async (t) => {
   const before = await moduleOfDb();
   flake.write({ 'README.md': 'not committed' }).declare(content({ other: IDLE }));

@@ -1,6 +1,7 @@
 /** The typed options of `nix/cluster`, and what n3xctl makes of them. */
 import { deepEqual, equal, match, notEqual, ok, rejects } from 'node:assert/strict';
 import { join } from 'node:path';
+import { checkedCollections } from '@n3x/cli/commands/collection/flake/check';
 import { readCollections } from '@n3x/cli/commands/collection/flake/collections';
 import { collectionOf, moduleText } from '@n3x/cli/commands/collection/flake/module-text';
 import { nixData } from '@n3x/cli/commands/collection/flake/nix-data';
@@ -11,9 +12,12 @@ import { normalized } from '@n3x/core/api/normalize';
 import { ROOT } from '../architecture/sources.ts';
 import type { Item, Nix } from './item.ts';
 import type { Files } from './nix.ts';
+import { optionValues } from './option-values.ts';
 
 /** Without the generated options.nix, so that another help text needs no evaluation. */
-const SOURCES = ['nix/cluster/default.nix', 'nix/cluster/microvm-vms.nix', 'nix/cluster/types.nix'];
+export const SOURCES = ['check', 'default', 'microvm-vms', 'other-names', 'types'].map(
+  (name) => `nix/cluster/${name}.nix`,
+);
 const OWN_SOURCES = [...SOURCES, 'tests/evaluation/collections.ts'];
 const TYPES = JSON.stringify(GROUPS, (key, value) => (key === 'help' ? undefined : value));
 
@@ -21,15 +25,16 @@ const output = (modules: string) =>
   `import (n3x + "/nix/cluster") { inputs = { inherit nixpkgs microvm; }; modules = [ ${modules} ]; }`;
 const plain = (value: unknown) => JSON.parse(JSON.stringify(value));
 
-/** The declarations of an output `n3x`, which must pass its own check. */
-export async function declaredBy(nix: Nix, n3x: string, files: Files): Promise<Declaration[]> {
+/** The declarations of an output `n3x`, which must pass its own check if it `isChecked`. */
+export async function declaredBy(nix: Nix, n3x: string, files: Files, isChecked = true): Promise<Declaration[]> {
   const content = await nix.evaluate(
-    `let it = ${n3x}; in builtins.seq it.checks.x86_64-linux.n3x.drvPath {
+    `let it = ${n3x}; in builtins.seq it.checks.x86_64-linux.n3x.content {
       hosts = [ "router" ];
       n3x = { inherit (it) version collections places; guests = lib.attrNames it.guestModules; };
     }`,
     files,
   );
+  if (isChecked) await checkedCollections(GROUPS, content);
   const references = { self: 'github:acme/infra' };
   const source = { here: references, there: references };
   const evaluate = async () => content;
@@ -39,7 +44,7 @@ export async function declaredBy(nix: Nix, n3x: string, files: Files): Promise<D
 
 async function options(nix: Nix): Promise<void> {
   const declared = (text: string, files = {}) =>
-    declaredBy(nix, output('./cluster.nix'), { ...files, 'cluster.nix': text });
+    declaredBy(nix, output('./cluster.nix'), { ...files, 'cluster.nix': text }, false);
   const usual = await declared(`{ n3x.collections.home = ${nixData(EXAMPLES)}; }`);
   equal(usual.length, Object.values(EXAMPLES).flatMap(Object.keys).length);
   const odd = ODD_OBJECTS.map((one) => plain(declarationSchema.parse(normalized(one))));
@@ -71,11 +76,11 @@ async function options(nix: Nix): Promise<void> {
 const ERRORS: readonly (readonly [line: string, error: RegExp])[] = [
   ['vms.db.memroy = "4G"', /option `n3x.collections.home.vms.db.memroy' does not exist/],
   ['vm.db = { }', /option `n3x.collections.home.vm' does not exist/],
-  ['vms.db.memory = "4X"', /vms.db.memory' is not of type `null or size, such as "512M" or "4G"'/],
-  ['vms.db.memory = 4', /vms.db.memory' is not of type `null or size/],
-  ['vms.db.maxLoss = "5 minutes"', /vms.db.maxLoss' is not of type `null or duration/],
+  ['vms.db.memory = "4X"', /vms.db.memory' is not of type `null or size, such as 512, "512M" or "4G"'/],
+  ['vms.db.memory = 1.5', /vms.db.memory' is not of type `null or size/],
+  ['vms.db.maxLoss = "five minutes"', /vms.db.maxLoss' is not of type `null or duration/],
   ['vms.db.vcpu = 0', /vms.db.vcpu' is not of type .*between 1 and 1024/],
-  ['vms.db.net = "home"', /vms.db.net' is not of type .*list of string/],
+  ['vms.db.net = true', /vms.db.net' is not of type .*set of entries, or list/],
   ['vms.db.failover = "on"', /vms.db.failover' is not of type .*"restart", "off", "stay"/],
   ['vms.db.modules = [ "db.nix" ]', /vms.db.modules.* is not of type .*FLAKE#ATTRIBUTE/],
   ['projects.shop.memory = "4G...8G"', /projects.shop.memory' is not of type .*quota/],
@@ -88,7 +93,7 @@ const ERRORS: readonly (readonly [line: string, error: RegExp])[] = [
 
 async function errors(nix: Nix): Promise<void> {
   const check = (line: string) =>
-    nix.evaluate(`(${output('./cluster.nix')}).checks.x86_64-linux.n3x.drvPath`, {
+    nix.evaluate(`(${output('./cluster.nix')}).checks.x86_64-linux.n3x.content`, {
       'cluster.nix': `{ n3x.collections.home.${line}; }`,
     });
   for (const [line, error] of ERRORS) {
@@ -105,7 +110,11 @@ const REPOSITORY = {
       n3x.url = "path:./n3x";
     };
     outputs = inputs: rec {
-      n3x = import (inputs.n3x + "/nix/cluster") { inherit inputs; modules = [ ./cluster.nix ]; };
+      n3x = import (inputs.n3x + "/nix/cluster") {
+        inherit inputs;
+        modules = [ ./cluster.nix ];
+        packageFor = _: ./n3xctl;
+      };
       inherit (n3x) checks;
     };
   }`,
@@ -126,6 +135,14 @@ mkdir n3x/nix
 cp -r "$N3X/nix/cluster" n3x/nix
 # Nix would read all of a folder outside its store in each call.
 sed -i "s|@NIXPKGS@|$(nix store add --name source "$NIXPKGS")|; s|@MICROVM@|$MICROVM_NIX|" flake.nix
+# The package cannot be built here, so the check runs the n3xctl of this checkout.
+mkdir -p n3xctl/bin
+printf '#!/bin/sh\\nexec "%s" "%s" "$@"\\n' "$NODE" "$N3XCTL" >n3xctl/bin/n3xctl
+chmod +x n3xctl/bin/n3xctl
+check() {
+  visible="/bin /lib /lib64? /usr $N3X $(dirname "$NODE")"
+  if nix flake check --option sandbox-paths "$visible" 2>~/said; then echo passes; else echo fails $(cat ~/said); fi
+}
 git init -q -b main
 git add .
 nix flake lock
@@ -139,7 +156,7 @@ ask() {
 }
 ask | tee ~/first
 existing=$("$NODE" -p 'JSON.stringify(JSON.parse(fs.readFileSync(0)).content?.collections[0].objects ?? [])' <~/first)
-nix flake check --no-build
+check
 echo hello >README.md
 git add .
 ask
@@ -147,22 +164,38 @@ echo changed >motd
 ask
 sed -i s/20G/100M/ cluster.nix
 ask
+check
 sed -i s/100M/20X/ cluster.nix
 ask
-if nix flake check --no-build 2>/dev/null; then echo passes; else echo fails; fi`;
+check`;
 
 async function guest(nix: Nix): Promise<void> {
   const programs = `NODE='${process.execPath}' N3XCTL='${join(ROOT, 'packages/cli/bin/n3xctl.mjs')}'`;
   const printed = await nix.shell(`${programs}\n${COMMITS}`, REPOSITORY);
-  const [first = '', readme, motd = '', small = '', typo = '', check] = printed.split('\n');
+  const [first = '', passed, readme, motd = '', small = '', checked = '', typo = '', typed = ''] = printed.split('\n');
   match(first, /"attribute":"n3x.guestModules.db"}\],"nixpkgs":"path:[^"]+narHash=[^"]+","microvm":"path:/);
   match(first, /"attribute":"n3x.guests.wiki"/);
   equal(readme, first, 'a README changes the guest');
   match(motd, /^{"content"/);
   match(small, /"cluster.nix:2: vms.db: `disk`: \\"100M\\" is too small/);
   match(typo, /vms.db.disk' is not of type .* In `cluster.nix': \\"20X\\"","retriable":false/);
-  equal(check, 'fails');
+  equal(passed, 'passes');
+  match(checked, /^fails .* n3xctl: cluster.nix:2: vms.db: `disk`: "100M" is too small/);
+  match(typed, /^fails .*vms.db.disk' is not of type/);
   notEqual(motd, first, 'a file of its module does not change the guest');
+}
+
+/** The check has n3x's package wherever there is one, and warns of a size that has no effect. */
+async function check(nix: Nix): Promise<void> {
+  const scripts = await nix.evaluate(
+    `lib.mapAttrs (_: { n3x }: builtins.seq n3x.drvPath (lib.last n3x.args)) (${output('./cluster.nix')}).checks`,
+    { 'cluster.nix': '{ n3x.collections.home.vms.router = { flake = ".#router"; memory = 2048; }; }' },
+  );
+  for (const [system, script] of Object.entries(Object(scripts)))
+    match(
+      String(script),
+      system.endsWith('-linux') ? /^\/nix\/store\/\w+-n3x-[^/]+\/bin\/n3xctl __check-flake/ : /^: /,
+    );
 }
 
 /** An example of the manual: a module with `n3x.collections`, or a flake that makes the output from one. */
@@ -186,6 +219,20 @@ export function collectionItems(): Item[] {
   return [
     { name: 'collections/options', sources: OWN_SOURCES, text: TYPES, run: options },
     { name: 'collections/errors', sources: OWN_SOURCES, run: errors },
+    {
+      name: 'collections/values',
+      sources: [...SOURCES, 'tests/evaluation/option-values.ts'],
+      text: TYPES,
+      run: optionValues,
+    },
+    {
+      name: 'collections/check',
+      sources: [...OWN_SOURCES, 'nix/package.nix'],
+      expectedWarnings: [
+        { pattern: /set microvm.mem and microvm.vcpu in that of router/, reason: 'the item asks for it' },
+      ],
+      run: check,
+    },
     { name: 'collections/guest', sources: OWN_SOURCES, run: guest },
   ];
 }

@@ -3,7 +3,7 @@ import { deepEqual, match, ok, rejects } from 'node:assert/strict';
 import { KEY } from '@n3x/cli/testing/flake-objects';
 import { allFiles, read } from '../architecture/sources.ts';
 import { fits, type Step, stepsOf } from '../hosts/tutorial/transcript.ts';
-import { declaredBy } from './collections.ts';
+import { declaredBy, SOURCES } from './collections.ts';
 import { MODULE_SOURCES } from './flake.ts';
 import { GARBAGE_DEFAULTS, GARBAGE_FACTS } from './garbage.ts';
 import type { Item, Nix } from './item.ts';
@@ -34,7 +34,7 @@ function templateFiles(): Record<string, string> {
 export function homelabCollectionItem(): Item {
   return {
     name: 'collections/homelab',
-    sources: [FOLDER, 'nix/cluster/default.nix', 'nix/cluster/types.nix'],
+    sources: [FOLDER, ...SOURCES],
     run: async (nix) => {
       const template = templateFiles();
       const settings = (template['settings.nix'] ?? '').replace(/ssh-ed25519 [^"]+/, KEY);

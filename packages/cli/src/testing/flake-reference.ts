@@ -2,13 +2,14 @@
 
 import { nixData } from '../commands/collection/flake/nix-data.ts';
 import {
+  ENTRY_FIELDS,
+  entryKindOf,
   type FlakeOption,
-  flakeGroups,
-  type Group,
   type OptionType,
   type PlainType,
   withOptionNames,
-} from '../commands/collection/flake/options.ts';
+} from '../commands/collection/flake/option-types.ts';
+import { flakeGroups, type Group } from '../commands/collection/flake/options.ts';
 import { UNLISTED_HYPERVISORS } from '../sdk/requests/choices.ts';
 import { table } from './reference.ts';
 import { unreadTerminal } from './tree.ts';
@@ -19,6 +20,8 @@ export const GROUPS = flakeGroups(unreadTerminal());
 const TYPE_TEXTS: Readonly<Record<PlainType, string>> = {
   string: 'string',
   strings: 'list of strings',
+  words: 'list of strings or numbers',
+  retention: 'retention',
   bool: 'boolean',
   int: 'integer',
   size: 'size',
@@ -33,12 +36,19 @@ const TYPE_TEXTS: Readonly<Record<PlainType, string>> = {
   fields: 'set',
 };
 
+function nixType(type: OptionType): unknown {
+  if (typeof type === 'string') return type;
+  if ('each' in type) return { each: nixTable(type.each) };
+  if (!('entries' in type)) return type;
+  return { entries: nixTable([...type.entries.fields, ...ENTRY_FIELDS]), short: type.entries.short };
+}
+
 function nixTable(options: readonly FlakeOption[]): object {
   return Object.fromEntries(
     options.map(({ name, type, help, required }) => [
       name,
       {
-        type: typeof type === 'object' && 'each' in type ? { each: nixTable(type.each) } : type,
+        type: nixType(type),
         description: withOptionNames(help, options),
         required: required || undefined,
       },
@@ -56,16 +66,25 @@ export function nixOptions(): string {
 function typeText(type: OptionType): string {
   if (typeof type === 'string') return TYPE_TEXTS[type];
   if ('each' in type) return 'set';
+  if ('entries' in type) return '[entries](#entries)';
   if ('range' in type) return type.range.join(' to ');
   const listed = type.choices.filter((word) => !UNLISTED_HYPERVISORS.some((one) => one === word));
   return listed.map((word) => `\`"${word}"\``).join(', ');
 }
 
 function rows(shown: readonly FlakeOption[], all: readonly FlakeOption[], prefix = ''): string[][] {
-  return shown.flatMap(({ name, type, help, required }) => [
-    [`\`${prefix}${name}\``, `${typeText(type)}${required ? ', required' : ''}`, withOptionNames(help, all)],
-    ...(typeof type === 'object' && 'each' in type ? rows(type.each, type.each, `${name}.NAME.`) : []),
-  ]);
+  return shown.flatMap((option) => {
+    const { name, type, help, required } = option;
+    const kind = entryKindOf(option);
+    const twin = kind && all.find((one) => entryKindOf(one) === kind);
+    const isRepeated = twin !== undefined && twin !== option;
+    const inner = typeof type === 'object' && 'each' in type ? type.each : (!isRepeated && kind?.fields) || [];
+    const text = `${withOptionNames(help, all)}${isRepeated ? `. It has the fields of \`${twin.name}\`` : ''}`;
+    return [
+      [`\`${prefix}${name}\``, `${typeText(type)}${required ? ', required' : ''}`, text],
+      ...rows(inner, inner, `${name}.NAME.`),
+    ];
+  });
 }
 
 function section({ name, kind, options }: Group): string {

@@ -63,6 +63,13 @@ async function makePlans(context: Context, options: DiffOptions, applies: boolea
     parts.push(await makePlan(context, files, options));
   }
   for (const { plan } of parts) checkMoves(plan, all);
+  for (const [at, { unused }] of (ofFlake?.chosen ?? []).entries()) {
+    // The plan has such a note only if the value changes.
+    const noted = parts[at]?.plan.objects.filter(({ noteCodes }) => noteCodes?.includes('SizeFromFlake')) ?? [];
+    for (const [object, text] of unused) {
+      if (!noted.some(({ kind, name }) => object === `${kind} ${name}`)) context.tell(printable(text));
+    }
+  }
   if (notCompared.length > 0) {
     const wayOut = applies ? 'leave out --no-guests' : 'add --guests';
     context.tell(

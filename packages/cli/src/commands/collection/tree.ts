@@ -66,6 +66,10 @@ export function addCollections(program: Command, terminal: Terminal): void {
     .option('--collection <collection>', 'only the objects of this collection')
     .option('--nix', 'print a module for the flake of "n3xctl apply --flake"')
     .option('--defaults', 'also print settings that have their default value');
+  // `nix flake check` runs this.
+  program.command('__check-flake', { hidden: true }).action(async () => {
+    await (await import('./flake/check.ts')).check(terminal);
+  });
   // n3xd runs this as the user for flakes.
   program.command('__read-flake', { hidden: true }).action(async () => {
     await (await import('./flake/answer.ts')).answer(terminal);

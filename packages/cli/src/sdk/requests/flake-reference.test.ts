@@ -54,7 +54,25 @@ t.test('paths become absolute as nix makes them', async (t) => {
   writeFileSync(join(root, 'flake.nix'), '{}');
   t.equal(absoluteFlake('--flake', '..', base), `git+file://${root}`);
   t.equal(absoluteFlake('--flake', `git+file://${root}`, base), `git+file://${root}`);
+  for (const [ref, absolute] of [
+    ['..?submodules=1', '?submodules=1'],
+    ['.?submodules=1', '?dir=my%20vms&submodules=1'],
+    ['./?ref=dev&submodules=1', '?dir=my%20vms&ref=dev&submodules=1'],
+    ['?submodules=1', '?dir=my%20vms&submodules=1'],
+    ['~?submodules=1&dir=my%20vms', '?dir=my%20vms&submodules=1'],
+    [`${root}?submodules=1`, '?submodules=1'],
+    ['git+file:..?submodules=1', '?submodules=1'],
+    ['git+file://../', ''],
+    ['git+file:~', ''],
+  ] as const) {
+    t.equal(absoluteFlake('--flake', ref, base), `git+file://${root}${absolute}`, ref);
+    const message = /means nothing on a host/;
+    t.throws(() => absoluteFlake('--flake', ref, { ...base, withoutFiles: true }), { message }, ref);
+  }
   for (const [ref, message] of [
+    ['.nowhere', /there is no directory/],
+    ['no.where?submodules=1', /there is no directory/],
+    ['git+file:nowhere', /there is no directory/],
     ['./nowhere', /^--flake: there is no directory \/.*nowhere$/],
     ['~/nowhere', /there is no directory/],
     ['path:nowhere', /\/.*nowhere/],

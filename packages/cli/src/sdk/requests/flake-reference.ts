@@ -37,6 +37,11 @@ function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }
 
+/** A shell leaves `~` alone in quotes, which a reference with parameters needs. */
+function absolutePath(path: string, { cwd, home }: PathBase): string {
+  return resolve(cwd, home === undefined ? path : path.replace(/^~(?=\/|$)/, () => home));
+}
+
 /** The nearest directory from `start` upward with `entry` in it. The search ends at a directory with `stop` in it. */
 function findUpward(start: string, entry: string, stop: string): string | undefined {
   for (let directory = start; ; directory = dirname(directory)) {
@@ -45,17 +50,20 @@ function findUpward(start: string, entry: string, stop: string): string | undefi
   }
 }
 
-/** The absolute reference of a directory: `git+file://` within a Git work tree, else `path:`. */
-function pathReference(flag: string, path: string): string {
+/** The absolute reference of a directory: `git+file://` within a Git work tree, else `path:`. It keeps the parameters. */
+function pathReference(flag: string, start: string, query = ''): string {
+  const path = join(start, new URLSearchParams(query).get('dir') ?? '').replace(/(?<=.)\/$/, '');
   if (!existsSync(path)) throw new UsageError(`${flag}: there is no directory ${path}`);
   if (!isDirectory(path))
     throw new UsageError(`${flag}: ${path} is not a directory; name the directory with flake.nix`);
   const flakeRoot = findUpward(path, 'flake.nix', '.git');
   if (flakeRoot === undefined) throw new UsageError(`${flag}: there is no flake.nix in ${path} or above it`);
   const gitRoot = findUpward(flakeRoot, '.git', '.git');
-  if (gitRoot === undefined) return `path:${encodePath(flakeRoot)}`;
-  const inside = relative(gitRoot, flakeRoot);
-  return `git+file://${encodePath(gitRoot)}${inside === '' ? '' : `?dir=${encodePath(inside)}`}`;
+  const inside = relative(gitRoot ?? flakeRoot, flakeRoot);
+  const others = query.split('&').filter((one) => one !== '' && !one.startsWith('dir='));
+  const parameters = [...(inside === '' ? [] : [`dir=${encodePath(inside)}`]), ...others].join('&');
+  const address = gitRoot === undefined ? `path:${encodePath(flakeRoot)}` : `git+file://${encodePath(gitRoot)}`;
+  return parameters === '' ? address : `${address}?${parameters}`;
 }
 
 /** Checks and makes absolute the path of an explicit `path:` reference. */
@@ -67,30 +75,48 @@ function explicitPath(flag: string, ref: string, base: PathBase): string {
   } catch {
     throw new UsageError(`${flag}: "${ref}" has an invalid % escape`);
   }
-  const absolute = resolve(base.cwd, decoded);
+  const absolute = absolutePath(decoded, base);
   const isElsewhere = base.isRemote === true && decoded.startsWith('/');
   if (!isElsewhere && !existsSync(absolute)) throw new UsageError(`${flag}: ${absolute} does not exist`);
   return `path:${encodePath(absolute)}${query === undefined ? '' : `?${query}`}`;
 }
 
+/** Nix takes a text without a scheme for a path, unless it begins like a name in the registry. */
+function isPath(ref: string): boolean {
+  return /^[./~?]/.test(ref) || !(ref.includes(':') || /^[A-Za-z][\w-]*(?:[/?]|$)/.test(ref));
+}
+
+/** A URL of a file with a relative path, like `git+file:.` or `git+file://./infra`. */
+const RELATIVE_URL = /^((?:git\+|hg\+|tarball\+)?file:)(?:\/\/(?=\.)|(?!\/))([^?]*)/;
+
 /**
- * Makes a reference without its attribute fit for any host: a path (`.`, `./x`, `/x`, `~/x`, `path:x`) becomes
- * absolute, anything else stays as it is. Throws `UsageError` when a path leads nowhere.
+ * Makes a reference without its attribute fit for any host: a path (`.`, `./x`, `/x`, `~/x`, `path:x`, `git+file:x`, each
+ * also with parameters) becomes absolute, anything else stays as it is. Throws `UsageError` when a path leads nowhere.
  */
 export function absoluteFlake(flag: string, ref: string, base: PathBase): string {
   if (ref === '') throw new UsageError(`${flag}: the flake reference is empty`);
-  if (base.withoutFiles && /^(?:[./~]|path:(?!\/))/.test(ref))
-    throw new UsageError(`${flag}: the path ${ref} means nothing on a host: write a reference like github:me/vms`);
+  if (base.withoutFiles && (isPath(ref) || /^path:(?!\/)/.test(ref) || RELATIVE_URL.test(ref))) {
+    const wayOut = 'write .#NAME for this flake, or a reference like github:me/vms';
+    throw new UsageError(`${flag}: the path ${ref} means nothing on a host: ${wayOut}`);
+  }
   if (ref.startsWith('path:')) return explicitPath(flag, ref, base);
-  const gitFile = /^git\+file:(?:\/\/)?(\/[^?]*)/.exec(ref);
-  if (base.isRemote !== true && gitFile?.[1] !== undefined && !isDirectory(querystring.unescape(gitFile[1]))) {
+  if (isPath(ref)) {
+    // A directory may have a question mark in its name.
+    const [path = '', query] = isDirectory(absolutePath(ref, base)) ? [ref] : ref.split(/\?(.*)/);
+    return pathReference(flag, absolutePath(path, base), query);
+  }
+  const url = ref.replace(
+    RELATIVE_URL,
+    (_, scheme, path) => `${scheme}//${encodePath(absolutePath(querystring.unescape(path), base))}`,
+  );
+  const gitFile = /^git\+file:(?:\/\/)?(\/[^?]*)/.exec(url);
+  const mustExist = base.isRemote !== true || url !== ref;
+  if (mustExist && gitFile?.[1] !== undefined && !isDirectory(querystring.unescape(gitFile[1]))) {
     throw new UsageError(`${flag}: there is no directory ${gitFile[1]}`);
   }
-  if (ref.startsWith('~/') && base.home !== undefined) return pathReference(flag, join(base.home, ref.slice(2)));
-  if (ref.startsWith('/') || /^\.{1,2}(\/|$)/.test(ref)) return pathReference(flag, resolve(base.cwd, ref));
-  if (/[\s"'`$\\]/.test(ref))
+  if (/[\s"'`$\\]/.test(url))
     throw new UsageError(`${flag}: "${withoutSecrets(ref)}" contains spaces, quotes, $ or \\`);
-  return ref;
+  return url;
 }
 
 /** Reads `REF[#ATTRIBUTE]`. Throws `UsageError`. */

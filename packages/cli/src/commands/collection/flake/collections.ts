@@ -9,13 +9,16 @@ import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
 import { parseAttribute } from '@n3x/core/model/flake-attribute';
 import { imageNameFor } from '@n3x/core/model/image';
 import { describeIssues, issueLine } from '@n3x/core/model/issues';
+import { sizeFromFlakeText } from '@n3x/core/model/spec-rules';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { z } from 'zod';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { enlargeDisk } from '../../../sdk/requests/boot.ts';
 import { DEFAULT_PROJECT, nameInProject, vmNameIn } from '../../../sdk/requests/project-name.ts';
-import { declarationOf, draftOf, type Values, valuesSchema } from './declarations.ts';
-import { type Group, withOptionNames } from './options.ts';
+import { declarationOf, draftOf, valuesSchema } from './declarations.ts';
+import { type Values, withOptionNames } from './option-types.ts';
+import type { Group } from './options.ts';
+import { keepPresentOrder } from './present-order.ts';
 import { type Programs, wrongFlake } from './programs.ts';
 import type { References, Source } from './source.ts';
 
@@ -31,16 +34,21 @@ export interface Collection {
   readonly objects: Declaration[];
   /** Where each object is declared, by `KIND NAME`. */
   readonly places: ReadonlyMap<string, string>;
+  /** Options that have no effect, by `KIND NAME`. Only the options show whether a default was written out. */
+  readonly unused: ReadonlyMap<string, string>;
 }
 
 /** What the cluster has, as far as a declaration depends on it. */
 export interface Present {
   readonly existing: readonly Declaration[];
   readonly imageBytes: Readonly<Record<string, number>>;
+  /** Without a cluster: what its plan would say against an object. */
+  problemOf?(object: Declaration): string | undefined;
 }
 
 const outputSchema = z.object({
-  hosts: z.array(z.string()),
+  /** Null if they are not known. */
+  hosts: z.array(z.string()).nullable(),
   n3x: z
     .object({
       version: z.unknown(),
@@ -76,17 +84,21 @@ export function guestSpec(object: Declaration | undefined): VmSpec | undefined {
   return object?.kind === 'vm' ? object.spec : object?.kind === 'vmset' ? object.template : undefined;
 }
 
+/** The spellings of the flake itself, before an attribute. */
+const OWN_FLAKE = /^(?:(?:path:|git\+file:)?\.\/?(?=#|$)|(?=#))/;
+
 /** The values of a guest, with this flake where they name it, and with its module. */
 function withOwnFlake(name: string, values: Values, { hosts, n3x }: Output, { self }: References): Values {
-  const { flake, modules = [] } = values;
+  const { flake } = values;
+  const modules = [values['modules'] ?? []].flat().map((one) => String(one).replace(OWN_FLAKE, () => self));
   // The path of an attribute cannot have a dot, and a name has no underscore.
   const key = name.replace('.', '_');
-  const own = n3x?.guests.includes(key) ? { modules: [modules, `${self}#n3x.guestModules.${key}`].flat() } : {};
-  const [isOwn, written] = /^(?:\.|\.?#(?:nixosConfigurations\.)?(.*))$/.exec(String(flake)) ?? [];
-  if (isOwn === undefined) return { ...values, ...own };
+  const own = { modules: n3x?.guests.includes(key) ? [...modules, `${self}#n3x.guestModules.${key}`] : modules };
+  if (!OWN_FLAKE.test(String(flake))) return { ...values, ...own };
+  const written = String(flake).replace(/^[^#]*#?(?:nixosConfigurations\.)?/, '');
   const attribute = written || nameInProject(name);
   const { output, configuration } = parseAttribute(attribute);
-  if (output === 'n3x.guests' || hosts.includes(configuration))
+  if (output === 'n3x.guests' || hosts?.includes(configuration) !== false)
     return { ...values, ...own, flake: `${self}#${attribute}` };
   throw new UsageError(`--flake: this flake has no nixosConfigurations.${configuration}`);
 }
@@ -96,7 +108,8 @@ function complete(
   object: Declaration,
   values: Values,
   references: References,
-  { existing, imageBytes }: Present,
+  { imageBytes }: Present,
+  stored: Declaration | undefined,
 ): void {
   const source = guestSpec(object)?.source;
   if (source?.kind !== 'inline') return;
@@ -106,7 +119,7 @@ function complete(
   }
   const [disk] = source.volumes;
   if (values['image'] === undefined || values['disk'] !== undefined || disk?.image === undefined) return;
-  const before = guestSpec(existing.find(({ kind, name }) => kind === object.kind && name === object.name))?.source;
+  const before = guestSpec(stored)?.source;
   const present = before?.kind === 'inline' ? before.volumes.find(({ name }) => name === ROOT_VOLUME) : undefined;
   enlargeDisk(
     disk,
@@ -136,7 +149,9 @@ async function readObject(reading: Reading, group: Group, written: string, given
   const isGuest = group.kind === 'vm' || group.kind === 'vmset';
   const values = isGuest ? withOwnFlake(written, given, reading.output, reading.references) : given;
   const object = declarationOf(await draftOf(group, name, values), values['extra']);
-  complete(object, values, reading.references, reading.present);
+  const stored = reading.present.existing.find((one) => one.kind === object.kind && one.name === object.name);
+  complete(object, values, reading.references, reading.present, stored);
+  keepPresentOrder(group.options, values, object, stored);
   return object;
 }
 
@@ -148,6 +163,7 @@ async function readCollection(reading: Reading, name: string, written: unknown):
   const targets = Object.keys(members['backupTargets'] ?? {});
   const objects: Declaration[] = [];
   const places = new Map<string, string>();
+  const unused = new Map<string, string>();
   for (const group of reading.groups) {
     const schema = valuesSchema(group.options);
     const defaults = group.kind === 'backupschedule' && targets.length === 1 ? { target: targets[0] } : {};
@@ -155,18 +171,21 @@ async function readCollection(reading: Reading, name: string, written: unknown):
       const option = `${group.name}.${nixName(key)}`;
       const file = reading.output.n3x?.places[`${name}/${group.name}/${key}`];
       const place = file === undefined ? `${path}.${option}` : `${file}: ${option}`;
-      const given = { ...defaults, ...checked(schema, values, place) };
+      const given: Values = { ...defaults, ...checked(schema, values, place) };
+      const refusal = (why: string) => wrongFlake(`${place}: ${withOptionNames(why, group.options)}`);
       const object = await readObject(reading, group, key, given).catch((error: unknown) => {
-        throw error instanceof UsageError
-          ? wrongFlake(`${place}: ${withOptionNames(error.message, group.options)}`)
-          : error;
+        throw error instanceof UsageError ? refusal(error.message) : error;
       });
+      const problem = reading.present.problemOf?.(object);
+      if (problem !== undefined) throw refusal(problem);
+      const sizes = ['memory', 'vcpu'].filter((one) => given['flake'] !== undefined && one in given);
+      if (sizes.length > 0) unused.set(`${object.kind} ${object.name}`, `${place}: ${sizeFromFlakeText(sizes)}`);
       if (objects.push(object) > DECLARED_MAX)
         throw wrongFlake(`${path} has more than ${DECLARED_MAX} objects: split it in two`);
       places.set(`${object.kind} ${object.name}`, file ?? place);
     }
   }
-  if (Buffer.byteLength(JSON.stringify(objects)) <= BYTES_MAX) return { collection, objects, places };
+  if (Buffer.byteLength(JSON.stringify(objects)) <= BYTES_MAX) return { collection, objects, places, unused };
   throw wrongFlake(`${path} has more than 1 MiB, counted with all defaults: split it in two`);
 }
 
@@ -198,7 +217,8 @@ export async function readCollections(
 ): Promise<{ readonly collections: Collection[] | undefined; readonly hosts: string[] }> {
   const printed = await programs.evaluate({ 'flake.nix': readerText(source.here.self) }, 'content', 'the flake');
   const output = checked(outputSchema, printed, 'the flake');
-  const { n3x, hosts } = output;
+  const { n3x } = output;
+  const hosts = output.hosts ?? [];
   if (n3x === null) return { collections: undefined, hosts };
   if (n3x.version !== VERSION) {
     const wayOut =

@@ -17,34 +17,52 @@ import { setLimits } from '../../../sdk/requests/set-limits.ts';
 import { textsOf } from '../../../sdk/requests/vm-flags.ts';
 import { flagOf, vmRequest } from '../../../sdk/requests/vm-request.ts';
 import { parseVolume } from '../../../sdk/requests/volume.ts';
-import type { FlakeOption, Group, OptionType, PlainType } from './options.ts';
-
-/** The values of options, by name. */
-export type Values = Readonly<Record<string, unknown>>;
+import { entriesOf } from './entries.ts';
+import {
+  ENTRY_FIELDS,
+  type EntryKind,
+  entryKindOf,
+  type FlakeOption,
+  isRecord,
+  type OptionType,
+  type PlainType,
+  RETENTION_UNITS,
+  type Values,
+} from './option-types.ts';
+import type { Group } from './options.ts';
 
 const BASE: PathBase = { cwd: '/', home: undefined, isRemote: true, withoutFiles: true };
 
-const strings = z.array(z.string());
+const strings = z.union([z.array(z.string()), z.string()]);
 const textOrNumber = z.union([z.string(), z.int()]);
 const PLAIN_SCHEMAS: Readonly<Record<PlainType, z.ZodType>> = {
   string: z.string(),
   strings,
+  words: z.union([z.array(textOrNumber), textOrNumber]),
+  retention: z.union([textOrNumber, z.partialRecord(z.enum(Object.keys(RETENTION_UNITS)), z.int().min(0))]),
   bool: z.boolean(),
   int: z.int(),
-  size: z.string(),
-  duration: z.string(),
+  size: textOrNumber,
+  duration: textOrNumber,
   quota: textOrNumber,
   autoOrInt: textOrNumber,
   hostFile: z.string(),
   pairs: z.record(z.string(), z.string()),
   content: z.string(),
   contents: strings,
-  modules: strings,
+  modules: z.array(z.string()),
   fields: z.record(z.string(), z.unknown()),
 };
 
+function entriesSchema({ fields, short }: EntryKind): z.ZodType {
+  const entry = valuesSchema([...fields, ...ENTRY_FIELDS]);
+  const named = short === undefined ? entry : z.union([entry, z.string()]);
+  return z.union([z.record(z.string(), named), z.array(z.union([entry, textOrNumber])), textOrNumber]);
+}
+
 function schemaOf(type: OptionType): z.ZodType {
   if (typeof type === 'string') return PLAIN_SCHEMAS[type];
+  if ('entries' in type) return entriesSchema(type.entries);
   if ('each' in type) return z.record(z.string(), valuesSchema(type.each));
   return 'choices' in type ? z.enum(type.choices) : z.int().min(type.range[0]).max(type.range[1]);
 }
@@ -58,24 +76,38 @@ export function valuesSchema(options: readonly FlakeOption[]): z.ZodType<Values>
   return z.strictObject(Object.fromEntries(fields));
 }
 
-/** Whether a value is an object, and no list. */
-export function isRecord(value: unknown): value is Values {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 function pairTexts(pairs: unknown): string[] {
   return Object.entries(Object(pairs)).map((pair) => pair.join('='));
 }
 
 /** A value as the command line would give it. Undefined is a flag that is not given. */
-function flagValue({ name, type }: FlakeOption, value: unknown): unknown {
+function flagValue(option: FlakeOption, value: unknown): unknown {
+  const { name, type } = option;
   if (name === 'cloudInit') return value ? 'on' : 'off';
   if (type === 'bool') return value || (name === 'tpm' ? false : undefined);
-  const texts = type === 'pairs' ? pairTexts(value) : value;
-  if (!Array.isArray(texts)) return String(value);
-  const lines = texts.flatMap((text: string) => (type === 'contents' ? keyLines(text) : text));
+  if (type === 'retention') return retentionText(value);
+  const lines = repeatedTexts(option, value);
+  if (lines === undefined) return String(value);
   // Without these two flags a VM has an interface, and a network allows everything.
   return lines.length > 0 ? lines : name === 'net' || name === 'allow' ? ['none'] : undefined;
+}
+
+/** The texts of a flag that can be repeated. Undefined for other flags. */
+function repeatedTexts(option: FlakeOption, value: unknown): string[] | undefined {
+  const { type } = option;
+  const kind = entryKindOf(option);
+  if (kind !== undefined) return entriesOf(option, kind, value).map(({ text }) => text);
+  if (type === 'pairs') return pairTexts(value);
+  const texts = [value].flat().map(String);
+  if (type === 'contents') return texts.flatMap(keyLines);
+  return type === 'strings' || type === 'modules' ? texts : undefined;
+}
+
+function retentionText(value: unknown): string {
+  if (!isRecord(value)) return String(value);
+  return Object.entries(RETENTION_UNITS)
+    .map(([unit, letter]) => `${value[unit] ?? 0}${letter}`)
+    .join();
 }
 
 function keyLines(text: string): string[] {
@@ -109,7 +141,11 @@ function mappingOf([host, values]: [string, unknown]): object {
 
 function imageOf({ source, sha256, arch, raw }: Values): object {
   const text = String(source);
-  const digest = parseDigest(sha256 === undefined ? undefined : String(sha256));
+  // Nix writes a hash as SRI.
+  const hex = String(sha256).replace(/^sha256-([\w+/]{43}=)$/, (_, base64) =>
+    Buffer.from(base64, 'base64').toString('hex'),
+  );
+  const digest = parseDigest(sha256 === undefined ? undefined : hex);
   const isEntry = CATALOGUE_ENTRY.test(text);
   if (isEntry && digest !== undefined)
     throw new UsageError(`${text} is checked against its vendor's sums: leave --sha256 out`);
@@ -122,7 +158,9 @@ function imageOf({ source, sha256, arch, raw }: Values): object {
 }
 
 function protectionOf(settings: unknown): object {
-  return Object.fromEntries(Object.entries(parseProtection(pairTexts(settings))).filter(([, value]) => value !== null));
+  const { keep, ...others }: Values = Object(settings);
+  const texts = pairTexts(keep === undefined ? others : { ...others, keep: retentionText(keep) });
+  return Object.fromEntries(Object.entries(parseProtection(texts)).filter(([, value]) => value !== null));
 }
 
 async function specOf(name: string, flags: Values): Promise<unknown> {
@@ -147,15 +185,15 @@ const READERS: Readonly<Record<DeclaredKind, Reader>> = {
     approved: parseApprovals(flags, BASE).approve,
   }),
   backuptarget: (_, { repository }, flags) => ({ repository, ...flags }),
-  backupschedule: (_, { at, keep, target }, flags) => {
+  backupschedule: (_, { target }, flags) => {
     if (target === undefined)
       throw new UsageError('--target is missing, and the collection has not exactly one backup target');
-    return scheduleRequest({ timeZone: 'UTC', ...flags, at: String(at), keep: String(keep) });
+    return scheduleRequest({ timeZone: 'UTC', ...flags, at: String(flags['at']), keep: String(flags['keep']) });
   },
   image: (_, values) => imageOf(values),
   device: (_, { hosts, grant = [DEFAULT_PROJECT] }) => ({
     mappings: Object.entries(Object(hosts)).map(mappingOf),
-    projects: grant,
+    projects: [grant].flat(),
   }),
   vm: async (name, { power, protected: isProtected, protection }, flags) => ({
     spec: await specOf(name, flags),

@@ -15,7 +15,7 @@ import { candidatesOf, checkBuilt, keepUnchanged, referencesIn } from './guests.
 import { flakeGroups } from './options.ts';
 import { Programs } from './programs.ts';
 import { repositoryOf } from './references.ts';
-import { localSource, namedSource, type Source } from './source.ts';
+import { namedSource, type Source, userSource } from './source.ts';
 import { Systems } from './systems.ts';
 
 /** What the flags ask for. */
@@ -97,6 +97,12 @@ async function checkPublished(
   throw refusal(`\`git ls-remote ${url}\` fails: try again, or give --flake the URL that hosts can read`);
 }
 
+/** Whether the user has written the URL of a folder from which the hosts build guests already. */
+function isOnHosts(written: string, ref: string, { existing }: Present): boolean {
+  const known = existing.flatMap((one) => [...referencesIn(guestSpec(one)).values()].map(repositoryOf));
+  return /^(?:path:|git\+file:)\/(?!\/\.)/.test(written) && known.includes(repositoryOf(ref));
+}
+
 async function read(
   context: Context,
   flags: FlakeFlags,
@@ -107,7 +113,7 @@ async function read(
   const ref = parseWholeFlake('--flake', flags.flake, context.pathBase);
   const programs = new Programs(terminal, 'nix', context.timeoutMs ?? WAIT_TIMEOUT_MS);
   progress.update('evaluating the flake');
-  const source = await (/^[./~]/.test(flags.flake) ? localSource : namedSource)(programs, ref);
+  const source = await (isOnHosts(flags.flake, ref, present) ? namedSource : userSource)(programs, ref);
   const { collections: all } = await readCollections(programs, flakeGroups(terminal), source, present);
   const chosen = choose(all, flags.collection);
   const objects = chosen.flatMap((one) => one.objects);

@@ -9,8 +9,9 @@ import { SOURCE_ROLES } from '@n3x/core/model/built';
 import { withoutDefaults } from '../../../output/without-defaults.ts';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { guestSpec } from './collections.ts';
-import { declarationOf, draftOf, isRecord, type Values } from './declarations.ts';
+import { declarationOf, draftOf } from './declarations.ts';
 import { nixData } from './nix-data.ts';
+import { isRecord, type Values } from './option-types.ts';
 import { valuesOf } from './option-values.ts';
 import type { Group } from './options.ts';
 

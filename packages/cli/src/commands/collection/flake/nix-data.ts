@@ -1,9 +1,16 @@
 /** Writes plain data as Nix that people edit. Every text stays text, whatever its name or content. */
 import { nixName, nixString } from '@n3x/core/guest/nix-text';
-import { isRecord } from './declarations.ts';
+import { isRecord } from './option-types.ts';
 
 /** Longest list or set in one line, with its indentation. */
 const WIDTH = 80;
+
+/** A set with only one other set in it becomes a path, as in `volumes.data = { };`. */
+function binding(path: string, value: unknown, indent: string): string {
+  const [only, second] = isRecord(value) ? Object.entries(value) : [];
+  if (only === undefined || second !== undefined || !isRecord(only[1])) return `${path} = ${nixData(value, indent)};`;
+  return binding(`${path}.${nixName(only[0])}`, only[1], indent);
+}
 
 /** A value as Nix. Its further lines begin with `indent`. */
 export function nixData(value: unknown, indent = ''): string {
@@ -20,7 +27,7 @@ export function nixData(value: unknown, indent = ''): string {
   const fields = Object.entries(value).filter(([, part]) => part !== undefined);
   return block(
     '{',
-    fields.map(([name, part]) => `${nixName(name)} = ${nixData(part, inner)};`),
+    fields.map(([name, part]) => binding(nixName(name), part, inner)),
     '}',
   );
 }

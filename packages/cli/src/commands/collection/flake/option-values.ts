@@ -7,18 +7,36 @@ import { ruleText } from '@n3x/core/model/network-rule';
 import type { Quotas } from '@n3x/core/model/project';
 import type { Protection } from '@n3x/core/model/protection';
 import { formatSizeMib } from '@n3x/core/model/quantity';
-import { formatRetention } from '@n3x/core/model/retention';
+import type { Retention } from '@n3x/core/model/retention';
 import type { InlineSource, VmSpec } from '@n3x/core/model/vm';
+import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { RESOURCES } from '../../../sdk/requests/project-settings.ts';
 import { presentTexts, secondsText, volumeText } from '../../../sdk/requests/vm-flag-texts.ts';
 import { VM_FLAGS } from '../../../sdk/requests/vm-flags.ts';
 import { DISK_MOUNT } from '../../../sdk/requests/volume.ts';
-import type { Values } from './declarations.ts';
-import type { FlakeOption, Group } from './options.ts';
+import { valueOfTexts } from './entries.ts';
+import { entryKindOf, type FlakeOption, type RETENTION_UNITS, type Values } from './option-types.ts';
+import type { Group } from './options.ts';
 
 /** Nix sorts the names of a set. */
 function sorted(entries: readonly (readonly [string, unknown])[]): Values {
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+/** A list with one item needs no brackets. */
+function oneOrAll(items: readonly unknown[] | undefined): unknown {
+  return items?.length === 1 ? items[0] : items;
+}
+
+function ofRetention({
+  last,
+  hours,
+  days,
+  weeks,
+  months,
+  years,
+}: Retention): Record<keyof typeof RETENTION_UNITS, unknown> {
+  return { last, hourly: hours, daily: days, weekly: weeks, monthly: months, yearly: years };
 }
 
 function ofNetwork({ ipv4, ipv6, dns, holdSeconds, link, rules }: NetworkSpec): Values {
@@ -31,10 +49,10 @@ function ofNetwork({ ipv4, ipv6, dns, holdSeconds, link, rules }: NetworkSpec): 
     vxlan: link?.vxlan,
     vlan: link?.vlan,
     bridge: link?.bridge,
-    trunk: link?.trunk && [...(link.untagged ? ['untagged'] : []), ...link.trunk].join(),
+    trunk: link?.trunk && [...(link.untagged ? ['untagged'] : []), ...link.trunk],
     allow: rules?.map(ruleText),
     mtu: link?.mtu,
-    gateway: isOwn ? undefined : gateways.length > 0 ? gateways : link?.gateway && [link.gateway],
+    gateway: isOwn ? undefined : gateways.length > 0 ? oneOrAll(gateways) : link?.gateway,
     dns,
     exclude: [...(ipv4?.exclude ?? []), ...(ipv6?.exclude ?? [])],
     hold: link?.bridge === undefined ? secondsText(holdSeconds) : undefined,
@@ -62,7 +80,7 @@ function ofProtection({ replicateSeconds, replicas, snapshotSeconds, retention }
     replicate: replicateSeconds === 0 ? 'off' : replicateSeconds && secondsText(replicateSeconds),
     replicas,
     snapshots: snapshotSeconds && secondsText(snapshotSeconds),
-    keep: retention && formatRetention(retention),
+    keep: retention && ofRetention(retention),
   };
 }
 
@@ -74,17 +92,23 @@ function ofVolumes({ volumes, boot }: InlineSource): Values {
   const isDisk = isUsual && first?.name === ROOT_VOLUME && (first.pool ?? first.bus ?? first.keep) === undefined;
   return {
     ...(isDisk && { disk: formatSizeMib(first.sizeMib), image: first.image }),
-    volumes: all.slice(isDisk ? 1 : 0).map((one) => `${volumeText(one)}${one.image ? `,image=${one.image}` : ''}`),
+    volumes: all.slice(isDisk ? 1 : 0).map((one) => {
+      // The text leaves out ext4, and here the default is another one.
+      const isDefault = boot !== undefined && one.fsType === 'none';
+      return `${volumeText(isDefault ? { ...one, fsType: 'ext4' } : one)}${one.image ? `,image=${one.image}` : ''}`;
+    }),
   };
 }
 
-function ofFlag({ name, type, flag }: FlakeOption, spec: VmSpec): unknown {
+function ofFlag(option: FlakeOption, spec: VmSpec): unknown {
+  const { name, type, flag } = option;
   const row = VM_FLAGS.find(({ long }) => long === flag?.long);
   const texts = row === undefined || name === 'zone' ? [] : presentTexts(spec, row);
   const [text] = texts;
   if (text === undefined) return undefined;
   if (type === 'pairs') return sorted(texts.map((pair) => [pair.replace(/=.*/, ''), pair.replace(/^.*?=/, '')]));
-  if (type === 'strings' || type === 'contents') return texts;
+  if (type === 'strings' || type === 'contents' || entryKindOf(option) !== undefined) return texts;
+  if (type === 'words') return text.split(',');
   if (type === 'modules') return texts.filter((one) => /^\S+#\S+$/.test(one));
   if (type === 'bool') return text !== 'off';
   return type === 'int' || (typeof type === 'object' && 'range' in type) ? Number(text) : text;
@@ -97,8 +121,31 @@ function ofSpec(options: readonly FlakeOption[], spec: VmSpec): Values {
   return { ...values, ...ofVolumes(source), net: values['net'] ?? [], tpm: source.boot?.tpm };
 }
 
+/** The texts of a flag as entries. Texts that the flag refuses stay as they are. */
+function withEntries(option: FlakeOption | undefined, value: unknown): unknown {
+  const kind = option && entryKindOf(option);
+  try {
+    return kind !== undefined && Array.isArray(value) ? valueOfTexts(kind, value) : value;
+  } catch (error) {
+    if (error instanceof UsageError) return value;
+    throw error;
+  }
+}
+
 /** The values for an object. Some are undefined. */
 export function valuesOf({ options }: Group, object: Declaration): Values {
+  return Object.fromEntries(
+    Object.entries(ofObject(options, object)).map(([key, value]) => [
+      key,
+      withEntries(
+        options.find(({ name }) => name === key),
+        value,
+      ),
+    ]),
+  );
+}
+
+function ofObject(options: readonly FlakeOption[], object: Declaration): Values {
   switch (object.kind) {
     case 'network':
       return ofNetwork(object.spec);
@@ -111,7 +158,7 @@ export function valuesOf({ options }: Group, object: Declaration): Values {
     case 'backupschedule': {
       const { select, at, keep, timeZone, target, quiesce, copyTo, verifyDays, testDays } = object;
       const days = (count?: number) => count && `${count}d`;
-      const texts = { at: at.join(), keep: formatRetention(keep), verify: days(verifyDays), test: days(testDays) };
+      const texts = { at: oneOrAll(at), keep: ofRetention(keep), verify: days(verifyDays), test: days(testDays) };
       return { select, ...texts, timeZone, target, quiesce, copyTo };
     }
     case 'image': {

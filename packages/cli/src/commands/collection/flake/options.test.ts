@@ -9,8 +9,8 @@ import { VM_FLAGS } from '../../../sdk/requests/vm-flags.ts';
 import { EXAMPLES, KEY, ODD_OBJECTS } from '../../../testing/flake-objects.ts';
 import { GROUPS, nixOptions, optionTables } from '../../../testing/flake-reference.ts';
 import { readCollections } from './collections.ts';
-import type { Values } from './declarations.ts';
 import { collectionOf, moduleText } from './module-text.ts';
+import type { Values } from './option-types.ts';
 
 const ROOT = new URL('../../../../../../', import.meta.url);
 const SELF = `git+ssh://git.example/infra?ref=main&rev=${'1'.repeat(40)}`;
@@ -184,14 +184,27 @@ t.test('an export loses no field that the API takes', async (t) => {
 
 t.test('an export is short, and its texts stay texts', async (t) => {
   const objects = await declared({
-    vms: { 'shop.db': { memory: '4G', vcpu: 1, labels: { nix: 'abort' }, power: 'running' } },
+    vms: {
+      'shop.db': {
+        memory: '4G',
+        vcpu: 1,
+        labels: { nix: 'abort' },
+        power: 'running',
+        volumes: ['data:1G:/data'],
+        forwards: ['80', '2222:22'],
+        net: ['home', 'bridge:br0'],
+      },
+    },
   });
   const text = `{
   n3x.collections.home = {
     vms."shop.db" = {
       memory = "4G";
+      volumes.data = { size = "1G"; mountPoint = "/data"; };
+      forwards = [ 80 { hostPort = 2222; guestPort = 22; } ];
       labels = { nix = "abort"; };
       nixpkgs = "${NIXPKGS}";
+      net = { home = { order = 1; }; br0 = { bridge = "br0"; order = 2; }; };
       microvm = "default";
     };
   };

@@ -15,40 +15,8 @@ import { addImages } from '../../image/tree.ts';
 import { addNetworks } from '../../network/tree.ts';
 import { addProjects } from '../../project/tree.ts';
 import { addVms } from '../../vm/tree.ts';
-
-/** The types without parameters. nix/cluster/types.nix defines them. */
-export type PlainType =
-  | 'string'
-  | 'strings'
-  | 'bool'
-  | 'int'
-  | 'size'
-  | 'duration'
-  | 'quota'
-  | 'autoOrInt'
-  | 'hostFile'
-  | 'pairs'
-  | 'content'
-  | 'contents'
-  | 'modules'
-  | 'fields';
-
-/** The type of an option. */
-export type OptionType =
-  | PlainType
-  | { readonly choices: readonly string[] }
-  | { readonly range: readonly [number, number] }
-  | { readonly each: readonly FlakeOption[] };
-
-/** One option. */
-export interface FlakeOption {
-  readonly name: string;
-  readonly type: OptionType;
-  readonly help: string;
-  /** Its flag, like `--max-loss`, and the name under which the flag's parser takes it. */
-  readonly flag?: { readonly long: string; readonly key: string };
-  readonly required?: boolean;
-}
+import { ENTRY_KINDS } from './entry-kinds.ts';
+import type { FlakeOption, OptionType, PlainType } from './option-types.ts';
 
 /** The objects of one kind in a collection. */
 export interface Group {
@@ -95,16 +63,30 @@ function ofVerb(program: Command, words: string, changes: Changes): FlakeOption[
   });
 }
 
+function entries(flag: keyof typeof ENTRY_KINDS, help: string): Partial<FlakeOption> {
+  return { type: { entries: ENTRY_KINDS[flag] }, help };
+}
+
 const FROM_FLAKE = 'or "default" for the cluster\'s own (default: the input of this name, if the flake has one)';
 
 const OF_VM: Changes = {
   like: null,
   flake: { help: 'flake that defines the whole guest: .#NAME for nixosConfigurations.NAME of this flake, or REF#NAME' },
-  volume: {
-    name: 'volumes',
-    help: 'further disks: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, image=, bus=, from=UID, keep',
+  volume: { name: 'volumes', ...entries('volume', 'further disks') },
+  forward: {
+    name: 'forwards',
+    ...entries('forward', "ports that lead to the guest. A number in a list is a guest's port"),
   },
-  forward: { name: 'forwards' },
+  net: entries('net', 'network interfaces (default: one with user networking)'),
+  near: entries('near', 'affinity: run only beside another VM with this label'),
+  apart: entries('apart', 'anti-affinity: never run beside another VM with this label'),
+  atMost: entries('atMost', 'limit the VMs with this label per host or zone'),
+  prefer: entries('prefer', 'prefer hosts with this label'),
+  spread: entries('spread', 'prefer to spread the VMs with this label'),
+  pack: entries('pack', 'prefer to pack the VMs with this label together'),
+  boot: { type: 'words' },
+  memory: { help: 'memory (default: 1G). With --flake, set microvm.mem there instead' },
+  vcpu: { help: 'virtual CPUs (default: 1). With --flake, set microvm.vcpu there instead' },
   module: {
     name: 'modules',
     type: 'modules',
@@ -114,14 +96,14 @@ const OF_VM: Changes = {
   label: { name: 'labels', type: 'pairs' },
   secret: { name: 'secrets' },
   device: { name: 'devices' },
-  share: { name: 'shares' },
+  share: { name: 'shares', ...entries('share', 'folders from "n3xctl device list"') },
   nixpkgs: { help: `nixpkgs to build the guest from: a flake reference, ${FROM_FLAKE}` },
   microvm: { help: `microvm.nix to build the guest with: a flake reference, ${FROM_FLAKE}` },
   image: { help: 'what its disk begins as: an image, or an entry of the catalogue like debian/13' },
   iso: { help: 'images in its CD-ROM drives; a change reaches the VM while it runs' },
   userData: { type: 'content' },
   cloudInit: { type: 'bool' },
-  network: { name: 'networks' },
+  network: { name: 'networks', ...entries('network', 'with --flake: reserve addresses of these networks') },
   require: { type: 'pairs' },
   feature: { name: 'features' },
   count: { type: { range: [0, 256] }, required: true, help: 'number of its VMs: NAME-0, NAME-1 and so on' },
@@ -137,7 +119,7 @@ const PROTECTION: readonly FlakeOption[] = [
   { name: 'replicate', type: 'string', help: 'time between two replicas, or off' },
   { name: 'replicas', type: { range: [1, REPLICAS_MAX] }, help: 'number of hosts with a replica' },
   { name: 'snapshots', type: 'duration', help: 'time between two scheduled snapshots' },
-  { name: 'keep', type: 'string', help: 'which scheduled snapshots to keep, like 24,7d' },
+  { name: 'keep', type: 'retention', help: 'which scheduled snapshots to keep' },
 ];
 
 const EXTRA: FlakeOption = {
@@ -174,7 +156,17 @@ function mappingOptions(program: Command): FlakeOption[] {
 function optionsByKind(program: Command): Record<DeclaredKind, [name: string, options: FlakeOption[]]> {
   const of = (words: string, changes: Changes = {}) => ofVerb(program, words, changes);
   return {
-    network: ['networks', of('network create', { vxlan: { type: 'autoOrInt' } })],
+    network: [
+      'networks',
+      of('network create', {
+        vxlan: { type: 'autoOrInt' },
+        trunk: {
+          type: 'words',
+          help: 'with --bridge, for routers: the VLANs that VMs get with tags, such as [ "untagged" 20 "30-32" ]',
+        },
+        allow: entries('allow', 'the connections that its VMs may open (default: all)'),
+      }),
+    ],
     project: [
       'projects',
       [
@@ -206,6 +198,10 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
       'backupSchedules',
       of('backup schedule create', {
         select: { type: 'pairs' },
+        at: { type: 'words', help: 'times of the day, like "02:30" or [ "06:00" "18:00" ]' },
+        keep: { type: 'retention', help: 'which backups to keep' },
+        verify: { type: 'duration' },
+        test: { type: 'duration' },
         timeZone: { help: 'the zone of --at (default: UTC)' },
         target: { help: 'the backup target (default: the only one of the collection)' },
       }),
@@ -251,12 +247,4 @@ export function flakeGroups(terminal: Terminal): Group[] {
   for (const add of [addNetworks, addProjects, addBackups, addImages, addDevice, addVms]) add(program, terminal);
   const byKind = optionsByKind(program);
   return DECLARED_KINDS.map((kind) => ({ kind, name: byKind[kind][0], options: [...byKind[kind][1], EXTRA] }));
-}
-
-/** A text about flags, with the names of their options in their place. Commands in quotes stay. */
-export function withOptionNames(text: string, options: readonly FlakeOption[]): string {
-  return text.replace(/`[^`]*`|"[^"]*"|--[a-z][a-z\d-]*/g, (word) => {
-    const name = options.find(({ flag }) => flag?.long === word)?.name;
-    return name === undefined ? word : `\`${name}\``;
-  });
 }

@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import querystring from 'node:querystring';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
+import { isLocalFlake } from '@n3x/core/model/names';
 import { z } from 'zod';
 import { type Programs, wrongFlake } from './programs.ts';
 import { type Locked, lockedSchema, pinnedReference, remoteReference, withParameters } from './references.ts';
@@ -10,6 +11,7 @@ import { type Locked, lockedSchema, pinnedReference, remoteReference, withParame
 /** An input is a node of the lock file, or the path of the input that it follows. */
 const inputsSchema = z.record(z.string(), z.union([z.string(), z.array(z.string())]));
 const metadataSchema = z.looseObject({
+  resolvedUrl: z.string().optional(),
   locked: lockedSchema,
   locks: z.looseObject({
     root: z.string(),
@@ -31,6 +33,8 @@ export interface Source {
   readonly unpublished?: string;
 }
 
+const parameterOf = (ref: string, name: string) => new URLSearchParams(ref.split('?')[1]).get(name) ?? undefined;
+
 /** The node that a path of inputs leads to. */
 function nodeAt(locks: Metadata['locks'], path: readonly string[], depth = 0): string | undefined {
   let node: string | undefined = locks.root;
@@ -43,7 +47,7 @@ function nodeAt(locks: Metadata['locks'], path: readonly string[], depth = 0): s
 
 /** The reference of an input. One in a folder of the repository has the commit of the flake. Undefined if it is not locked. */
 function inputReference(locked: Locked, self: string): string | undefined {
-  const dir = new URLSearchParams(self.split('?')[1]).get('dir') ?? '.';
+  const dir = parameterOf(self, 'dir') ?? '.';
   const isInside = locked.type === 'path' && locked.path?.startsWith('/') === false;
   return isInside ? withParameters(self, { dir: posix.join(dir, locked.path ?? '') }) : pinnedReference(locked);
 }
@@ -88,48 +92,82 @@ export async function namedSource(programs: Programs, ref: string): Promise<Sour
   return { here: references, there: references };
 }
 
-/** The remote of a checkout and a branch of it, which has the last commit if any has. Undefined without a remote. */
-async function upstreamOf(git: Programs['git']) {
-  const lines = async (...args: string[]) => ((await git(...args)) ?? '').split('\n').filter(Boolean);
-  const [head = ''] = await lines('symbolic-ref', '--quiet', 'HEAD');
+type Git = Programs['git'];
+
+/** The remote of a checkout. Undefined if it has none. `upstream` is the branch there that HEAD tracks, or else HEAD's own. */
+async function remoteOf(git: Git) {
+  const head = (await git('symbolic-ref', '--quiet', 'HEAD')) ?? '';
   const format = '--format=%(upstream:remotename)%0a%(upstream)';
-  const [tracked, upstream] = head === '' ? [] : await lines('for-each-ref', format, head);
-  const remotes = await lines('remote');
-  const remote = [tracked, 'origin', ...remotes].find((one) => one !== undefined && remotes.includes(one));
-  if (remote === undefined) return undefined;
+  const [tracked, upstream = head] = head === '' ? [] : lines(await git('for-each-ref', format, head));
+  const remotes = lines(await git('remote'));
+  const name = [tracked, 'origin', ...remotes].find((one) => one !== undefined && remotes.includes(one));
+  return name === undefined ? undefined : { name, upstream, url: (await git('remote', 'get-url', '--', name)) ?? '' };
+}
+
+function lines(text = ''): string[] {
+  return text.split('\n').filter(Boolean);
+}
+
+/** A branch of a remote, which has the commit if any has. It prefers `wanted`. */
+async function branchWith(git: Git, remote: string, commit: string, wanted: string) {
   const prefix = `refs/remotes/${remote}/`;
-  const holders = await lines('for-each-ref', '--format=%(refname)', '--contains', 'HEAD', prefix);
-  const holder = [upstream, ...holders].find((one) => one !== `${prefix}HEAD` && holders.includes(one ?? ''));
-  const [url = ''] = await lines('remote', 'get-url', '--', remote);
-  const branch = (holder ?? upstream ?? head).replace(prefix, '').replace(/^refs\/heads\//, '');
-  return { remote, url, branch, isPushed: holder !== undefined };
+  const short = (ref: string) => ref.replace(prefix, '').replace(/^refs\/heads\//, '');
+  const holders = lines(await git('for-each-ref', '--format=%(refname)', '--contains', commit, prefix)).map(short);
+  const holder = [short(wanted), ...holders].find((one) => one !== 'HEAD' && holders.includes(one));
+  return { branch: holder ?? short(wanted), isPushed: holder !== undefined };
+}
+
+/** The Git checkout that a reference leads into, with its reference for Git. Undefined for a bare repository too. */
+async function checkoutOf(programs: Programs, ref: string) {
+  const [, scheme, path] = /^(git\+file|path):(?:\/\/)?(\/[^?]*)/.exec(ref) ?? [];
+  if (path === undefined) return undefined;
+  const folder = querystring.unescape(path);
+  const [root, prefix = ''] = lines(await programs.git('-C', folder, 'rev-parse', '--show-toplevel', '--show-prefix'));
+  if (root === undefined) return undefined;
+  const git: Git = (...args) => programs.git('-C', root, ...args);
+  if (scheme !== 'path') return prefix === '' ? { root, git, ref, hasChanges: false } : undefined;
+  const dir = posix.join(prefix, parameterOf(ref, 'dir') ?? '').replace(/^\.$|\/$/, '');
+  if (!(await git('ls-files', '--', posix.join(dir, 'flake.nix'))) || !(await git('remote'))) return undefined;
+  // `path:` has the files of submodules, and also those that Git does not track.
+  const submodules = Boolean(await git('ls-files', '--', '.gitmodules'));
+  const hasChanges = (await git('status', '--porcelain')) !== '';
+  return { root, git, ref: withParameters(`git+file://${encodeURI(root)}`, { dir, submodules }), hasChanges };
 }
 
 /**
- * The flake of a path on this machine, which `absoluteFlake` has made `ref` of. Hosts get it from the remote of its checkout,
- * if it has one. Rejects with `FlakeError`.
+ * The flake of a user's command, which `absoluteFlake` has made `ref` of. Hosts get a checkout on this machine from its
+ * remote, if it has one. Rejects with `FlakeError`.
  */
-export async function localSource(programs: Programs, ref: string): Promise<Source> {
-  const [, path] = /^git\+file:\/\/([^?]*)/.exec(ref) ?? [];
-  if (path === undefined) return await namedSource(programs, ref);
-  const root = querystring.unescape(path);
-  const git = (...args: readonly string[]) => programs.git('-C', root, ...args);
+export async function userSource(programs: Programs, ref: string): Promise<Source> {
+  // Hosts have another registry.
+  const isAlias = /^(?:flake:|[^:]*(?:\?|$))/.test(ref);
+  const resolved = (isAlias && (await metadataOf(programs, ref, '--no-update-lock-file')).resolvedUrl) || ref;
+  const checkout = await checkoutOf(programs, resolved);
+  if (checkout === undefined) return await namedSource(programs, isLocalFlake(resolved) ? resolved : ref);
+  const { root, git, hasChanges } = checkout;
   const shallow = (await git('rev-parse', '--is-shallow-repository')) === 'true';
-  const local = withParameters(ref, { shallow });
-  const upstream = await upstreamOf(git);
+  const local = hasChanges ? resolved : withParameters(checkout.ref, shallow ? { shallow } : {});
   const metadata = await metadataOf(programs, local, '--no-update-lock-file');
-  const pinned = pinnedReference(metadata.locked);
+  const pinned = hasChanges ? undefined : pinnedReference(metadata.locked);
   const here = referencesOf(metadata, pinned ?? local);
-  if (upstream === undefined) return { here, there: here };
-  const { remote, url, branch, isPushed } = upstream;
-  const address = remoteReference(url, root);
+  const remote = await remoteOf(git);
+  if (remote === undefined) return { here, there: here };
+  const address = remoteReference(remote.url, root);
   if (address === undefined)
-    throw wrongFlake(`Nix cannot fetch the remote ${remote}: give --flake the URL of the repository`);
-  const head = (await git('rev-parse', '--verify', '--quiet', 'HEAD')) ?? '';
-  const dir = new URLSearchParams(ref.split('?')[1]).get('dir') ?? undefined;
-  const self = withParameters(address, { ref: branch, rev: pinned === undefined ? `${head}-dirty` : head, dir });
+    throw wrongFlake(`Nix cannot fetch the remote ${remote.name}: give --flake the URL of the repository`);
+  const commit = (pinned && metadata.locked.rev) ?? (await git('rev-parse', '--verify', '--quiet', 'HEAD')) ?? '';
+  const { branch, isPushed } = await branchWith(
+    git,
+    remote.name,
+    commit,
+    parameterOf(resolved, 'ref') ?? remote.upstream,
+  );
+  const { submodules, lfs } = metadata.locked;
+  const rev = pinned === undefined ? `${commit}-dirty` : commit;
+  const self = withParameters(address, { ref: branch, rev, dir: parameterOf(checkout.ref, 'dir'), submodules, lfs });
   const there = referencesOf(metadata, self);
   if (pinned === undefined)
     return { here, there, unpublished: `${root} has changes that are not committed: commit and push them` };
-  return { here, there, ...(!isPushed && { unpublished: `commit ${head.slice(0, 7)} is not on ${remote}: push it` }) };
+  const unpublished = `commit ${commit.slice(0, 7)} is not on ${remote.name}: push it`;
+  return { here, there, ...(!isPushed && { unpublished }) };
 }

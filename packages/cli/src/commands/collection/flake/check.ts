@@ -1,0 +1,76 @@
+/**
+ * `__check-flake`: the builder of a flake's check. nix/cluster/check.nix gives it the evaluated options on standard input.
+ * It reads them as `apply` does, and adds those refusals of a plan that need no cluster.
+ */
+import { text } from 'node:stream/consumers';
+import type { Declaration } from '@n3x/core/api/collection-routes';
+import { parseJson } from '@n3x/core/base/json';
+import { findImpossible } from '@n3x/core/guest/hypervisor-limits';
+import { bootProblem } from '@n3x/core/model/boot-rules';
+import { damagedKeys } from '@n3x/core/model/damaged-keys';
+import { emulationProblem } from '@n3x/core/model/emulation';
+import { catalogueProblem } from '@n3x/core/model/image-catalogue';
+import { specImages } from '@n3x/core/model/image-uses';
+import { forwardProblem, maxLossProblem, unknownVolumeText } from '@n3x/core/model/spec-rules';
+import { chainTo, cycleText, predecessorNames } from '@n3x/core/model/start-order';
+import { timeZoneProblem } from '@n3x/core/model/time-zones';
+import type { VmSpec } from '@n3x/core/model/vm';
+import { hasOwnCode } from '@n3x/core/model/vm-data';
+import type { Terminal } from '../../../terminal/terminal.ts';
+import { type Collection, guestSpec, readCollections } from './collections.ts';
+import { flakeGroups, type Group } from './options.ts';
+import { wrongFlake } from './programs.ts';
+
+/** A check cannot know the address of its repository. Any valid one will do. */
+const REFERENCES = { self: 'flake:self' };
+
+function guestProblem(name: string, spec: VmSpec, settings: object = {}): string | undefined {
+  const { source } = spec;
+  const volumes = source.kind === 'inline' ? source.volumes.map((one) => one.name) : [];
+  const unknown = hasOwnCode(spec) ? undefined : Object.keys(settings).find((one) => !volumes.includes(one));
+  return [
+    ...findImpossible(spec),
+    ...damagedKeys(spec, undefined).map(({ message }) => message),
+    ...specImages(spec).map(({ ref }) => catalogueProblem(ref)),
+    emulationProblem(spec),
+    maxLossProblem(name, spec),
+    forwardProblem(name, spec)?.message,
+    source.kind === 'inline' ? bootProblem(source) : undefined,
+    unknown && unknownVolumeText(spec, unknown),
+  ].find((problem) => problem !== undefined);
+}
+
+function problemOf(object: Declaration): string | undefined {
+  if (object.kind === 'vm') return guestProblem(object.name, object.spec, object.volumes);
+  if (object.kind === 'vmset') return guestProblem(object.name, object.template);
+  if (object.kind === 'backupschedule') return timeZoneProblem(object.timeZone);
+  return object.kind === 'image' && object.source.type === 'catalogue'
+    ? catalogueProblem(object.source.entry)
+    : undefined;
+}
+
+function refuseCycles(collections: readonly Collection[]): void {
+  const all = collections.flatMap(({ objects }) => objects);
+  const specs = new Map(all.flatMap((one) => [guestSpec(one) ?? []].flat().map((spec) => [one.name, spec] as const)));
+  const after = (name: string) => [specs.get(name) ?? []].flat().flatMap((spec) => predecessorNames(name, spec));
+  for (const { objects, places } of collections) {
+    for (const { kind, name } of objects.filter(guestSpec)) {
+      const cycle = chainTo(after(name), (one) => one === name, after);
+      if (cycle !== undefined) throw wrongFlake(`${places.get(`${kind} ${name}`)}: ${cycleText(name, cycle)}`);
+    }
+  }
+}
+
+/** The collections of an evaluated output `n3x`. Rejects with `FlakeError` if no cluster would take them. */
+export async function checkedCollections(groups: readonly Group[], content: unknown): Promise<Collection[]> {
+  const source = { here: REFERENCES, there: REFERENCES };
+  const present = { existing: [], imageBytes: {}, problemOf };
+  const { collections = [] } = await readCollections({ evaluate: async () => content }, groups, source, present);
+  refuseCycles(collections);
+  return collections;
+}
+
+/** Checks the content on standard input. */
+export async function check(terminal: Terminal): Promise<void> {
+  await checkedCollections(flakeGroups(terminal), parseJson(await text(terminal.stdin)));
+}

@@ -1,0 +1,94 @@
+/** An option with entries is a list or a set. This turns both into the texts of its flag, and texts into entries again. */
+import { nixName } from '@n3x/core/guest/nix-text';
+import { UsageError } from '../../../sdk/errors/usage-error.ts';
+import { type EntryKind, type FlakeOption, isRecord, type Values, withOptionNames } from './option-types.ts';
+
+/** One item of such an option. */
+export interface Entry {
+  /** The text of the flag. */
+  readonly text: string;
+  /** Lower ones come first. Among equal ones, the file has no opinion. */
+  readonly order: number;
+}
+
+/** Throws `UsageError` that names the flag. */
+function textOf(kind: EntryKind, given: Values, name: string | undefined, flag = ''): string {
+  const { named, separators } = kind;
+  const entry = named === undefined ? given : { [named]: name, ...given };
+  const problem = kind.problem?.(entry, name);
+  if (problem !== undefined) throw new UsageError(`${flag}: ${problem}`);
+  if (named !== undefined && entry[named] === undefined)
+    throw new UsageError(`${flag}: an entry in a list needs \`${named}\``);
+  for (const [key, value] of Object.entries(entry)) {
+    const [found] = [value].flat().flatMap((one) => separators.exec(String(one)) ?? []);
+    if (found !== undefined) throw new UsageError(`${flag}: \`${key}\` cannot contain "${found}"`);
+  }
+  return kind.text(entry, name);
+}
+
+/** The entries in the order that a new object gets. Throws `UsageError` that names the entry. */
+export function entriesOf(option: FlakeOption, kind: EntryKind, value: unknown): Entry[] {
+  const { long = '' } = option.flag ?? {};
+  const checked = (given: Values, name: string | undefined, place: string): string => {
+    try {
+      const text = textOf(kind, given, name, long);
+      kind.read(long, text);
+      return text;
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      throw new UsageError(withOptionNames(error.message, [{ ...option, name: `${option.name}${place}` }]));
+    }
+  };
+  if (!isRecord(value)) {
+    const items = [value].flat().filter((one) => !isRecord(one) || one['enable'] !== false);
+    return items.map((one, order) => {
+      if (isRecord(one) && 'order' in one)
+        throw new UsageError(`${long}: a list has its own order: leave \`order\` out`);
+      return { text: isRecord(one) ? checked(one, undefined, `[${order}]`) : String(one), order };
+    });
+  }
+  const entries = Object.keys(value)
+    .sort()
+    .flatMap((name) => {
+      const one = value[name];
+      const { enable, order = Number.MAX_SAFE_INTEGER, ...given } = isRecord(one) ? one : { [kind.short ?? '']: one };
+      return enable === false ? [] : { text: checked(given, name, `.${nixName(name)}`), order: Number(order) };
+    });
+  return entries.sort((a, b) => a.order - b.order);
+}
+
+/** The fields that say something. */
+function shortest(kind: EntryKind, entry: Values, name: string | undefined): unknown {
+  const text = (values: Values) => {
+    try {
+      return JSON.stringify(kind.read('', textOf(kind, values, name)));
+    } catch (error) {
+      if (error instanceof UsageError) return undefined;
+      throw error;
+    }
+  };
+  const needed = Object.keys(entry).reduce((rest: Values, key) => {
+    const { [key]: value, ...others } = rest;
+    const isNeeded = key === 'order' || kind.fields.some((one) => one.name === key && one.required);
+    return value !== undefined && (isNeeded || text(others) !== text(rest)) ? rest : others;
+  }, entry);
+  const keys = Object.keys(needed).join();
+  if (name === undefined) return keys === 'guestPort' ? needed[keys] : needed;
+  return keys === kind.short ? needed[keys] : needed;
+}
+
+/** The value of an option for the texts of its flag. Entries have an `order` only if their names would give another one. */
+export function valueOfTexts(kind: EntryKind, texts: readonly string[]): unknown {
+  const read = texts.map((text) => kind.read('', text));
+  if (read.every(({ name }) => name === undefined)) return read.map(({ entry }) => shortest(kind, entry, undefined));
+  const names = read.map(({ name = '' }, at) =>
+    read.findIndex((one) => one.name === name) < at ? `${name}_${at}` : name,
+  );
+  const isSorted = names.toSorted().join() === names.join();
+  return Object.fromEntries(
+    read.map(({ entry }, at) => [
+      names[at],
+      shortest(kind, { ...entry, order: isSorted ? undefined : at + 1 }, names[at]),
+    ]),
+  );
+}

@@ -1,0 +1,74 @@
+/**
+ * Nix sorts a set by its names, but a guest's device names and MACs follow the order of its volumes and interfaces. So an
+ * existing object keeps the order that it has, wherever its options name none.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Declaration } from '@n3x/core/api/collection-routes';
+import { ROOT_VOLUME } from '@n3x/core/model/boot-limits';
+import { type InterfacePairs, pairInterfaces } from '@n3x/core/model/interface-pairs';
+import { VM_FLAGS } from '../../../sdk/requests/vm-flags.ts';
+import { parseVolume } from '../../../sdk/requests/volume.ts';
+import { type Entry, entriesOf } from './entries.ts';
+import { entryKindOf, type FlakeOption, isRecord, type Values } from './option-types.ts';
+
+function partAt(whole: unknown, path: readonly string[]): unknown {
+  return path.reduce((part, key) => Reflect.get(Object(part), key), whole);
+}
+
+const nameOf = (volume: unknown) => partAt(volume, ['name']);
+
+/** For each item, the position that it has now. */
+function positionsOf(option: string, present: readonly unknown[], items: readonly unknown[]): InterfacePairs {
+  if (option === 'net' || option === 'networks') return pairInterfaces(present.map(Object), items.map(Object));
+  const taken = new Set<number>();
+  return items.map((item) => {
+    const isSame = (old: unknown) =>
+      option === 'volumes' ? nameOf(old) === nameOf(item) : isDeepStrictEqual(old, item);
+    const at = present.findIndex((old, position) => !taken.has(position) && isSame(old));
+    taken.add(at);
+    return at < 0 ? undefined : at;
+  });
+}
+
+/** The indexes of the items in their new order. A new item takes the place of one that has gone, or else comes last. */
+function arranged(positions: InterfacePairs, presentCount: number): number[] {
+  const fresh = [...positions.keys()].filter((at) => positions[at] === undefined);
+  const places = Array.from({ length: presentCount }, (_, place) =>
+    positions.includes(place) ? positions.indexOf(place) : fresh.shift(),
+  );
+  return [...places.filter((at) => at !== undefined), ...fresh];
+}
+
+/** The order that the options ask for. It is undefined for the volumes of `disk` and of the machine. */
+function ordersOf(option: string, entries: readonly Entry[], items: readonly unknown[]): (number | undefined)[] {
+  if (option !== 'volumes') return entries.map(({ order }) => order);
+  return items.map((item) => entries.find(({ text }) => parseVolume(text).name === nameOf(item))?.order);
+}
+
+/** Sorts the lists of `object`, which `values` have declared. `before` is the object as the cluster has it. */
+export function keepPresentOrder(
+  options: readonly FlakeOption[],
+  values: Values,
+  object: Declaration,
+  before: Declaration | undefined,
+): void {
+  const spec = object.kind === 'vmset' ? 'template' : 'spec';
+  for (const option of options) {
+    const { name, flag } = option;
+    const kind = entryKindOf(option);
+    const path = [spec, ...(VM_FLAGS.find(({ long }) => long === flag?.long)?.path ?? ['rules'])];
+    const items = partAt(object, path);
+    const present = partAt(before, path);
+    if (kind === undefined || !Array.isArray(items) || !Array.isArray(present)) continue;
+    if (partAt(values['extra'], path) !== undefined || (name !== 'volumes' && !isRecord(values[name]))) continue;
+    const orders = ordersOf(name, entriesOf(option, kind, values[name] ?? []), items);
+    const indexes = arranged(positionsOf(name, present, items), present.length);
+    const asked = indexes.filter((at) => orders[at] !== undefined).sort((a, b) => (orders[a] ?? 0) - (orders[b] ?? 0));
+    const sorted = indexes.map((at) => items[orders[at] === undefined ? at : (asked.shift() ?? at)]);
+    // A firmware tries the disks in their order, so the cluster puts this one first whenever it comes.
+    const isBooted = name === 'volumes' && partAt(object, [spec, 'source', 'boot']) !== undefined;
+    const isFirst = (one: unknown) =>
+      Number(isBooted && nameOf(one) === ROOT_VOLUME && !present.map(nameOf).includes(ROOT_VOLUME));
+    items.splice(0, items.length, ...sorted.sort((a, b) => isFirst(b) - isFirst(a)));
+  }
+}
