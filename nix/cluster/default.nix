@@ -161,16 +161,19 @@ let
     };
   };
 
-  # Nix shows nothing of what a check prints when it passes, so n3xctl cannot give this warning.
-  unusedSizes = forEach collections (
-    _:
-    { vms, sets, ... }:
-    lib.attrNames (lib.filterAttrs (_: guest: guest ? flake && (guest ? memory || guest ? vcpu)) (vms // sets))
-  );
-  warned = lib.warnIf (unusedSizes != [ ]) (
-    "n3x: `memory` and `vcpu` do not change a guest with its own configuration: "
-    + "set microvm.mem and microvm.vcpu in that of ${lib.concatStringsSep ", " unusedSizes}"
-  );
+  # Nix shows nothing of what a check prints when it passes, so n3xctl cannot give these warnings.
+  warnOf =
+    names: text: lib.warnIf (names != [ ]) "n3x: ${lib.concatStringsSep ", " names}: ${text}";
+  namesWhere = test: set: lib.attrNames (lib.filterAttrs (_: test) set);
+  isSizedInVain = guest: guest ? flake && (guest ? memory || guest ? vcpu);
+  warned = lib.flip lib.pipe [
+    (warnOf (forEach collections (_: { vms, sets, ... }: namesWhere isSizedInVain (vms // sets)))
+      "`memory` and `vcpu` do not change a guest with its own configuration: set microvm.mem and microvm.vcpu there"
+    )
+    (warnOf (forEach declared (_: one: namesWhere (block: block.forbidsRestarts) (blocksOf one)))
+      "`restartIfChanged = false` has no effect in a collection: a changed guest restarts, so give its follow a window"
+    )
+  ];
 in
 {
   inherit

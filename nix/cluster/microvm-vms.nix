@@ -44,6 +44,8 @@
     in
     {
       inherit (block) autostart;
+      # Its default is false for some blocks, so only the definitions show a wish.
+      forbidsRestarts = lib.any ({ value, ... }: value.restartIfChanged or true == false) definitions;
       guest =
         if block.flake != null then
           block.flake.nixosConfigurations.${name}

@@ -1,5 +1,7 @@
 /** Volumes that come to guests that are there, and leave them: what one has written another finds. */
 
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
@@ -124,4 +126,21 @@ t.test('a new set gets the kept volume of the former one', async (t) => {
   });
   await ok(['vm', 'start', 'kv-0', '--wait', '--timeout', '150s']);
   t.match(await console('kv-0'), /mounted \/store .* boot 3 of this volume/);
+});
+
+t.test('an apply gives a running guest further volumes, and takes none away', async (t) => {
+  const file = join(cluster.directory, 'app.json');
+  const apply = async (...names: string[]) => {
+    const volumes = names.map((name) => ({ name, sizeMib: 16, mountPoint: `/${name}` }));
+    const spec = { source: { kind: 'inline', volumes }, memoryMib: 128, readyTimeoutSeconds: 150 };
+    await writeFile(file, JSON.stringify([{ collection: 'app' }, { kind: 'vm', name: 'app', spec }]));
+    return await first.ctl(['apply', '-f', file, '--wait', '--timeout', '150s'], { timeoutMs: BOOT_MS });
+  };
+  t.match(await apply(), { code: 0 });
+  t.match(await apply('one'), { code: 0, stdout: /rebuilds and restarts.*\n.*no longer starts on another host/ });
+  t.match(await apply('one', 'two', 'three'), { code: 0 });
+  for (const line of ['/one .* boot 2', '/two .* boot 1', '/three .* boot 1'])
+    t.match(await console('app'), new RegExp(`mounted ${line} of this volume`));
+  t.match(await apply('one', 'two', 'three'), { code: 0, stdout: /1 unchanged/ });
+  t.match(await apply('one', 'two'), { code: 7, stderr: /does not remove volume three .* keeps its data/ });
 });

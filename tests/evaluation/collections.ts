@@ -228,9 +228,7 @@ export function collectionItems(): Item[] {
     {
       name: 'collections/check',
       sources: [...OWN_SOURCES, 'nix/package.nix'],
-      expectedWarnings: [
-        { pattern: /set microvm.mem and microvm.vcpu in that of router/, reason: 'the item asks for it' },
-      ],
+      expectedWarnings: [{ pattern: /n3x: router: `memory` and `vcpu` do not change/, reason: 'the item asks for it' }],
       run: check,
     },
     { name: 'collections/guest', sources: OWN_SOURCES, run: guest },

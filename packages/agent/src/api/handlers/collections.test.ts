@@ -232,6 +232,37 @@ t.test('empty lists of addresses are no difference', async (t) => {
   t.match(await apply([network('lan', 0, { link, rules: [] })]), { json: { changed: true } });
 });
 
+t.test('a new volume needs the permission to create it', async (t) => {
+  const { user } = await start(t);
+  const body = (...names: string[]) => {
+    const volumes = names.map((name) => ({ name, sizeMib: 64 }));
+    return { objects: [vm('shop.db', { source: { kind: 'inline', volumes } })] };
+  };
+  const status = async (role: 'member' | 'viewer', ...names: string[]) =>
+    (
+      await user(`${role}${names.length}`, { role, project: 'shop' }).ask(
+        'POST',
+        '/v1/collections/shop.app/apply',
+        body(...names),
+      )
+    ).status;
+  t.same(
+    [await status('member', 'a'), await status('viewer', 'a', 'b'), await status('member', 'a', 'b')],
+    [200, 403, 200],
+  );
+});
+
+t.test("a file cannot size a user's own flake, but it can protect its volumes", async (t) => {
+  const { apply, plan, cluster, state } = await start(t);
+  const large = vm('own', { ...FLAKE, memoryMib: 200 });
+  t.match((await plan([large])).objects, [{ noteCodes: [/^SizeFromFlake$/], notes: [/set microvm.mem there$/] }]);
+  await apply([large]);
+  cluster.assign('own', 1);
+  cluster.reportPlaces('own', [{ type: 'image', path: 'var.img', mountPoint: '/var', sizeMib: 64, fsType: 'ext4' }]);
+  t.match(await apply([{ ...large, volumes: { var: { replicas: 2 } } }]), { json: { changed: true } });
+  t.same(state.vm('own')?.volumes?.[0]?.protection, { replicas: 2 });
+});
+
 t.test('a refusal names the order of volumes', async (t) => {
   const { apply, plan } = await start(t);
   const db = (...names: string[]) =>
