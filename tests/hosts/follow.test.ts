@@ -106,7 +106,7 @@ const GOOD: Version = { hosts: { n2: { label: 'two' } }, memory: '192M', word: '
 
 await t.test("one commit changes a host's system, a VM's memory and a guest's module", async (t) => {
   const first = commit({ hosts: {}, memory: '160M', word: 'word-one' });
-  const pace = ['--interval', '2s', '--soak', '1s', ...SHORT];
+  const pace = ['--interval', '2s', '--soak', '1s', '--rollback', 'all', ...SHORT];
   await n1.must(['n3xctl', 'follow', 'create', 'infra', '--flake', server.flake, ...pace]);
   t.match(await outcomeOf(first), { result: /^deployed$/, message: /^$/ });
   const before = await guests();

@@ -74,7 +74,7 @@ await t.test('a follow shows its commits and drift, and is approved, paused and 
   t.same([lab.follow.deployed?.commit, lab.state.vm('db')], [newer, undefined]);
 
   lab.push({ objects: [declaredVm('web', BROKEN_MIB)] });
-  await me.sees('.notice', /commit 4aaaaaa has failed, and was rolled back/);
+  await me.sees('.notice', /commit 4aaaaaa has failed, and stopped there/);
   await me.look('follow-failed');
   await me.press('Deploy again');
   await me.press('Resume', 'dialog');

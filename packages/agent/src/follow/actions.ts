@@ -1,10 +1,8 @@
 /** Performs the actions of follows. */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { planCommit } from '@n3x/core/collection/commit-plan';
-import { described } from '@n3x/core/collection/described';
+import { guestsBefore, planCommit } from '@n3x/core/collection/commit-plan';
 import { applyRequest, rolloutRequest } from '@n3x/core/collection/follow-requests';
-import { declarables } from '@n3x/core/machine/collection/members';
 import { pinned } from '@n3x/core/model/branch';
 import { type Changing, type CommitPlan, type Follow, nextStepOf } from '@n3x/core/model/follow';
 import { clusterPins } from '@n3x/core/model/sources';
@@ -41,14 +39,14 @@ async function plan(context: FollowContext, follow: Follow, commit: string, sign
   );
   await mkdir(context.stateDir, { recursive: true });
   // The commits that guests are built from may be gone from a rewritten history.
-  const existing = follow.accepted === commit ? [] : declarables(state);
+  const existing = follow.accepted === commit ? [] : guestsBefore(state, follow);
   const content = await readFlake({
     nix: { ...context.nix(), ...context.sources, ...Object.fromEntries(sources) },
     // The next n3xd ends what is left of the programs that work below the state directory.
     directory: `${context.stateDir}/.`,
     imageBytes: Object.fromEntries(images),
     flake: pinned(follow.settings.flake, commit),
-    existing: existing.flatMap((one) => ('uid' in one ? described(one) : [])),
+    existing,
     timeoutMs: follow.settings.stepSeconds * 1000,
     signal,
   });

@@ -9,12 +9,21 @@ import {
   referenceText,
   settingsDigest,
 } from '@n3x/core/machine/collection/members';
+import { lagsOf } from '@n3x/core/machine/follow/behind';
 import { type Awaited, nextOf, rolloutOf } from '@n3x/core/machine/follow/next';
 import { followHold } from '@n3x/core/machine/rollout/followed';
 import { hostsOf } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { followProblems } from '@n3x/core/machine/warning/follows';
-import { type Follow, goesBack, hasBegun, isChanging, lastFailure } from '@n3x/core/model/follow';
+import { followProblems, lagText } from '@n3x/core/machine/warning/follows';
+import {
+  type Follow,
+  goesBack,
+  hasBegun,
+  isChanging,
+  lastFailure,
+  needsApproval,
+  notedCommits,
+} from '@n3x/core/model/follow';
 import { isThrough } from '@n3x/core/model/rollout-host';
 import { isWithin, nextOpening } from '@n3x/core/model/window';
 
@@ -39,15 +48,17 @@ function standing(state: ClusterState, follow: Follow, nowMs: number): Pick<Foll
   const problems = followProblems(state, follow, nowMs);
   const failure = problems.find(({ code }) => code === 'FollowFailed')?.message;
   const block = problems.find(({ code }) => code === 'FollowBlocked')?.message;
-  if (follow.paused) return { state: 'paused', message: failure ?? '' };
+  const behind = problems.find(({ code }) => code === 'FollowBehind')?.message;
+  if (follow.paused) return { state: 'paused', message: failure ?? behind ?? '' };
   if (block !== undefined) return { state: 'blocked', message: block };
-  if (isChanging(follow)) {
+  if (isChanging(follow) && !(follow.change.catchesUp && failure !== undefined)) {
     const message = [failure, waitOf(state, follow, nowMs)?.message].filter(Boolean).join('. Now ');
     return { state: goesBack(follow.change) ? 'returning' : hasBegun(follow) ? 'deploying' : 'waiting', message };
   }
   if (failure !== undefined) return { state: 'failed', message: failure };
   if (follow.head === undefined) return { state: 'fetching', message: 'the leader fetches and evaluates the branch' };
-  return { state: 'current', message: problems[0]?.message ?? driftText(state, follow) };
+  const left = problems.find(({ code }) => code !== 'FollowNotes')?.message;
+  return { state: 'current', message: left ?? driftText(state, follow) };
 }
 
 function driftText(state: ClusterState, follow: Follow): string {
@@ -59,13 +70,9 @@ function driftText(state: ClusterState, follow: Follow): string {
 
 function approvalOf(follow: Follow): FollowView['approval'] {
   const { change } = follow;
-  if (
-    change &&
-    !change.approved &&
-    !goesBack(change) &&
-    change.steps.slice(change.applied).some(({ deletes }) => deletes)
-  )
-    return { commit: change.commit, reason: 'deletes' };
+  const open = change && !change.approved && !goesBack(change) ? change.steps.slice(change.applied) : [];
+  if (change && open.some(needsApproval))
+    return { commit: change.commit, reason: open.some(({ deletes }) => deletes) ? 'deletes' : 'startsEmpty' };
   const failure = lastFailure(follow);
   return failure?.result === 'rewritten' ? { commit: failure.commit, reason: 'rewritten' } : null;
 }
@@ -98,14 +105,15 @@ export function followView(state: ClusterState, follow: Follow, nowMs: number): 
   };
 }
 
-function hostViews(state: ClusterState, { hosts, change }: Follow): FollowDetail['hosts'] {
+function hostViews(state: ClusterState, { hosts, change, behind = [] }: Follow): FollowDetail['hosts'] {
+  const left = new Set(behind.flatMap(({ kind, name }) => (kind === 'host' ? name : [])));
   const rollout = change && rolloutOf(state, change);
   const parts = new Map((rollout ? hostsOf(state, rollout) : []).map((one) => [one.hostId, one]));
   const known = new Map(hosts.map((one) => [one.hostId, one]));
   return [...state.hosts()].flatMap(({ id, name }) => {
     const part = parts.get(id);
     const own = known.get(id);
-    if (part === undefined && own === undefined) return [];
+    if (part === undefined && own === undefined && !left.has(name)) return [];
     if (change && (part?.step === 'updated' || (part?.back && !isThrough(part))))
       return {
         name,
@@ -154,8 +162,8 @@ function objectViews(state: ClusterState, { deployed, change, strays, collection
   const arrived = goesBack(change) ? undo : steps.slice(0, applied);
   for (const { collection, items } of arrived) for (const one of items) put(one, collection, { commit, drift: null });
   for (const { collection, items, interrupts, deletes } of goesBack(change) ? [] : steps.slice(applied)) {
-    for (const one of items)
-      put(one, collection, { pending: { action: one.action, fields: one.fields, interrupts, deletes } });
+    for (const { action, fields, startsEmpty, ...one } of items)
+      put(one, collection, { pending: { action, fields, interrupts, deletes, ...(startsEmpty && { startsEmpty }) } });
   }
   return [...views.values()];
 }
@@ -167,6 +175,15 @@ export function followDetail(
   nowMs: number,
   sees: (object: Reference) => boolean,
 ): FollowDetail {
-  const objects = objectViews(state, follow).filter(sees);
-  return { ...followView(state, follow, nowMs), hosts: hostViews(state, follow), objects };
+  const lags = new Map(lagsOf(state, follow).map((one) => [`${one.kind} ${one.name}`, one]));
+  const withLag = <Row extends { name: string }>(kind: string, row: Row): Row => {
+    const lag = lags.get(`${kind} ${row.name}`);
+    return lag === undefined ? row : { ...row, behind: { sinceMs: lag.sinceMs, message: lagText(follow, lag) } };
+  };
+  const hosts = hostViews(state, follow).map((one) => withLag('host', one));
+  const objects = objectViews(state, follow).flatMap((one) => (sees(one) ? withLag(one.kind, one) : []));
+  const notes = notedCommits(follow).flatMap(({ commit, notes }) =>
+    notes.filter(sees).map((one) => ({ ...one, commit })),
+  );
+  return { ...followView(state, follow, nowMs), hosts, objects, ...(notes.length > 0 && { notes }) };
 }

@@ -8,6 +8,7 @@ import {
   type FollowedObject,
   hostPendingText,
   objectPendingText,
+  rollbackText,
   shortCommit,
   signersText,
 } from '../sdk/texts/follow-changes.ts';
@@ -89,6 +90,7 @@ function fieldsText(follow: FollowDetail, paint: Paint, nowMs: number): string {
         ? `${windowText(window)}${opening ? `, ${openingText(opening, nowMs)}` : ''}`
         : 'none, so reboots and restarts do not wait',
     ],
+    ['A failure', rollbackText(settings)],
     ['Signers', printable(signersText(settings))],
     ['Key', follow.key ?? paint('bad', 'revoked')],
     [
@@ -124,12 +126,27 @@ export function followDetails(follow: FollowDetail, paint: Paint, nowMs: number,
     { head: 'SUBJECT', cell: ({ subject }) => printable(subject) },
     { head: 'MESSAGE', cell: ({ message }) => printable(message) || '-' },
   ];
+  const lags = [...follow.hosts.map((one) => ({ ...one, kind: 'host' })), ...follow.objects].flatMap(
+    ({ kind, name, behind }) => (behind ? { kind, name, ...behind } : []),
+  );
+  const behind: Column<(typeof lags)[number]>[] = [
+    { head: 'BEHIND', cell: ({ kind, name }) => `${kind}/${name}` },
+    { head: 'FOR', cell: ({ sinceMs }) => formatAge(sinceMs, nowMs) },
+    { head: 'WHY', cell: ({ message }) => printable(message) },
+  ];
+  const notes: Column<NonNullable<FollowDetail['notes']>[number]>[] = [
+    { head: 'COMMIT', cell: ({ commit }) => idCell(commit, wide) },
+    { head: 'OBJECT', cell: ({ kind, name }) => `${kind}/${name}` },
+    { head: 'NOTE', cell: ({ message }) => printable(message) },
+  ];
   const table = <Row>(columns: Column<Row>[], rows: readonly Row[]) =>
     rows.length === 0 ? '' : `\n${renderTable(columns, rows, wide)}`;
   return [
     fieldsText(follow, paint, nowMs),
     table(hosts, follow.hosts),
     table(objects, follow.objects),
+    table(behind, lags),
+    table(notes, follow.notes ?? []),
     table(outcomes, follow.outcomes.toReversed()),
   ].join('');
 }

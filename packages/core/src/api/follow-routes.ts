@@ -5,6 +5,7 @@ import {
   commitSchema,
   followChangesSchema,
   followItemSchema,
+  followNoteSchema,
   followSettingsSchema,
   namedCommitSchema,
   outcomeSchema,
@@ -41,8 +42,8 @@ export const followViewSchema = z.object({
   change: namedCommitSchema
     .extend({ sinceMs: z.number(), hasBegun: z.boolean(), rollout: nameSchema.nullable() })
     .nullable(),
-  /** The commit that a user can approve now: for its deletions, or because it has rewritten the history. */
-  approval: z.object({ commit: commitSchema, reason: z.enum(['deletes', 'rewritten']) }).nullable(),
+  /** The commit that a user can approve now: for its deletions or empty volumes, or because it has rewritten the history. */
+  approval: z.object({ commit: commitSchema, reason: z.enum(['deletes', 'rewritten', 'startsEmpty']) }).nullable(),
   /** The present opening of its window, or else the next one. */
   opening: openingSchema.nullable(),
   /** What became of its last commits, oldest first. */
@@ -57,6 +58,8 @@ const placeSchema = z.object({
   commit: commitSchema.nullable(),
   /** How it differs from that commit, in one line; null without drift. */
   drift: z.string().nullable(),
+  /** Set while a commit has left it behind. `message` says why, and what ends that. */
+  behind: z.object({ sinceMs: z.number(), message: z.string() }).optional(),
 });
 
 /** A follow with its hosts and objects. */
@@ -71,13 +74,15 @@ export const followDetailSchema = followViewSchema.extend({
     placeSchema.extend({
       kind: z.enum(DECLARED_KINDS),
       collection: collectionNameSchema,
-      /** What the commit on its way has yet to do to it. `interrupts` waits for the window, and `deletes` for an approval. */
+      /** What the commit on its way has yet to do to it. `interrupts` waits for the window, `deletes` and `startsEmpty` for an approval. */
       pending: followItemSchema
-        .pick({ action: true, fields: true })
+        .pick({ action: true, fields: true, startsEmpty: true })
         .extend({ interrupts: z.boolean(), deletes: z.boolean() })
         .nullable(),
     }),
   ),
+  /** The notes of the commit on its way, and of the last one that had some. */
+  notes: z.array(followNoteSchema.extend({ commit: commitSchema })).optional(),
 });
 /** A follow with its hosts and objects. */
 export type FollowDetail = z.infer<typeof followDetailSchema>;
@@ -121,7 +126,7 @@ export const FOLLOW_ROUTES = routeTable('follows', {
     path: '/v1/follows/:name',
     summary: 'Keep hosts and collections at the newest commit of a branch',
     description:
-      'Without `key`, the follow gets a key of its own with the role admin. It begins with the present head.',
+      'Without `key`, the follow gets a key of its own with the role admin. It begins with the present head. The default of `rollback` is `failed`.',
     access: { action: 'govern', resource: 'follow', verb: 'create' },
     body: followSettingsSchema.extend({
       intervalSeconds: shape.intervalSeconds.default(60),
@@ -164,7 +169,7 @@ export const FOLLOW_ROUTES = routeTable('follows', {
   approveFollow: {
     ...change,
     path: '/v1/follows/:name/approve',
-    summary: 'Allow the deletions of a commit, or accept that it has rewritten the history',
+    summary: 'Allow the deletions and empty volumes of a commit, or accept that it has rewritten the history',
     access: { action: 'govern', resource: 'follow', verb: 'approve' },
     body: z.strictObject({ commit: commitSchema }),
   },

@@ -7,8 +7,13 @@ import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import type { Steps } from '../base/steps.ts';
 import type { Item } from '../machine/collection/commands.ts';
 import { effectsOf } from '../machine/collection/effects.ts';
-import { findDeclarable, membersOf, referenceText, settingsDigest } from '../machine/collection/members.ts';
+import { declarables, findDeclarable, membersOf, referenceText } from '../machine/collection/members.ts';
+import { heldFrom, selects } from '../machine/follow/behind.ts';
+import { hasDrift } from '../machine/follow/guests.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { withKeptFields } from '../machine/vm/rollback.ts';
+import { needsBuild } from '../machine/vm/spec-changes.ts';
 import { CLASS_LABEL } from '../model/boot-image.ts';
 import {
   CHANGE_LENGTH_MAX,
@@ -17,16 +22,30 @@ import {
   FOLLOWED_OBJECTS_MAX,
   type Follow,
   type FollowItem,
+  type FollowNote,
   type FollowStep,
+  isAmong,
+  UNATTENDED_SINCE,
 } from '../model/follow.ts';
-import { type Host, hostLabels, NIXOS } from '../model/host.ts';
+import { hostLabels, NIXOS } from '../model/host.ts';
 import { configurationsOf } from '../model/install.ts';
+import { specOf } from '../notes/vm-change.ts';
+import { buildsOf } from './commit-builds.ts';
+import { keptNotes, notesOf, renameNotes } from './commit-notes.ts';
+import { described, specToStore } from './described.ts';
 import { type PlanContext, planCollection } from './plan.ts';
 
 /** What a commit declares. `hosts` are the names of its NixOS configurations. */
 export interface CommitContent {
   readonly collections: readonly { readonly name: string; readonly objects: readonly Declaration[] }[];
   readonly hosts: readonly string[];
+}
+
+/** What the plans of a commit's collections find, beside the steps. */
+interface Findings {
+  readonly builds: NonNullable<CommitPlan['builds']>;
+  readonly notes: FollowNote[];
+  readonly held: NonNullable<CommitPlan['held']>;
 }
 
 /** Characters of a change that the servers can pass on to all hosts together in time; see `loop/relay/entry-size.ts`. */
@@ -38,11 +57,6 @@ function refused(message: string, errorCode: string = ERROR_CODES.refused): N3xE
 
 function isGuest({ kind }: Pick<Item, 'kind'>): boolean {
   return kind === 'vm' || kind === 'vmset';
-}
-
-function selects({ settings }: Follow, host: Host | undefined): boolean {
-  if (host === undefined || settings.skipsHosts) return false;
-  return Object.entries(settings.rollout.select ?? {}).every(([key, value]) => hostLabels(host)[key] === value);
 }
 
 function hostsFor(state: ClusterState, follow: Follow, configured: readonly string[]): string[] {
@@ -86,6 +100,31 @@ function started({ strays }: Follow, declared: Declaration): Declaration {
   return { ...declared, power: declared.power ?? 'running' };
 }
 
+/**
+ * The guests to compare a commit with. One that a user has rolled back has the build that it has left, so a commit with that
+ * same system declares that very build.
+ */
+export function guestsBefore(state: ClusterState, follow: Follow): Declaration[] {
+  return declarables(state).flatMap((one) => {
+    if (!('uid' in one)) return [];
+    const present = described(one);
+    const left = inForce(state, UNATTENDED_SINCE) ? heldFrom(follow, one) : undefined;
+    if (left !== undefined && present.kind === 'vm') return { ...present, spec: left };
+    return left !== undefined && present.kind === 'vmset' ? { ...present, template: left } : present;
+  });
+}
+
+/** The declaration with the guest's present build, if it has the one that a user has rolled back from. */
+function keepingRollback(state: ClusterState, follow: Follow, declared: Declaration): Declaration | undefined {
+  const guest = inForce(state, UNATTENDED_SINCE) ? findDeclarable(state, declared) : undefined;
+  const left = guest !== undefined && 'uid' in guest ? heldFrom(follow, guest) : undefined;
+  if (left !== undefined && guest?.kind === 'vmset' && declared.kind === 'vmset')
+    return needsBuild(left, declared.template) ? undefined : { ...declared, template: specOf(guest) };
+  if (left === undefined || guest?.kind !== 'vm' || declared.kind !== 'vm') return undefined;
+  if (needsBuild(left, specToStore(state, { ...guest, spec: left }, declared.spec))) return undefined;
+  return { ...declared, spec: withKeptFields(guest.spec, declared.spec) };
+}
+
 function itemOf(
   state: ClusterState,
   collection: string,
@@ -95,11 +134,13 @@ function itemOf(
   const { kind, name, action } = planned;
   const fields = planned.fields.slice(0, 4).map(({ path }) => path.slice(0, 128));
   const text = JSON.stringify(declared);
-  if (action === 'create' || action === 'change' || action === 'take') return { kind, name, action, fields, text };
+  const isEmpty = inForce(state, UNATTENDED_SINCE) && planned.noteCodes?.includes('VolumeStartsEmpty') === true;
+  if (action === 'create' || action === 'change' || action === 'take')
+    return { kind, name, action, fields, text, ...(isEmpty && { startsEmpty: true }) };
   // Somebody has made the same change by hand. Only an apply ends that drift.
   const object = findDeclarable(state, planned);
-  const hasDrift = object?.collection?.name === collection && object.collection.digest !== settingsDigest(object);
-  return hasDrift ? { kind, name, action: 'take', fields, text } : undefined;
+  const hasDrifted = object?.collection?.name === collection && hasDrift(object);
+  return hasDrifted ? { kind, name, action: 'take', fields, text } : undefined;
 }
 
 /** The steps that declare, in the order of the plan, which has each guest after the guests that it names. */
@@ -108,13 +149,16 @@ function* declaring(
   follow: Follow,
   { name: collection, objects }: CommitContent['collections'][number],
   context: PlanContext,
+  found: Findings,
 ): Steps<FollowStep[]> {
+  const kept = objects.map((one) => keepingRollback(state, follow, one));
+  found.held.push(...kept.flatMap((one) => (one === undefined ? [] : { kind: one.kind, name: one.name })));
   const request = {
-    objects: objects.map((one) => started(follow, one)),
+    objects: objects.map((one, at) => started(follow, kept[at] ?? one)),
     prune: false,
     take: follow.settings.take === true,
   };
-  const { view, command } = yield* planCollection(state, collection, request, context);
+  const { view, command, after } = yield* planCollection(state, collection, request, context);
   const refusal = view.objects.find(({ action }) => action === 'refuse');
   const known = refusal && findDeclarable(state, refusal);
   // The project `default` exists before anybody has made it.
@@ -130,8 +174,10 @@ function* declaring(
     const planned = plans.get(referenceText(one));
     const declaration = declared.get(referenceText(one));
     const item = planned && declaration && itemOf(state, collection, planned, declaration);
-    if (item === undefined) continue;
-    const { interrupts, deletes } = effectsOf(state, one);
+    if (planned === undefined || item === undefined || (item.action === 'take' && isAmong(found.held, item))) continue;
+    const { interrupts, deletes, isRebuilt } = effectsOf(state, one);
+    if (isRebuilt || item.action === 'create') found.builds.push(...buildsOf(after, planned));
+    found.notes.push(...notesOf(state, planned, isRebuilt));
     const last = steps.at(-1);
     const joins = last !== undefined && !(interrupts || deletes || last.interrupts || last.deletes);
     if (joins) last.items.push(item);
@@ -147,6 +193,7 @@ function* deleting(
   { name: collection, objects }: CommitContent['collections'][number],
   named: ReadonlySet<string>,
   context: PlanContext,
+  found: Findings,
 ): Steps<FollowStep[]> {
   const left = membersOf(state, collection).filter((one) => !named.has(referenceText(one)));
   if (left.length === 0) return [];
@@ -158,6 +205,10 @@ function* deleting(
     context,
   );
   const deleted = new Set(view.objects.filter(({ action }) => action === 'delete').map(referenceText));
+  const removed = view.objects.filter((one) => isAmong(remove, one));
+  // Other objects are free once the guests are gone.
+  const isSure = (one: Planned) => one.action === 'delete' || isGuest(one) || !remove.some(isGuest);
+  found.notes.push(...removed.filter(isSure).flatMap((one) => notesOf(state, one, false)));
   const guests = remove.filter((one) => isGuest(one) && deleted.has(referenceText(one)));
   const others = remove.filter((one) => !isGuest(one) && (guests.length > 0 || deleted.has(referenceText(one))));
   return [guests, others]
@@ -170,7 +221,8 @@ function* deleting(
     }));
 }
 
-function refuseLarge(state: ClusterState, { collections, steps }: CommitPlan): void {
+/** Returns the characters that are left. */
+function refuseLarge(state: ClusterState, { collections, steps }: CommitPlan): number {
   const items = steps.flatMap((step) => step.items);
   const declared = collections.reduce((sum, { objects }) => sum + objects.length, 0);
   if (collections.length > FOLLOWED_COLLECTIONS_MAX || Math.max(declared, items.length) > FOLLOWED_OBJECTS_MAX) {
@@ -180,9 +232,24 @@ function refuseLarge(state: ClusterState, { collections, steps }: CommitPlan): v
   }
   const limit = Math.min(CHANGE_LENGTH_MAX, FLEET_LENGTH_MAX / state.hostCount);
   const length = items.reduce((sum, { text = '' }) => sum + text.length, 0);
-  if (length <= limit) return;
+  if (length <= limit) return limit - length;
   const kib = (characters: number) => `${Math.ceil(characters / 1024)} KiB`;
   throw refused(`it changes ${kib(length)} of declarations, and the limit is ${kib(limit)}: push the change in parts`);
+}
+
+/** The first builds that fit into `room` characters. The other guests are built at their turn. */
+function fitting(builds: Findings['builds'], room: number): Findings['builds'] {
+  let length = 0;
+  return builds.slice(0, FOLLOWED_OBJECTS_MAX).filter((one) => {
+    length += JSON.stringify(one).length;
+    return length <= room;
+  });
+}
+
+/** A guest that fails each commit must not keep the others from their updates each time. */
+function failedLast({ failed }: Follow, steps: readonly FollowStep[]): FollowStep[] {
+  const isLast = ({ interrupts, items }: FollowStep) => interrupts && items.every((one) => isAmong(failed, one));
+  return [...steps.filter((step) => !isLast(step)), ...steps.filter(isLast)];
 }
 
 /** Plans a commit. Throws `N3X_REFUSED` with the cause in `details.errorCode`. It never changes `state`. */
@@ -201,12 +268,25 @@ export function* planCommit(
     objects: objects.map(({ kind, name }) => ({ kind, name })),
   }));
   refuseLarge(state, { hosts, collections, steps: [] });
-  const steps: FollowStep[] = [];
-  for (const one of content.collections) steps.push(...(yield* declaring(state, follow, one, context)));
+  const found: Findings = { builds: [], notes: [], held: [] };
+  const declared: FollowStep[] = [];
+  for (const one of content.collections) declared.push(...(yield* declaring(state, follow, one, context, found)));
+  const steps = failedLast(follow, declared);
   const named = new Set(collections.flatMap(({ objects }) => objects.map(referenceText)));
   const dropped = follow.collections.filter((name) => !names.includes(name)).map((name) => ({ name, objects: [] }));
-  for (const one of [...content.collections, ...dropped]) steps.push(...(yield* deleting(state, one, named, context)));
+  for (const one of [...content.collections, ...dropped])
+    steps.push(...(yield* deleting(state, one, named, context, found)));
   const plan = { hosts, collections, steps };
-  refuseLarge(state, plan);
-  return plan;
+  const room = refuseLarge(state, plan);
+  if (!inForce(state, UNATTENDED_SINCE)) return plan;
+  const builds = fitting(found.builds, room);
+  const objects = content.collections.flatMap((one) => one.objects);
+  const notes = keptNotes([...renameNotes(state, follow, steps, objects), ...found.notes]);
+  const { held } = found;
+  return {
+    ...plan,
+    ...(builds.length > 0 && { builds }),
+    ...(notes.length > 0 && { notes }),
+    ...(held.length > 0 && { held }),
+  };
 }

@@ -8,7 +8,9 @@ import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from './collection
 import { flakeRefSchema, labelsSchema, nameSchema } from './names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from './rollout.ts';
 import { systemPathSchema } from './rollout-host.ts';
+import { since } from './since.ts';
 import { keyIdSchema } from './user.ts';
+import { allocationSchema, vmSpecSchema } from './vm.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { openingSchema, windowSchema } from './window.ts';
 
@@ -26,6 +28,11 @@ export const OUTCOMES_MAX = 10;
 export const FOLLOW_TEXT_MAX = 1024;
 /** Most characters of the subject of a commit. */
 export const SUBJECT_MAX = 100;
+
+/** Most notes that a follow keeps of one commit. */
+export const FOLLOW_NOTES_MAX = 32;
+/** The first command format in which follows build guests ahead, spare the unwell, retry and catch up. */
+export const UNATTENDED_SINCE = 8;
 
 /** The full id of a Git commit. */
 export const commitSchema = z.string().regex(/^[0-9a-f]{40}$/, 'the id of a commit has 40 hex digits');
@@ -51,6 +58,8 @@ export const followSettingsSchema = z.strictObject({
   take: z.literal(true).optional(),
   /** Set if it leaves all hosts alone. */
   skipsHosts: z.literal(true).optional(),
+  /** What a failure takes back: only what has `failed`, or `all` of the commit. Absent in a follow from before format 8: all. */
+  rollback: since(8, 'refuse', z.enum(['failed', 'all']).optional()),
   /** The options of its rollouts. An absent one has the default of a rollout. */
   rollout: rolloutSpecSchema
     .omit({ flake: true, action: true, retry: true })
@@ -75,6 +84,36 @@ export type FollowChanges = z.infer<typeof followChangesSchema>;
 
 const referenceSchema = z.strictObject({ kind: z.enum(DECLARED_KINDS), name: vmNameSchema });
 
+const referencesSchema = z.array(referenceSchema).max(FOLLOWED_OBJECTS_MAX);
+
+/** A consequence of a commit for one object. `code` is that of a note. */
+export const followNoteSchema = referenceSchema.extend({ code: z.string().max(32), message });
+/** A consequence of a commit for one object. */
+export type FollowNote = z.infer<typeof followNoteSchema>;
+const notesSchema = z.array(followNoteSchema).max(FOLLOW_NOTES_MAX);
+
+/** A VM as it will be after its step, so that its host can build it while the commit waits. */
+const plannedBuildSchema = z.strictObject({
+  name: vmNameSchema,
+  /** The VM or set that the commit declares. */
+  guest: referenceSchema,
+  /** Its likely host, for as long as it does not exist. */
+  hostId: z.int().min(1),
+  uid: z.string().max(64),
+  spec: vmSpecSchema,
+  allocation: allocationSchema,
+  hardware: z.int().optional(),
+});
+
+/** How such a build has ended. `retrying`: it has failed for a reason that may pass. */
+export const buildReportSchema = z.strictObject({ result: z.enum(['built', 'failed', 'retrying']), message });
+
+const aheadBuildSchema = plannedBuildSchema.extend({
+  report: buildReportSchema.extend({ hostId: z.int().min(1) }).optional(),
+});
+/** A VM that its host builds while the commit waits. */
+export type AheadBuild = z.infer<typeof aheadBuildSchema>;
+
 /** One object that a step changes. */
 export const followItemSchema = referenceSchema.extend({
   action: z.enum(['create', 'change', 'take', 'delete']),
@@ -82,6 +121,8 @@ export const followItemSchema = referenceSchema.extend({
   fields: z.array(z.string().max(128)).max(4),
   /** Its declaration as JSON, which only the API reads. Absent for `delete`, and once the step is applied. */
   text: z.string().max(CHANGE_LENGTH_MAX).optional(),
+  /** Set if it gets an empty volume, although a former guest has left one. That waits for an approval. */
+  startsEmpty: since(8, 'omit', z.literal(true).optional()),
 });
 /** One object that a step changes. */
 export type FollowItem = z.infer<typeof followItemSchema>;
@@ -111,6 +152,11 @@ export const commitPlanSchema = z.strictObject({
   hosts: z.array(nameSchema).max(ROLLOUT_HOSTS_MAX),
   collections: z.array(followedCollectionSchema).max(FOLLOWED_COLLECTIONS_MAX),
   steps: z.array(followStepSchema).max(FOLLOWED_OBJECTS_MAX),
+  builds: since(8, 'omit', z.array(plannedBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional()),
+  /** Warnings come first. */
+  notes: since(8, 'omit', notesSchema.optional()),
+  /** The guests that keep a user's rollback, because the commit still has the build that they have left. */
+  held: since(8, 'omit', referencesSchema.optional()),
 });
 /** What a commit means for the cluster. */
 export type CommitPlan = z.infer<typeof commitPlanSchema>;
@@ -124,6 +170,13 @@ export type Watched = z.infer<typeof watchedSchema>;
 const changeSchema = z.strictObject({
   ...namedCommitSchema.shape,
   ...commitPlanSchema.shape,
+  builds: z.array(aheadBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional(),
+  /** Set if the commit has ended before, and now only goes to what has stayed behind. */
+  catchesUp: z.literal(true).optional(),
+  /** The guests of its steps that were unwell when it began. */
+  unwell: referencesSchema.optional(),
+  /** The guests that have got their declaration, and that it has not waited for. */
+  spared: referencesSchema.optional(),
   /** The flake at this commit. */
   flake: flakeRefSchema,
   sinceMs: z.number(),
@@ -143,6 +196,8 @@ const changeSchema = z.strictObject({
   gate: z.strictObject({ index: z.int().min(1), watched: z.array(watchedSchema).max(DECLARED_MAX) }).optional(),
   /** Why it goes back. */
   failure: message.optional(),
+  /** Set if only a part goes back: what has `failed`, or the `hosts` too. */
+  takesBack: z.enum(['failed', 'hosts']).optional(),
   /** The first thing that it could not delete, or could not take back. */
   leftover: z.strictObject({ message }).optional(),
 });
@@ -157,9 +212,32 @@ export const outcomeSchema = namedCommitSchema.extend({
   result: z.enum(['deployed', 'returned', 'replaced', 'unsigned', 'rewritten', 'refused']),
   atMs: z.number(),
   message,
+  /** Set if only some hosts and guests have the commit. The message names the others. */
+  partial: z.literal(true).optional(),
 });
 /** What became of a commit. */
 export type Outcome = z.infer<typeof outcomeSchema>;
+
+/**
+ * A host or guest that a commit has left behind. `skipped`: the rollout has left the host out. `missing`: the commit has no
+ * configuration for it. `unwell`: the commit has not waited for the guest. `rollback`: a user has rolled it back.
+ */
+const lagSchema = z.strictObject({
+  kind: z.enum(['host', 'vm', 'vmset']),
+  name: vmNameSchema,
+  cause: z.enum(['skipped', 'missing', 'unwell', 'rollback']),
+  commit: commitSchema,
+  /** Since the first commit that it has missed. */
+  sinceMs: z.number(),
+  /** Why a rollout has left it out. */
+  message: message.optional(),
+  /** How often it has begun to catch up, and when last. */
+  tried: z.strictObject({ times: z.int().min(1), atMs: z.number() }).optional(),
+  /** Set if it has failed to catch up. It then waits for the next commit. */
+  failure: message.optional(),
+});
+/** A host or guest that a commit has left behind. */
+export type Lag = z.infer<typeof lagSchema>;
 
 /** A follow. */
 export const followSchema = z.strictObject({
@@ -172,6 +250,17 @@ export const followSchema = z.strictObject({
   /** The key whose rights it has. `isOwn`: the key was made for this follow, and ends with it. */
   key: z.strictObject({ id: keyIdSchema, isOwn: z.boolean() }),
   paused: z.literal(true).optional(),
+  pausedAtMs: z.number().optional(),
+  /** When it saw the first head that it has not deployed. */
+  behindSinceMs: z.number().optional(),
+  behind: z
+    .array(lagSchema)
+    .max(ROLLOUT_HOSTS_MAX + FOLLOWED_OBJECTS_MAX)
+    .optional(),
+  /** The guests that have failed a commit since the last deployed one. They come last, so that they do not hold the others again. */
+  failed: referencesSchema.optional(),
+  /** The notes of the last commit that had some and has begun, with the time of its end. */
+  noted: z.strictObject({ commit: commitSchema, atMs: z.number(), notes: notesSchema }).optional(),
   /** The last head of the branch that it has dealt with. Absent at first, and after a user has asked for another try. */
   head: commitSchema.optional(),
   /** The last commit that has begun. Each later commit must descend from it. */
@@ -200,7 +289,16 @@ export const followSchema = z.strictObject({
   /** The collections that its commits have changed, until they have no objects. */
   collections: z.array(collectionNameSchema).max(2 * FOLLOWED_COLLECTIONS_MAX),
   /** Set while it cannot fetch the branch, or evaluate its head, for a reason that may pass. */
-  trouble: z.strictObject({ sinceMs: z.number(), message }).optional(),
+  trouble: z
+    .strictObject({
+      sinceMs: z.number(),
+      message,
+      /** Set if the fetch works, and this commit cannot be planned. */
+      commit: commitSchema.optional(),
+      /** How often the cause has changed. */
+      changes: z.int().min(1).optional(),
+    })
+    .optional(),
   change: changeSchema.optional(),
   /** Oldest first. */
   outcomes: z.array(outcomeSchema).max(OUTCOMES_MAX),
@@ -209,6 +307,11 @@ export const followSchema = z.strictObject({
 export type Follow = z.infer<typeof followSchema>;
 /** A follow with a commit on its way. */
 export type Changing = Follow & { readonly change: Change };
+
+interface Named {
+  readonly kind: string;
+  readonly name: string;
+}
 
 /** Whether it has a commit on its way. */
 export function isChanging(follow: Follow): follow is Changing {
@@ -225,6 +328,22 @@ export function goesBack({ phase }: Change): boolean {
   return phase === 'stepsBack' || phase === 'hostsBack';
 }
 
+/** Whether a step waits for an approval. */
+export function needsApproval({ deletes, items }: FollowStep): boolean {
+  return deletes || items.some(({ startsEmpty }) => startsEmpty);
+}
+
+/** Whether a list names an object. */
+export function isAmong(list: readonly Named[] | undefined, { kind, name }: Named): boolean {
+  return list?.some((one) => one.kind === kind && one.name === name) === true;
+}
+
+/** The commits whose notes a user sees: the one on its way, and the last one that had some. */
+export function notedCommits({ change, noted }: Follow): { commit: string; notes: FollowNote[]; atMs?: number }[] {
+  const coming = change?.notes === undefined ? [] : [{ commit: change.commit, notes: change.notes }];
+  return noted === undefined || noted.commit === coming[0]?.commit ? coming : [...coming, noted];
+}
+
 /** The step that is applied next, forwards or back. */
 export function nextStepOf({ phase, steps, applied, undo }: Change): FollowStep | undefined {
   if (phase === 'stepsBack') return undo.at(-1);
@@ -235,5 +354,5 @@ export function nextStepOf({ phase, steps, applied, undo }: Change): FollowStep 
 export function lastFailure({ head, change, outcomes }: Follow): Outcome | undefined {
   const last = outcomes.at(-1);
   const isFailure = last !== undefined && last.result !== 'deployed' && last.result !== 'replaced';
-  return isFailure && change === undefined && last.commit === head ? last : undefined;
+  return isFailure && (change === undefined || change.catchesUp) && last.commit === head ? last : undefined;
 }

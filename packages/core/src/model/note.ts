@@ -1,4 +1,4 @@
-/** Notes: the consequences of a request. `docs/reference/notes.md` lists their codes. They are never stored in the log. */
+/** Notes: the consequences of a request. `docs/reference/notes.md` lists their codes. Only follows store them in the log. */
 
 /** `effect`: what the user has asked for. `hint`: worth knowing. `warning`: it matters even with `--quiet`. */
 type Level = 'effect' | 'hint' | 'warning';
@@ -117,6 +117,7 @@ export const NOTE_LEVELS = {
   NotInCollection: 'hint',
   TakenOver: 'effect',
   Followed: 'warning',
+  RollbackUndone: 'warning',
   NotPruned: 'hint',
   DataKept: 'effect',
   RolesLost: 'warning',
@@ -147,8 +148,13 @@ export function noteFields(notes: readonly Note[]): { notes?: string[]; noteCode
   return notes.length === 0 ? {} : noteLists(notes);
 }
 
-/** The messages of an answer that have one of these levels. A note without a known code is a hint. */
-export function messagesOf({ notes = [], noteCodes = [] }: WithNotes, ...levels: Level[]): string[] {
+/** The level of a code. An unknown one is a hint. */
+export function levelOf(code: string | undefined): Level {
   const known: Readonly<Record<string, Level>> = NOTE_LEVELS;
-  return notes.filter((_, at) => levels.includes(known[noteCodes[at] ?? ''] ?? 'hint'));
+  return known[code ?? ''] ?? 'hint';
+}
+
+/** The messages of an answer that have one of these levels. */
+export function messagesOf({ notes = [], noteCodes = [] }: WithNotes, ...levels: Level[]): string[] {
+  return notes.filter((_, at) => levels.includes(levelOf(noteCodes[at])));
 }

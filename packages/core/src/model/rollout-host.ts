@@ -66,6 +66,10 @@ export const rolloutHostSchema = z.strictObject({
   ill: z.literal(true).optional(),
   /** Set when it went back for another reason than the new system, for example because the rollout was aborted. */
   interrupted: z.literal(true).optional(),
+  /** Set while it repeats a build that has failed for a reason that may pass. Only in the rollout of a follow. */
+  retrying: z.literal(true).optional(),
+  /** How many of its turns were interrupted, and begun again. Only in the rollout of a follow. */
+  repeats: z.int().min(1).optional(),
   /** Set when the rollout has cordoned the host, and must end that. */
   drained: z.literal(true).optional(),
   /** Set when the rollout was aborted and takes the host back: `to` is then the system from before the rollout. */

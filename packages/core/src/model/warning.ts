@@ -42,6 +42,8 @@ export const WARNING_CODES = {
   FollowFailed: 'error',
   FollowBlocked: 'warning',
   FollowWaits: 'warning',
+  FollowBehind: 'warning',
+  FollowNotes: 'warning',
   ChannelFailing: 'warning',
   VmPending: 'warning',
   SetIncomplete: 'warning',

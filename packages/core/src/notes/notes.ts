@@ -1,6 +1,6 @@
 /** The consequences of a new or changed object. The routes of single objects and the plans of collections both ask here. */
 
-import { type Declarable, declarationOf } from '../machine/collection/members.ts';
+import type { Declarable } from '../machine/collection/members.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
@@ -8,6 +8,7 @@ import type { Vm } from '../model/vm.ts';
 import type { VmSet } from '../model/vm-set.ts';
 import { newGapNotes } from './backup-gaps.ts';
 import { scheduleNotes, targetNotes } from './backups.ts';
+import { followNotes } from './followed.ts';
 import { imageNotes } from './image.ts';
 import { networkNotes } from './network.ts';
 import { newMemberNotes, newVmNotes } from './new-vm.ts';
@@ -26,14 +27,6 @@ function guestNotes(state: ClusterState, before: Vm | VmSet | undefined, after: 
   if (!rebuild && same(specOf(before), spec)) return grown;
   const fixed = rebuild && same(specOf(before).source, spec.source) ? fixedFlakeNotes(after.name, spec) : [];
   return [...fixed, ...changeNotes(state, before, after), ...grown, ...gaps, ...specNotes(state, spec, specOf(before))];
-}
-
-function followNotes(state: ClusterState, before: Declarable | undefined, after: Declarable): Note[] {
-  const name = before?.collection?.name ?? '';
-  const follow = [...state.table('follow').all()].find(({ collections }) => collections.includes(name));
-  if (follow === undefined || before === undefined || same(declarationOf(before), declarationOf(after))) return [];
-  const message = `follow ${follow.name} manages ${after.name}: its next commit undoes this change, unless you push the change too`;
-  return [{ code: 'Followed', message }];
 }
 
 /** `state` has the change, and `before` is undefined for a new object. `rebuild`: a VM or a set is built again. */

@@ -14,6 +14,7 @@ import { keysText } from '../model/ssh-key.ts';
 import { bootOf, type Vm, type VmSpec, vmFailover, vmVolumes } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/vm-set.ts';
 import type { VmVolume } from '../model/volume.ts';
+import { followedRollbackNotes } from './followed.ts';
 import { endedProtections } from './protections.ts';
 import { replacedVmLists } from './replaced-lists.ts';
 import { startOrderNotes } from './start-order.ts';
@@ -201,7 +202,11 @@ export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefine
   if (before === undefined || after === undefined) return [];
   const old = specOf(before);
   const next = specOf(after);
-  const notes = [...returningKeyNotes(after.name, old, next), ...protectionNotes(state, before, after)];
+  const notes = [
+    ...returningKeyNotes(after.name, old, next),
+    ...protectionNotes(state, before, after),
+    ...followedRollbackNotes(state, after),
+  ];
   if (after.kind === 'vm' && (after.volumesGeneration ?? 0) > before.generation) {
     const message = `${after.name} rolls back to the system of generation ${after.revision?.restores}, and keeps its present volumes: only \`n3xctl volume attach|detach\` changes those`;
     notes.push({ code: 'VolumesStay', message });

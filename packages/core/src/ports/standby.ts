@@ -1,5 +1,5 @@
 /**
- * The runners that a host holds for VMs of other hosts. Actions are messages, and idempotent. A `standbyObserved` input
+ * The runners that a host holds in advance: for VMs of other hosts, and for a commit that waits. Actions are messages, and idempotent. A `standbyObserved` input
  * that shows the effect of an action comes before its `standbyDone`.
  */
 
@@ -18,16 +18,27 @@ export const NOT_BUILT = 'NotBuilt';
 export interface HeldRunner {
   /** Name of the VM. */
   readonly name: string;
+  /** Its store path. After a `build`, the commit that it stands for. */
   readonly runner: string;
 }
 
-/** One action. Each VM has at most one in progress, and each host at most one `hold`. */
+/** Whether a held runner is the result of a `build`. */
+export function isAhead(runner: string | undefined): boolean {
+  return runner !== undefined && runner !== '' && !runner.startsWith('/');
+}
+
+/** One action. Each VM has at most one in progress, and each host at most one `hold` and one `build`. */
 export type StandbyAction =
   /**
    * Copy what is missing from other hosts, and hold the runner in place of the VM's previous one. With `vm`, build it if
    * it is only `claimed`, or if no trusted host has it. The result then stands for `runner`, even if it has another path.
    */
   | ({ readonly type: 'hold'; readonly vm?: DriverVm } & HeldRunner)
+  /**
+   * Build a VM as a commit declares it, and hold the result in place of the VM's previous one. It stands for `runner`,
+   * which is that commit. The VM will need the space anyway, so no limit applies.
+   */
+  | ({ readonly type: 'build'; readonly vm: DriverVm } & HeldRunner)
   /** Leave the VM's runner to the garbage collector. */
   | { readonly type: 'release'; readonly name: string };
 
@@ -35,6 +46,6 @@ export type StandbyAction =
 export interface StandbyPort {
   /** The `standbyDone` input repeats `token`. */
   perform(token: number, action: StandbyAction): void;
-  /** Ends the hold with this token soon. Its outcome still follows. */
+  /** Ends the hold or build with this token soon. Its outcome still follows. */
   cancel(token: number): void;
 }

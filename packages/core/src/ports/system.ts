@@ -60,15 +60,21 @@ export type SystemAction =
   | { readonly type: 'hook'; readonly hook: 'before' | 'after'; readonly turn: HookedTurn }
   /** Remove the note of a turn. */
   | { readonly type: 'forgetTurn' }
-  /** Remove the record of a finished change. */
-  | { readonly type: 'forget'; readonly token: number };
+  /** Remove the record of a finished change. If that was kept, its previous system stays protected as the way back. */
+  | { readonly type: 'forget'; readonly token: number }
+  /** Leave the way back to the garbage collector. */
+  | { readonly type: 'release' };
 
 /** The outcome of building a host's configuration. */
 export interface BuiltSystem {
   /** The rollout that it was built for. */
   readonly createdIndex: number;
-  /** Null when the build failed, and another attempt would not help. */
+  /** The system that it was compared with. */
+  readonly from?: string;
+  /** Null when the build has failed for good, or several times. */
   readonly to: string | null;
+  /** Set if the cause of that may pass. */
+  readonly retriable?: true;
   readonly way: RolloutMode;
   /** What differs, or why the build failed. */
   readonly message: string;
@@ -125,6 +131,8 @@ export interface ObservedSystem {
   /** Why the host does not pass the checks of a rollout any more. Absent while it does. */
   readonly ill?: { readonly createdIndex: number; readonly message: string };
   readonly change?: ObservedChange;
+  /** Set while it protects the previous system of a finished change. */
+  readonly hasWayBack?: true;
   /** Whether the running system has hooks. */
   readonly hasHooks?: true;
   readonly turn?: ObservedTurn;

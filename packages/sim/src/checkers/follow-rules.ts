@@ -51,8 +51,9 @@ export const FOLLOW_TURNS = rule('follow turns', {
 });
 
 export const FOLLOW_BACK = rule('follow back', {
-  summary: 'after a failure, hosts and guests are back on the commit before',
-  promise: 'After a failure, hosts and guests run what they ran before. If a fault prevents that, the follow says so.',
+  summary: 'after a failure, what must go back is on the commit before',
+  promise:
+    'After a failure, what has failed runs what it ran before. With `--rollback all`, everything does. If a fault prevents that, the follow says so.',
   broken: 'Something has stayed with a failed commit. Look at the entries since the failure.',
   shows,
 });
@@ -60,5 +61,27 @@ export const FOLLOW_BACK = rule('follow back', {
 export const FOLLOW_TRUTH = rule('follow truth', {
   summary: 'hosts and guests get what the commit declares, and run it when it counts as deployed',
   broken: 'The cluster differs from the commit, and no user has interfered. Look at the plan of that commit.',
+  shows,
+});
+
+export const FOLLOW_BUILT = rule('follow built', {
+  summary: 'a guest gets a new build only after its host has built it, and while that build has a root',
+  broken: 'A guest was not built ahead. Look at the reports of its host, and at what that host has released.',
+  shows,
+});
+
+export const FOLLOW_BLAME = rule('follow blame', {
+  summary: 'a failure takes back only what has failed',
+  promise:
+    'No guest goes back for the fault of another. Hosts go back only if a guest has no build that works on them.',
+  broken: 'Something healthy went back. Look at which guest had failed, and at whether it was well before its step.',
+  shows,
+});
+
+export const FOLLOW_ALONE = rule('follow alone', {
+  summary: 'without any command, each good commit reaches every host and every healthy guest',
+  promise:
+    'A sick guest, a host that is off, an outage of Git or a garbage collection keeps no good commit from the others.',
+  broken: 'A good commit has not arrived. Look at its outcome, and at what the follow has left behind.',
   shows,
 });

@@ -1,4 +1,5 @@
 /** The guests of a follow: what the log asks of them, and what their processes really run. */
+import { isAvailable, setProgress } from '@n3x/core/machine/set/progress';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ClusterObject } from '@n3x/core/model/object';
 import type { MicroVm } from '../world/micro-vm.ts';
@@ -31,6 +32,12 @@ export function askedOf(object: ClusterObject | null | undefined): Asked | undef
 /** What the log asks of the guest with this name. */
 export function askedIn(state: ClusterState, name: string): Asked | undefined {
   return askedOf(state.vm(name) ?? state.table('vmset').get(name));
+}
+
+/** Whether a guest should run, and is not ready in the log. */
+export function isDown(state: ClusterState, object: ClusterObject | null | undefined): boolean {
+  if (object?.kind === 'vmset') return object.power !== 'stopped' && setProgress(state, object).unavailable > 0;
+  return object?.kind === 'vm' && object.power === 'running' && !isAvailable(state, object);
 }
 
 /** The name of a VM, or the names of a set's members. */

@@ -6,14 +6,17 @@ import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Follow, Outcome } from '@n3x/core/model/follow';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { RolloutHost } from '@n3x/core/model/rollout-host';
+import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
 import type { SystemChange } from '@n3x/core/ports/system';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { type Commit, contains, type SimulatedBranch } from '../world/simulated-branch.ts';
+import { KERNELS } from '../world/simulated-system.ts';
 import type { World } from '../world/world.ts';
 import {
   FOLLOW_APPROVAL,
   FOLLOW_BACK,
+  FOLLOW_BLAME,
+  FOLLOW_BUILT,
   FOLLOW_ONCE,
   FOLLOW_ORDER,
   FOLLOW_PAUSE,
@@ -22,7 +25,7 @@ import {
   FOLLOW_TURNS,
   FOLLOW_WINDOW,
 } from './follow-rules.ts';
-import { type Asked, askedIn, askedOf, Processes, vmNames } from './followed-guests.ts';
+import { type Asked, askedIn, askedOf, isDown, Processes, vmNames } from './followed-guests.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 
 /** The daily window of the simulated follow, in hours of UTC. It includes midnight. */
@@ -42,7 +45,11 @@ interface Attempt {
   readonly systems: Map<string, string>;
   /** The VMs that must have been ready before its next step, with their guest's name and edition. */
   awaited: { readonly guest: string; readonly vm: string; readonly edition: string | undefined }[];
+  /** The guests of its last step forwards. */
+  last: readonly string[];
   goesBack: boolean;
+  /** Set if its commit has ended before. */
+  catchesUp?: true;
 }
 
 /** What one entry does to one guest. */
@@ -50,6 +57,7 @@ interface Effect {
   readonly name: string;
   readonly old: Asked | undefined;
   readonly next: Asked | undefined;
+  readonly wasDown: boolean;
 }
 
 function restarts({ old, next }: Effect): boolean {
@@ -77,6 +85,13 @@ function fail(rule: string, { id }: Commit, what: string): never {
   throw new Violation(rule, `commit ${id.slice(0, 7)} ${what}`);
 }
 
+function newAttempt(commit: Commit): Attempt {
+  return { commit, guests: new Map(), systems: new Map(), awaited: [], last: [], goesBack: false };
+}
+
+/** Whether the machine with this id has a root for this edition of a VM. */
+type HasBuilt = (hostId: number, vm: string, edition: string | undefined) => boolean;
+
 /** Checks the only follow of a cluster. */
 export class FollowRules implements WorldObserver {
   readonly counts = {
@@ -89,12 +104,21 @@ export class FollowRules implements WorldObserver {
     followedRestarts: 0,
     followedDeletions: 0,
     lateRequests: 0,
+    guestsSpared: 0,
+    catchUps: 0,
   };
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #branch: SimulatedBranch;
   readonly #isCalm: boolean;
   readonly #processes: Processes;
+  readonly #hasBuilt: HasBuilt;
+  /** Whether a failure must take back the whole commit. */
+  #takesAllBack = false;
+  /** The guests that were down before their last step, or whose host has gone away during it. */
+  readonly #spared = new Set<string>();
+  /** The uids of the VMs that had a host, and should run there, when the present commit was planned. */
+  #placed = new Set<string>();
   #attempt: Attempt | undefined;
   /** The last commit that was acted on. */
   #last: Commit | undefined;
@@ -114,7 +138,14 @@ export class FollowRules implements WorldObserver {
   readonly #turns = new Map<number, RolloutHost>();
 
   /** With `isCalm`, no fault can keep anything from going back. */
-  constructor(world: () => World, state: () => ClusterState | undefined, branch: SimulatedBranch, isCalm: boolean) {
+  constructor(
+    world: () => World,
+    state: () => ClusterState | undefined,
+    branch: SimulatedBranch,
+    isCalm: boolean,
+    hasBuilt: HasBuilt,
+  ) {
+    this.#hasBuilt = hasBuilt;
     this.#world = world;
     this.#state = state;
     this.#branch = branch;
@@ -144,7 +175,12 @@ export class FollowRules implements WorldObserver {
     if (applied.result.ok) this.#asked(state, applied);
     else if (by?.commit !== undefined) this.counts.lateRequests++;
     const effects = changes
-      .map(({ name, before, object }) => ({ name, old: askedOf(before), next: askedOf(object) }))
+      .map(({ name, before, object }) => ({
+        name,
+        old: askedOf(before),
+        next: askedOf(object),
+        wasDown: isDown(state, before),
+      }))
       .filter(({ old, next }) => !same(old, next));
     if (by?.commit !== undefined && effects.length > 0)
       this.#step(state, this.#branch.commit(by.commit), effects, atMs);
@@ -152,13 +188,40 @@ export class FollowRules implements WorldObserver {
     else for (const { name } of effects) if (by || !this.#attempt?.guests.has(name)) this.#touched.add(name);
     for (const { before, object } of changes) {
       if (object?.kind === 'rollouthost' && before?.kind === object.kind) this.#turn(state, before, object, atMs);
-      if (object?.kind !== 'follow' || before?.kind !== object.kind) continue;
-      const outcome = same(object.outcomes, before.outcomes) ? undefined : object.outcomes.at(-1);
-      if (outcome === undefined) continue;
-      // A refused head replaces a commit too, and its own outcome comes last.
-      if (outcome.result === 'replaced' || outcome.commit !== before.change?.commit) this.#replaced(before);
-      if (outcome.result !== 'replaced') this.#ended(state, outcome, before);
+      if (object?.kind === 'follow' && before?.kind === object.kind) this.#moved(state, before, object);
     }
+    for (const { guest, vm } of this.#attempt?.awaited ?? [])
+      if (state.host(state.vm(vm)?.assignment?.hostId ?? 0)?.reachable === false) this.#spared.add(guest);
+  }
+
+  #moved(state: ClusterState, before: Follow, follow: Follow): void {
+    const { change, outcomes, settings } = follow;
+    this.#takesAllBack = settings.rollback !== 'failed';
+    const isNew =
+      change !== undefined &&
+      (change.commit !== before.change?.commit || !change.catchesUp !== !before.change.catchesUp);
+    if (before.change?.catchesUp && (change === undefined || isNew)) this.#attempt = undefined;
+    const outcome = same(outcomes, before.outcomes) ? undefined : outcomes.at(-1);
+    // A refused head replaces a commit too, and its own outcome comes last.
+    const isReplaced = outcome?.result === 'replaced' || outcome?.commit !== before.change?.commit;
+    if (outcome !== undefined && isReplaced && !before.change?.catchesUp) this.#replaced(state, before);
+    if (outcome !== undefined && outcome.result !== 'replaced') this.#ended(state, outcome, before);
+    if (!isNew) return;
+    const { builds = [], steps } = change;
+    const declared = steps.flatMap(({ items }) => items.map(({ name }) => name));
+    // A plan may be older than its entry, so only a plan with builds says which VMs it has seen.
+    const seen = (vm: string) => this.#isCalm || builds.some(({ name }) => name === vm);
+    const placed = [...state.vms()].filter(
+      (vm) => !isDown(state, vm) && vm.power === 'running' && declared.includes(vm.memberOf?.set ?? vm.name),
+    );
+    this.#placed = new Set(placed.flatMap(({ name, uid }) => (seen(name) ? uid : [])));
+    if (!change.catchesUp) return;
+    const commit = this.#branch.commit(change.commit);
+    if (commit !== this.#last) fail(FOLLOW_ORDER, commit, 'catches up, although a later one has begun');
+    const stranger = declared.find((name) => !this.#spared.has(name));
+    if (stranger !== undefined) fail(FOLLOW_ONCE, commit, `changes ${stranger} again, which it has not left behind`);
+    this.#attempt = { ...newAttempt(commit), catchesUp: true };
+    this.counts.catchUps++;
   }
 
   #asked(state: ClusterState, { proposal: { command } }: AppliedProposal): void {
@@ -190,12 +253,14 @@ export class FollowRules implements WorldObserver {
         fail(FOLLOW_ONCE, commit, `was ${this.#spent.get(commit)}, and begins again`);
     }
     this.#last = commit;
-    this.#attempt = { commit, guests: new Map(), systems: new Map(), awaited: [], goesBack: false };
+    this.#attempt = newAttempt(commit);
     return this.#attempt;
   }
 
   #turn(state: ClusterState, before: RolloutHost, one: RolloutHost, atMs: number): void {
     const { host, hostId, step, to = '', way, token } = one;
+    // A turn that was interrupted has changed nothing.
+    if (step === 'building' && isTaken(before)) this.#attempt?.systems.delete(host);
     if (step === before.step || (step !== 'draining' && step !== 'switching')) return;
     if (token !== undefined) this.#turns.set(token, one);
     if (one.back === true && this.#takenBack.has(one.rollout)) return;
@@ -206,6 +271,7 @@ export class FollowRules implements WorldObserver {
     if (before.step === 'draining') return;
     if (attempt.systems.has(host)) {
       if (attempt.systems.get(host) !== to) fail(FOLLOW_ONCE, commit, `changes ${host} again, to ${to}`);
+      if (one.ill !== true) this.#needBlamedHosts(attempt, host);
       attempt.goesBack = true;
       return;
     }
@@ -216,6 +282,30 @@ export class FollowRules implements WorldObserver {
     attempt.systems.set(host, this.#world().hostById(hostId)?.system.systems.running ?? '');
   }
 
+  /** Without faults, only a system on which no guest boots, or a guest without a good build, takes a healthy host back. */
+  #needBlamedHosts({ commit, guests, last, systems }: Attempt, host: string): void {
+    const running = this.#world().hosts.map(({ system }) => system.systems.running);
+    const hasBadSystem = [...running, ...systems.values(), ...commit.systems.values()].some((one) =>
+      one.includes(KERNELS.noGuests),
+    );
+    const hasNoWayBack = last.some((name) => guests.get(name) === undefined || this.#isBroken(name, guests.get(name)));
+    if (this.#takesAllBack || !this.#isCalm || hasBadSystem || hasNoWayBack || this.#touched.size > 0) return;
+    fail(FOLLOW_BLAME, commit, `takes ${host} back, although the previous builds work there`);
+  }
+
+  #isBroken(name: string, asked: Asked | undefined): boolean {
+    const declared = this.#branch.heads.map(({ guests }) => guests.get(name));
+    return declared.some((one) => one?.flaw !== undefined && one.edition === asked?.edition);
+  }
+
+  #needBuilt(state: ClusterState, commit: Commit, { name, old, next, wasDown }: Effect): void {
+    if (wasDown || old?.runs !== true || next?.runs !== true || old.edition === next.edition) return;
+    for (const vm of this.#touched.has(name) ? [] : vmNames(name, next).flatMap((one) => state.vm(one) ?? [])) {
+      if (!this.#placed.has(vm.uid) || this.#hasBuilt(vm.assignment?.hostId ?? 0, vm.name, next.edition)) continue;
+      fail(FOLLOW_BUILT, commit, `changes ${vm.name}, whose host does not have ${next.edition}`);
+    }
+  }
+
   #step(state: ClusterState, commit: Commit, effects: readonly Effect[], atMs: number): void {
     const attempt = this.#attemptOf(commit);
     const names = (some: readonly Effect[]) => some.map(({ name }) => name).join(', ');
@@ -224,11 +314,13 @@ export class FollowRules implements WorldObserver {
     for (const one of back) {
       if (!isBack(one.next, attempt.guests.get(one.name))) fail(FOLLOW_ONCE, commit, `changes ${one.name} again`);
       if (deletes(one)) fail(FOLLOW_APPROVAL, commit, `shrinks ${one.name} on its way back`);
+      if (!this.#takesAllBack && !attempt.last.includes(one.name))
+        fail(FOLLOW_BLAME, commit, `takes ${one.name} back, which had passed its step`);
       attempt.goesBack = true;
     }
     if (on.length === 0) return;
     if (attempt.goesBack) fail(FOLLOW_BACK, commit, `goes back, and yet changes ${names(on)}`);
-    this.#needHosts(state, commit, FOLLOW_TURNS);
+    if (!attempt.catchesUp) this.#needHosts(state, commit, FOLLOW_TURNS);
     this.#needReady(attempt);
     const restarted = on.filter(restarts);
     const deleted = on.filter(deletes);
@@ -239,10 +331,17 @@ export class FollowRules implements WorldObserver {
       fail(FOLLOW_APPROVAL, commit, `deletes or shrinks ${names(deleted)} without an approval`);
     this.counts.followedRestarts += restarted.length;
     this.counts.followedDeletions += deleted.length;
-    for (const { name, old, next } of on) {
+    attempt.last = on.map(({ name }) => name);
+    for (const effect of on) {
+      const { name, old, next, wasDown } = effect;
+      this.#needBuilt(state, commit, effect);
       if (!isDeclared(next, commit, name)) fail(FOLLOW_TRUTH, commit, `does not declare what it makes of ${name}`);
       attempt.guests.set(name, old);
       this.#touched.delete(name);
+      // A change of its labels does not end what an earlier commit has left open.
+      if (wasDown) this.#spared.add(name);
+      else if (old?.edition !== next?.edition) this.#spared.delete(name);
+      this.counts.guestsSpared += Number(wasDown);
       if (next?.runs !== true) continue;
       const running = old?.runs === true && old.edition === next.edition ? vmNames(name, old) : [];
       const started = vmNames(name, next).filter((vm) => !running.includes(vm));
@@ -252,7 +351,7 @@ export class FollowRules implements WorldObserver {
 
   #needReady(attempt: Attempt): void {
     for (const { guest, vm, edition } of attempt.awaited.splice(0)) {
-      if (this.#touched.has(guest) || this.#processes.wasReady(vm, edition)) continue;
+      if (this.#touched.has(guest) || this.#spared.has(guest) || this.#processes.wasReady(vm, edition)) continue;
       fail(FOLLOW_TURNS, attempt.commit, `goes on, although ${vm} was never ready with ${edition}`);
     }
   }
@@ -281,7 +380,7 @@ export class FollowRules implements WorldObserver {
   }
 
   /** What a replaced commit has changed stays. So it must neither have failed, nor have a guest on trial. */
-  #replaced({ change }: Follow): void {
+  #replaced(state: ClusterState, { change }: Follow): void {
     if (change === undefined || change.phase === 'planned') return;
     const attempt = this.#attemptOf(this.#branch.commit(change.commit));
     const { commit } = attempt;
@@ -289,6 +388,8 @@ export class FollowRules implements WorldObserver {
     this.#headAt = heads.indexOf(commit, this.#headAt) + 1;
     if (this.#headAt === heads.length) fail(FOLLOW_ORDER, commit, 'is replaced, although it is still the head');
     if (attempt.goesBack || change.failure !== undefined) fail(FOLLOW_BACK, commit, 'is replaced on its way back');
+    // A guest that cannot start is not on trial.
+    attempt.awaited = attempt.awaited.filter(({ vm, edition }) => this.#processes.running(state, vm) === edition);
     this.#needReady(attempt);
     this.#spent.set(commit, 'replaced');
     this.#attempt = undefined;
@@ -298,8 +399,9 @@ export class FollowRules implements WorldObserver {
   #ended(state: ClusterState, { commit: id, result, message }: Outcome, before: Follow): void {
     const commit = this.#branch.commit(id);
     const saysLeft = before.change?.leftover !== undefined;
+    const hasHostsBack = this.#takesAllBack || before.change?.takesBack === 'hosts';
     if (result === 'deployed') this.#deployed(state, this.#attemptOf(commit), saysLeft, message !== '');
-    else if (result === 'returned') this.#returned(state, this.#attemptOf(commit), saysLeft);
+    else if (result === 'returned') this.#returned(state, this.#attemptOf(commit), saysLeft, hasHostsBack);
     else if (this.#attempt !== undefined) fail(FOLLOW_BACK, this.#attempt.commit, 'has begun, and is just dropped');
     else this.counts.commitsRefused++;
     if (result === 'unsigned' && commit.isSigned) fail(FOLLOW_TRUTH, commit, 'is signed, and refused as unsigned');
@@ -330,29 +432,33 @@ export class FollowRules implements WorldObserver {
     this.#needReady(attempt);
     const present = [...state.vms(), ...state.table('vmset').all()].map(({ name }) => name);
     for (const name of new Set([...commit.guests.keys(), ...present])) {
-      if (this.#touched.has(name) || (saysLeft && !commit.guests.has(name))) continue;
+      if (this.#touched.has(name) || this.#spared.has(name) || (saysLeft && !commit.guests.has(name))) continue;
       if (!isDeclared(askedIn(state, name), commit, name))
         fail(FOLLOW_TRUTH, commit, `is deployed, but not to ${name}`);
       if (attempt.guests.has(name)) this.#needProcesses(state, commit, name, FOLLOW_TRUTH);
     }
   }
 
-  #returned(state: ClusterState, { commit, guests, systems }: Attempt, saysLeft: boolean): void {
+  #returned(state: ClusterState, attempt: Attempt, saysLeft: boolean, hasHostsBack: boolean): void {
+    const { commit, guests, systems, awaited } = attempt;
     this.counts.commitsReturned++;
     for (const [name, system] of systems) {
       const part = this.#partOf(state, commit, name);
       const saysStuck = saysLeft || (part?.record?.back === true && part.record.step === 'updated');
       if (part === undefined || (part.running === system && part.next === system)) continue;
+      if (!hasHostsBack && part.record?.ill !== true) continue;
       if (this.#isCalm || !saysStuck) fail(FOLLOW_BACK, commit, `has failed, and ${name} still runs ${part.running}`);
     }
     const mayFail = !this.#isCalm || this.#world().hosts.some(({ driver }) => !driver.bootsGuests);
     for (const [name, before] of guests) {
-      const wasBroken = this.#branch.heads.some(
-        (one) => one.guests.get(name)?.flaw !== undefined && one.guests.get(name)?.edition === before?.edition,
+      const hasFailed = awaited.some(
+        ({ guest, vm, edition }) => guest === name && !this.#processes.wasReady(vm, edition),
       );
-      if (this.#touched.has(name) || (saysLeft && (mayFail || wasBroken))) continue;
+      const isSpared = this.#spared.has(name);
+      if (!this.#takesAllBack && (isSpared || !hasFailed)) continue;
+      if (this.#touched.has(name) || (saysLeft && (mayFail || isSpared || this.#isBroken(name, before)))) continue;
       if (!isBack(askedIn(state, name), before)) fail(FOLLOW_BACK, commit, `has failed, and ${name} is not back`);
-      this.#needProcesses(state, commit, name, FOLLOW_BACK);
+      if (!isSpared) this.#needProcesses(state, commit, name, FOLLOW_BACK);
     }
   }
 }

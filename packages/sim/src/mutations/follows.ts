@@ -5,6 +5,8 @@ import { bug, type Mutation } from './mutation.ts';
 
 const CALM = { budget: 40, workload: 'follows', profile: 'calm', hosts: 3, durationMs: 180_000 } as const;
 
+const ALONE = { ...CALM, budget: 20, workload: 'unattended' } as const;
+
 function staleHeads(): Tampering {
   const heads: FetchedHead[] = [];
   return {
@@ -20,8 +22,8 @@ function staleHeads(): Tampering {
 /** The planted bugs. */
 export const FOLLOW_MUTATIONS: readonly Mutation[] = [
   bug('failed-commit-tried-again', 'a follow forgets that its head has failed', CALM, {
-    find: "ended(tx, { ...follow, hosts }, { ...change, result: 'returned'",
-    replace: "ended(tx, { ...follow, hosts, head: undefined, retries: true }, { ...change, result: 'returned'",
+    find: 'const after = { ...follow, hosts };',
+    replace: 'const after = { ...follow, hosts, head: undefined, retries: true };',
   }),
   bug('old-head-deployed', 'a host gets the previous head of the branch from each fetch, as from a mirror that lags', {
     ...CALM,
@@ -60,8 +62,40 @@ export const FOLLOW_MUTATIONS: readonly Mutation[] = [
     replace: 'undo: change.applied === 0 ? [] : [...change.undo, ...undo]',
   }),
   bug('hosts-stay-after-a-failure', 'only the guests of a failed commit go back', CALM, {
-    find: "{ name: rollout.name, action: 'abort', back: true }",
+    find: "{ name: rollout.name, action: 'abort', back }",
     replace: "{ name: rollout.name, action: 'abort' }",
+  }),
+  bug('sick-guest-blamed', 'a commit waits for a guest that was unwell before its step', ALONE, {
+    find: 'if (!isUnwell(state, before)) return false;',
+    replace: 'return false;',
+  }),
+  bug('guests-built-at-their-turn', 'a commit does not wait for the builds of its guests', ALONE, {
+    find: 'const awaited = awaitedBuilds(state, change, steps);',
+    replace: 'const awaited = awaitedBuilds(state, change, []);',
+  }),
+  bug('built-guest-loses-its-root', 'a host releases the runner of a guest once the hosts take their turns', ALONE, {
+    find: 'for (const { name } of builds) needed.add(name);',
+    replace: "if (follow.change.phase === 'planned') for (const { name } of builds) needed.add(name);",
+  }),
+  bug('healthy-guests-go-back', 'the failure of one guest takes the earlier ones back', ALONE, {
+    find: 'step.items.filter((one) => isAmong(culprits, one))',
+    replace: 'step.items',
+  }),
+  bug('hosts-go-back-for-a-guest', 'hosts go back, although the guest works with its previous build', ALONE, {
+    find: "isAmong(created, one)) ? 'hosts' : 'failed'",
+    replace: "isAmong(arrived, one)) ? 'hosts' : 'failed'",
+  }),
+  bug('host-never-catches-up', 'a host that was off stays behind until the next commit', ALONE, {
+    find: "cause === 'skipped' && host?.reachable === true",
+    replace: 'false',
+  }),
+  bug('outage-refuses-a-commit', 'a host that cannot fetch the flake for a while fails the commit', ALONE, {
+    find: 'built.retriable && isUnattended(state, rollout)',
+    replace: 'false',
+  }),
+  bug('way-back-collected', 'the previous system of a host loses its root when the rollout ends', CALM, {
+    find: '!isFinished(rollout) || followOf(state, rollout) !== undefined',
+    replace: '!isFinished(rollout)',
   }),
   bug(
     'commit-ends-with-its-leader',

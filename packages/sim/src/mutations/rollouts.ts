@@ -89,8 +89,8 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     replace: 'if (active === undefined || active.hosts.length > 1) continue;',
   }),
   bug('earlier-build-used', 'a host takes the system that it built for an earlier rollout', COMMON, {
-    find: 'if (built?.createdIndex !== rollout.createdIndex) return',
-    replace: 'if (built === undefined) return',
+    find: 'return built?.createdIndex === createdIndex &&',
+    replace: 'return built !== undefined &&',
   }),
   bug('leftover-blocks', 'a host never ends a change that the cluster has given up', COMMON, {
     find: 'if (found !== undefined && found.token !== change?.token) return cleanUp(found);',

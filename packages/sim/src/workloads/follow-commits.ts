@@ -14,7 +14,7 @@ const UNGUARDED = 'job';
 const SYSTEMS = [SOUND, SOUND, KERNELS.good, KERNELS.good, KERNELS.good, 'risky', 'risky', KERNELS.noGuests];
 
 /** The spec of a VM, or the template of a set. */
-export function specOf(name: string, { edition, flaw, tag }: DeclaredGuest): VmSpec {
+export function specOf(name: string, { edition, flaw, tag, host }: DeclaredGuest): VmSpec {
   const modules = [
     ...(flaw === undefined ? [] : [{ kind: 'text', name: BAD_MODULE, text: flaw }]),
     { kind: 'text', name: 'edition', text: edition },
@@ -24,6 +24,7 @@ export function specOf(name: string, { edition, flaw, tag }: DeclaredGuest): VmS
     memoryMib: 64,
     labels: { tag },
     readyTimeoutSeconds: 8,
+    ...(host !== undefined && { placement: { host } }),
     ...(name === UNGUARDED && { restart: { policy: 'never' } }),
   });
 }

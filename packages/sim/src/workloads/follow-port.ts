@@ -21,6 +21,7 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { admit, type RoutedCommand } from './admission.ts';
+import { AheadBuilds } from './follow-builds.ts';
 import { declarationsOf } from './follow-commits.ts';
 
 /** The collection that the commits declare. */
@@ -56,6 +57,7 @@ interface Job {
 export class FollowPorts {
   /** Whether requests are late or repeated at random. */
   isFlaky = true;
+  readonly builds: AheadBuilds;
   readonly #world: () => World;
   readonly #random: Random;
   readonly #branch: SimulatedBranch;
@@ -73,6 +75,7 @@ export class FollowPorts {
     this.#random = random;
     this.#branch = branch;
     this.#activating = activating;
+    this.builds = new AheadBuilds(world, random.fork('builds'), branch);
   }
 
   /** Gives each daemon its ports. `planted` changes the ports after that. */
@@ -81,7 +84,8 @@ export class FollowPorts {
       ...planted,
       ports: (host, ports, deliver) => {
         const system = ports.system && this.#system(host, ports.system);
-        const own = { ...ports, ...(system && { system }), follow: this.#port(host, deliver) };
+        const standby = this.builds.port(host, deliver);
+        const own = { ...ports, ...(system && { system }), standby, follow: this.#port(host, deliver) };
         return planted.ports?.(host, own, deliver) ?? own;
       },
     };
@@ -91,6 +95,8 @@ export class FollowPorts {
     return {
       cancel: (token) => machine.cancel(token),
       perform: (token, action) => {
+        const { system } = this.#world().hostById(host.id) ?? {};
+        if (system) Object.assign(system, { collectsGarbage: true, canFetch: () => this.#branch.serves(host.name) });
         if (action.type === 'activate') this.#activating(host, action.change);
         if (action.type !== 'build') return machine.perform(token, action);
         const flake = `sim:${this.#branch.commit(action.spec.flake ?? '').systems.get(host.name)}`;

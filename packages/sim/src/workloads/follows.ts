@@ -5,8 +5,9 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { nextOf } from '@n3x/core/machine/follow/next';
+import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Follow, isChanging, lastFailure } from '@n3x/core/model/follow';
+import { type Follow, type FollowSettings, isChanging, lastFailure } from '@n3x/core/model/follow';
 import { FollowRules, isInWindow, WINDOW } from '../checkers/follows.ts';
 import type { Trace } from '../trace/trace.ts';
 import { badnessOf } from '../world/driver-parts.ts';
@@ -35,6 +36,22 @@ function approval(state: ClusterState, follow: Follow): Command[] {
   return isAsked ? [{ type: 'followApprove', name, commit: follow.head ?? '' }] : [];
 }
 
+/** The command that creates the follow. Without `rollback`, it has the default. */
+export function creation(random: Random, rollback?: FollowSettings['rollback']): Command {
+  const time = (hour: number) => `${String(hour).padStart(2, '0')}:00`;
+  const days = (['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'] as const).slice();
+  const settings = {
+    flake: 'git+ssh://git.example/infra?ref=main',
+    intervalSeconds: 2,
+    stepSeconds: 60,
+    window: { days, from: time(WINDOW.fromHour), until: time(WINDOW.untilHour), timeZone: 'UTC' },
+    signers: 'admin ssh-ed25519 AAAA',
+    ...(rollback && { rollback }),
+    rollout: { soakSeconds: random.below(2), timeoutSeconds: 30, drainSeconds: [0, 8, 30][random.below(3)] ?? 0 },
+  };
+  return { type: 'followCreate', name, settings, draft: { secretHash: 'f'.repeat(64) } };
+}
+
 /** What a run needs to exercise and check a follow. */
 export class FollowParts implements Parts {
   readonly rules: FollowRules;
@@ -57,7 +74,7 @@ export class FollowParts implements Parts {
     this.#state = state;
     this.#random = random.fork('users');
     this.#author = new Author(this.#branch, random.fork('author'));
-    const rules = new FollowRules(world, state, this.#branch, isCalm);
+    const rules = new FollowRules(world, state, this.#branch, isCalm, (...one) => this.#ports.builds.has(...one));
     this.rules = rules;
     this.observer = rules;
     this.#ports = new FollowPorts(world, random.fork('ports'), this.#branch, (...one) => rules.activating(...one));
@@ -133,7 +150,8 @@ export class FollowParts implements Parts {
   #choose(seen: ClusterState, pick: Pick): Command[] {
     const state = this.#stage === 'load' ? seen : (this.#state() ?? seen);
     const follow = state.table('follow').get(name);
-    if (follow === undefined) return [this.#creation(pick)];
+    if (follow === undefined)
+      return [creation(this.#random, pick([undefined, undefined, inForce(state, 8) ? 'all' : undefined]))];
     if (this.#stage !== 'load') return this.#help(state, follow);
     const kind = this.#random.below(100);
     if (kind < 25) return follow.paused ? [{ type: 'followResume', name }] : approval(state, follow);
@@ -142,20 +160,6 @@ export class FollowParts implements Parts {
     if (kind < 33) return [{ type: 'followApprove', name, commit: pick(this.#branch.heads)?.id ?? '' }];
     if (kind < 35) return [{ type: 'followSet', name, changes: { intervalSeconds: 1 + this.#random.below(3) } }];
     return kind < 43 ? this.#byHand(state, follow, pick) : [];
-  }
-
-  #creation(pick: Pick): Command {
-    const time = (hour: number) => `${String(hour).padStart(2, '0')}:00`;
-    const days = (['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'] as const).slice();
-    const settings = {
-      flake: 'git+ssh://git.example/infra?ref=main',
-      intervalSeconds: 2,
-      stepSeconds: 60,
-      window: { days, from: time(WINDOW.fromHour), until: time(WINDOW.untilHour), timeZone: 'UTC' },
-      signers: 'admin ssh-ed25519 AAAA',
-      rollout: { soakSeconds: this.#random.below(2), timeoutSeconds: 30, drainSeconds: pick([0, 8, 30]) ?? 0 },
-    };
-    return { type: 'followCreate', name, settings, draft: { secretHash: 'f'.repeat(64) } };
   }
 
   #byHand(state: ClusterState, { change }: Follow, pick: Pick): Command[] {

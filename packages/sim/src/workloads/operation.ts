@@ -163,6 +163,8 @@ export interface Workload {
   readonly startOrder?: true;
   /** The cluster follows a branch, to which users push. */
   readonly follows?: true;
+  /** It follows a branch with weekly commits, and nobody types a command. */
+  readonly unattended?: true;
   /** Adds machines that run the installer. */
   readonly installs?: true;
   /** Adds guests that move live, and faults that aim at them. */

@@ -25,12 +25,13 @@ import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
 import { startOrderParts } from './start-order.ts';
+import { UnattendedParts } from './unattended.ts';
 import { uplinkParts } from './uplink.ts';
 import { vouchingParts } from './vouching.ts';
 
 /** Their parts. */
 export function partsOf(
-  { workload, profile, faults }: RunOptions,
+  { workload, profile, faults, durationMs }: RunOptions,
   world: () => World,
   state: () => ClusterState | undefined,
   random: Random,
@@ -59,6 +60,7 @@ export function partsOf(
   if (workload.startOrder)
     parts.push(startOrderParts(world, state, random.fork('start order'), profile.oneByOne === true));
   if (workload.follows) parts.push(new FollowParts(world, state, random.fork('follows'), isCalm));
+  if (workload.unattended) parts.push(new UnattendedParts(world, state, random.fork('weeks'), isCalm, durationMs));
   if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), isCalm));
   if (workload.uplink) parts.push(uplinkParts(world, random.fork('uplink'), isCalm));
   if (workload.congestion) parts.push(congestionParts(world, random.fork('congestion'), isCalm));

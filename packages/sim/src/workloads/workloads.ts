@@ -702,6 +702,16 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     follows: true,
     next: vmRead,
   },
+  unattended: {
+    name: 'unattended',
+    summary: 'a follow is left alone with weekly commits, a sick guest, a host that is often off, and outages of Git',
+    clients: 1,
+    pauseMs: 10_000,
+    membership: false,
+    agents: 1,
+    unattended: true,
+    next: vmRead,
+  },
   'mirror-backups': mirrorBackupWorkload(vmRead),
   ...ownDataWorkloads(vmRead),
   cordons: {

@@ -11,6 +11,8 @@ export interface DeclaredGuest {
   readonly tag: string;
   /** Only a set has it. */
   readonly replicas?: number | undefined;
+  /** The host that it is pinned to. */
+  readonly host?: string | undefined;
   readonly power?: 'running' | 'stopped' | undefined;
 }
 
@@ -45,9 +47,16 @@ export class SimulatedBranch {
   readonly heads: Commit[] = [];
   /** Whether the server answers nobody. */
   isAway = false;
+  /** The hosts whose builds cannot reach it. */
+  readonly cutOff = new Set<string>();
 
   get head(): Commit | undefined {
     return this.heads.at(-1);
+  }
+
+  /** Whether the builds of a host can fetch it. */
+  serves(host: string): boolean {
+    return !this.isAway && !this.cutOff.has(host);
   }
 
   /** Makes a new commit the head, whatever its parent is. */

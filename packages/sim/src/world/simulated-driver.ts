@@ -81,6 +81,8 @@ export class SimulatedDriver {
   tenant: Tenant = NOBODY;
   /** Whether guests get ready on the machine's NixOS system. */
   bootsGuests = true;
+  /** Names of the guests that do not get ready, for reasons of their own. */
+  readonly sick = new Set<string>();
   /** Set on a machine whose guests can move live. */
   transfers: MachineTransfers | undefined;
   readonly processes: Processes = {
@@ -532,7 +534,7 @@ export class SimulatedDriver {
     const bootMs = this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs);
     const boot = (): void => {
       // A real host reboots to leave such a system, which starts the guest again. A simulated host only switches.
-      if (!this.bootsGuests) this.#later(vm, bootMs + POLL_MS, boot);
+      if (!this.bootsGuests || this.sick.has(name)) this.#later(vm, bootMs + POLL_MS, boot);
       else if (!isBad) vm.ready = true;
     };
     this.#later(vm, bootMs, boot);

@@ -107,6 +107,13 @@ export class SimulatedSystem {
   #switch = 0;
   /** If it is set, every new configuration works, and needs this way. */
   sureWay: RolloutMode | undefined;
+  /** Whether the garbage collector takes each system as soon as it has no root. */
+  collectsGarbage = false;
+  /** Whether builds can fetch their flake. */
+  canFetch: () => boolean = () => true;
+  /** The roots of the last build, and of the way back. */
+  #result: string | undefined;
+  #wayBack: string | undefined;
   readonly hooks = new SimulatedHooks();
 
   constructor(
@@ -237,12 +244,15 @@ export class SimulatedSystem {
         return;
       case 'build':
         later(BUILD_MS, () => {
-          if (this.#handlers === handlers) this.#built = this.#build(action);
-          done();
+          const built = this.#build(action);
+          if (this.#handlers === handlers) this.#built = built;
+          if (this.#handlers === handlers && built.to !== null) this.#result = built.to;
+          done(built.retriable ? { ok: false, message: built.message } : { ok: true });
         });
         return;
       case 'arm':
         if (this.#record !== undefined) done({ ok: false, message: 'another change has a record' });
+        else if (this.#isCollected(action.change.to)) done({ ok: false, message: 'the system is gone', final: true });
         else {
           this.#record = { change: action.change, decision: 'open', message: '' };
           this.#arm(action.change);
@@ -291,15 +301,32 @@ export class SimulatedSystem {
         done();
         return;
       case 'forget':
-        if (this.#record?.change.token === action.token) this.#record = undefined;
-        this.#checked = undefined;
+        this.#forget(action.token);
+        done();
+        return;
+      case 'release':
+        this.#wayBack = undefined;
         done();
         return;
     }
   }
 
+  #forget(token: number): void {
+    this.#checked = undefined;
+    if (this.#record?.change.token !== token) return;
+    if (this.#record.decision === 'keep' && this.collectsGarbage) this.#wayBack = this.#record.change.from;
+    this.#record = undefined;
+    this.#built = undefined;
+    this.#result = undefined;
+  }
+
+  #isCollected(path: string): boolean {
+    return this.collectsGarbage && ![this.#running, this.#next, this.#result, this.#wayBack].includes(path);
+  }
+
   #build({ createdIndex, spec }: Extract<SystemAction, { type: 'build' }>): BuiltSystem {
     if (spec.action === 'reboot') return { createdIndex, to: this.#next, way: 'reboot', message: '' };
+    if (!this.canFetch()) return { createdIndex, to: null, way: 'live', message: 'no server', retriable: true };
     const to = this.#path(this.#revisionOf(spec.flake ?? '').slice('sim:'.length));
     if (this.#misdeed(to) === 'build-fails')
       return { createdIndex, to: null, way: 'live', message: 'it does not build' };
@@ -419,6 +446,7 @@ export class SimulatedSystem {
     this.#handlers?.observed({
       ...this.systems,
       ...this.hooks.observed,
+      ...(this.#wayBack !== undefined && { hasWayBack: true }),
       ...(this.#locked === undefined ? {} : { locked: this.#locked }),
       ...(this.#built === undefined ? {} : { built: this.#built }),
       ...(change === undefined ? {} : { change }),

@@ -190,6 +190,21 @@ t.test('a claimed runner is never copied, and the own build stands for it', asyn
   await host.driver?.close();
 });
 
+t.test('the build for a commit has a root until its release, whatever the limit is', async (t) => {
+  const host = await new Standby().start();
+  const commit = 'c'.repeat(40);
+  host.limitMib = 0;
+  t.same(await host.act({ type: 'build', name: 'c', runner: commit, vm: await inlineVm('c') }), { ok: true });
+  t.same(await host.kept(), ['c', 'own']);
+  await host.start();
+  t.same(host.held, [{ name: 'c', runner: commit }]);
+  host.limitMib = 4;
+  t.same(await host.hold('a', A), { ok: true }, 'it takes nothing from the limit');
+  await host.act({ type: 'release', name: 'c' });
+  t.same(await host.kept(), ['a', 'shared']);
+  await host.driver?.close();
+});
+
 t.test('a vouched runner is built only if no trusted host sends it', async (t) => {
   const host = await new Standby().start();
   const hold = async (name: string, runner: string) =>

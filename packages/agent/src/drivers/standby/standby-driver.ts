@@ -1,5 +1,5 @@
 /**
- * Holds the runners of other hosts' VMs. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a root. Beside the links, only
+ * Holds the runners of other hosts' VMs, and of commits that wait. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a root. Beside the links, only
  * a runner that this host has built itself needs a record.
  */
 
@@ -7,7 +7,14 @@ import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { CANCELLED, type DriverOutcome, type DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { type HeldRunner, NOT_BUILT, NOT_COPIED, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
+import {
+  type HeldRunner,
+  isAhead,
+  NOT_BUILT,
+  NOT_COPIED,
+  type StandbyAction,
+  type StandbyPort,
+} from '@n3x/core/ports/standby';
 import { mkdir, open, readdir, readlink, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
@@ -121,8 +128,7 @@ export class StandbyDriver implements StandbyPort {
     if (!this.#isWatching) return;
     this.#actions += 1;
     const abort = new AbortController();
-    const work = action.type === 'hold' ? this.#hold(action, abort.signal) : this.#release(action.name);
-    const ended = work
+    const ended = this.#act(action, abort.signal)
       .then(
         (): DriverOutcome => ({ ok: true }),
         (error: unknown) => outcomeOf(error, abort.signal),
@@ -140,6 +146,22 @@ export class StandbyDriver implements StandbyPort {
 
   cancel(token: number): void {
     this.#running.get(token)?.abort.abort();
+  }
+
+  #act(action: StandbyAction, signal: AbortSignal): Promise<void> {
+    if (action.type === 'release') return this.#release(action.name);
+    return action.type === 'hold' ? this.#hold(action, signal) : this.#buildAhead(action, signal);
+  }
+
+  async #buildAhead({ name, runner, vm }: Extract<StandbyAction, { type: 'build' }>, signal: AbortSignal) {
+    // The root comes before the build gives up its own.
+    await this.#options.builds.build(vm, runner, signal, async (built) => {
+      await mkdir(this.#directory, { recursive: true });
+      await this.#link(name, built);
+      this.#held?.set(name, built);
+    });
+    this.#claimed.set(name, runner);
+    this.#options.journal.log('info', 'standby.builtAhead', { vm: name, commit: runner });
   }
 
   async #hold({ name, runner, vm }: Extract<StandbyAction, { type: 'hold' }>, signal: AbortSignal): Promise<void> {
@@ -182,18 +204,24 @@ export class StandbyDriver implements StandbyPort {
     const isHere = (await invalidOf(store, [runner])).length === 0;
     const closure = isHere ? await sizesOf(store, [runner]) : await this.#copy(name, runner, store, signal);
     if (isHere) await this.#requireRoom(name, closure);
-    const link = join(this.#directory, name);
-    if (this.#held?.get(name) === '') await rm(link, { recursive: true, force: true });
-    await addRoot(store, runner, link);
-    await using directory = await open(this.#directory);
-    await directory.sync();
-    if (this.#held?.has(name) === true) this.#space.released();
+    await this.#link(name, runner);
     this.#space.add(closure);
     this.#held?.set(name, runner);
   }
 
+  async #link(name: string, runner: string): Promise<void> {
+    const link = join(this.#directory, name);
+    if (this.#held?.get(name) === '') await rm(link, { recursive: true, force: true });
+    await addRoot(this.#store(name), runner, link);
+    await using directory = await open(this.#directory);
+    await directory.sync();
+    if (this.#held?.has(name) === true) this.#space.released();
+  }
+
   async #requireRoom(name: string, closure: Closure): Promise<void> {
-    const others = [...(this.#held ?? [])].flatMap(([vm, runner]) => (vm === name || runner === '' ? [] : [runner]));
+    const others = [...(this.#held ?? [])].flatMap(([vm, runner]) =>
+      vm === name || runner === '' || isAhead(this.#claimed.get(vm)) ? [] : [runner],
+    );
     await this.#space.require(closure, others, this.#held?.has(name) === true, this.#options.settings().limitMib);
   }
 

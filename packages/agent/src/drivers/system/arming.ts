@@ -6,7 +6,7 @@ import { bootId, bootMs } from '../../base/boot-clock.ts';
 import { mkdir, readdir, realpath, rename, rm, symlink } from '../../base/disk.ts';
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists } from '../../base/files.ts';
+import { exists, unlessMissing } from '../../base/files.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import { ChangeRecord } from './record.ts';
 import { runScript } from './script.ts';
@@ -24,6 +24,11 @@ export interface ArmedHost {
 /** Links that keep the systems of a change from garbage collection. */
 function rootsOf({ gcroots }: SystemPlaces): string {
   return join(gcroots, 'n3x-rollout');
+}
+
+/** The link that keeps the previous system after a change, for as long as its rollout may take the host back. */
+export function wayBackOf({ gcroots }: SystemPlaces): string {
+  return join(gcroots, 'n3x-way-back');
 }
 
 /**
@@ -81,8 +86,10 @@ async function protect({ places, exec }: ArmedHost, systems: readonly string[]):
   throw new DriverFailure('NotBuilt', message, false);
 }
 
-/** Removes the record of a change that is over, and gives up its old systems. */
+/** Removes the record of a change that is over, and gives up its old systems, apart from the way back. */
 export async function forget(places: SystemPlaces, record: ChangeRecord): Promise<void> {
+  // An earlier call may have moved the link.
+  if ((await record.decision()) === 'keep') await unlessMissing(rename(join(rootsOf(places), '0'), wayBackOf(places)));
   await rm(rootsOf(places), { recursive: true, force: true });
   await rm(join(places.directory, 'build', 'result'), { force: true });
   await record.remove();

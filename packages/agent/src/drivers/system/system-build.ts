@@ -56,7 +56,7 @@ export class SystemBuild {
           // Now, so that no VM leaves the host for nothing. `change.sh` asks again at the host's turn.
           await mustPassPreSwitchChecks({ places, exec: this.#exec }, to, { log, signal });
         }
-        return { createdIndex, to, way, message: await this.#describe(running, to, reasons) };
+        return { createdIndex, from: running, to, way, message: await this.#describe(running, to, reasons) };
       });
     } catch (error) {
       if (!(error instanceof DriverFailure) || error.retriable) throw error;

@@ -1,4 +1,4 @@
-import { appendFile, mkdir, rename } from 'node:fs/promises';
+import { appendFile, mkdir, readlink, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RolloutSpec } from '@n3x/core/model/rollout';
@@ -56,6 +56,10 @@ t.test('a host builds a system, tries it, and keeps it', { buffered: true }, asy
   t.same(await host.perform({ type: 'forget', token: 7 }), OK);
   t.equal(host.system?.change, undefined);
   t.notOk(await exists(join(host.places.gcroots, 'n3x-rollout')));
+  const wayBack = join(host.places.gcroots, 'n3x-way-back');
+  t.same([await readlink(wayBack), host.system?.hasWayBack], [host.path('old'), true]);
+  t.same(await host.perform({ type: 'release' }), OK);
+  t.same([await exists(wayBack), host.system?.hasWayBack], [false, undefined]);
 });
 
 t.test('a host finds the revision that a flake has now', { buffered: true }, async (t) => {

@@ -16,15 +16,16 @@ import type {
   SystemPort,
 } from '@n3x/core/ports/system';
 import { bootId } from '../../base/boot-clock.ts';
-import { realpath } from '../../base/disk.ts';
+import { realpath, rm } from '../../base/disk.ts';
 import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
+import { exists } from '../../base/files.ts';
 import type { TailOptions } from '../../base/log-file.ts';
 import { pause } from '../../base/waiting.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
 import { activate } from './activation.ts';
-import { arm, forget } from './arming.ts';
+import { arm, forget, wayBackOf } from './arming.ts';
 import { checkHost, lookAgain } from './checks.ts';
 import { Hooks } from './hooks.ts';
 import { SystemInspection } from './inspection.ts';
@@ -81,7 +82,8 @@ export class SystemDriver implements SystemPort {
   /** Units that had failed when a rollout was kept. Later failures are of its making. */
   #watched: { readonly createdIndex: number; readonly failed: readonly string[] } | undefined;
   #ill: ObservedSystem['ill'];
-  #attempts = 0;
+  /** The failed attempts in a row to build for a rollout. */
+  #failed: { readonly createdIndex: number; readonly times: number } | undefined;
   /** False once the host was seen with neither a record nor a guard. */
   #mayChange = true;
   /** Builds under way, by token. */
@@ -171,6 +173,7 @@ export class SystemDriver implements SystemPort {
     if (action.type === 'arm') return await arm(this.#host, action.change);
     if (action.type === 'hook') return await this.#hooks.run(action.hook, action.turn, this.#end.signal);
     if (action.type === 'forgetTurn') return await this.#hooks.forget();
+    if (action.type === 'release') return await rm(wayBackOf(this.#options.places), { force: true });
     const token = 'change' in action ? action.change.token : action.token;
     const record = await this.#record();
     // Without its record, the change is over.
@@ -193,6 +196,8 @@ export class SystemDriver implements SystemPort {
         return await this.#carryOut(record);
       case 'forget':
         this.#checked = undefined;
+        // It loses its root.
+        this.#built = undefined;
         return await forget(this.#options.places, record);
     }
   }
@@ -204,14 +209,20 @@ export class SystemDriver implements SystemPort {
     this.#builds.set(turn, cancelled);
     try {
       if (action.type === 'build') this.#built = await this.#build.build(action, signal);
-      else this.#locked = { createdIndex, flake: await this.#build.lock(action, signal) };
-      this.#attempts = 0;
+      else {
+        this.#locked = { createdIndex, flake: await this.#build.lock(action, signal) };
+        this.#built = undefined;
+      }
+      this.#failed = undefined;
     } catch (error) {
-      this.#attempts = cancelled.signal.aborted ? 0 : this.#attempts + 1;
+      const times = (this.#failed?.createdIndex === createdIndex ? this.#failed.times : 0) + 1;
+      this.#failed = { createdIndex, times };
       const isFinal = error instanceof DriverFailure && !error.retriable;
-      if ((!isFinal && this.#attempts < BUILD_ATTEMPTS) || signal.aborted) throw error;
-      this.#attempts = 0;
-      this.#built = { createdIndex, to: null, way: 'live', message: describeError(error).slice(0, MESSAGE_LIMIT) };
+      if ((!isFinal && times < BUILD_ATTEMPTS) || signal.aborted) throw error;
+      const message = describeError(error).slice(0, MESSAGE_LIMIT);
+      this.#built = { createdIndex, to: null, way: 'live', message, ...(!isFinal && { retriable: true }) };
+      // The rollout of a follow tries again, after a growing delay.
+      if (!isFinal) throw error;
     } finally {
       this.#builds.delete(turn);
     }
@@ -254,6 +265,7 @@ export class SystemDriver implements SystemPort {
       ...(this.#built === undefined ? {} : { built: this.#built }),
       ...(this.#ill === undefined ? {} : { ill: this.#ill }),
       ...(change === undefined ? {} : { change }),
+      ...((await exists(wayBackOf(this.#options.places))) && { hasWayBack: true }),
     };
   }
 

@@ -22,6 +22,7 @@ export interface FollowFlags extends RolloutRuleFlags {
   readonly key?: string;
   readonly interval?: string;
   readonly stepTimeout?: string;
+  readonly rollback?: string;
   readonly take?: boolean;
   readonly hosts?: boolean;
 }
@@ -60,6 +61,11 @@ function windowOf({ window, timeZone }: FollowFlags, before: Window | undefined)
   return { ...hours, timeZone };
 }
 
+function rollbackOf(value: string): Changes['rollback'] {
+  if (value === 'failed' || value === 'all') return value;
+  throw new UsageError(`--rollback: "${value}" is unknown: write failed or all`);
+}
+
 function listOf(flag: string, values: readonly string[]): readonly string[] {
   if (!values.includes(NONE)) return values;
   if (values.length > 1) throw new UsageError(`${flag}: "${NONE}" cannot stand beside other values`);
@@ -89,6 +95,7 @@ export function followChanges(flags: FollowFlags, terminal: Terminal, before?: W
     ...(stepTimeout !== undefined && {
       stepSeconds: parseSpan('--step-timeout', stepTimeout, [10, DAY_SECONDS], '10s to 1d'),
     }),
+    ...(flags.rollback !== undefined && { rollback: rollbackOf(flags.rollback) }),
     ...(take !== undefined && { take }),
     ...(hosts !== undefined && { skipsHosts: !hosts }),
     ...(Object.keys(rollout).length > 0 && { rollout }),

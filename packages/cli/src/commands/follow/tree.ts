@@ -20,6 +20,7 @@ function withSettings(command: Command): Command {
     .option('--key <key-id>', 'a machine key whose rights it has (default: its own key, with the role admin)')
     .option('--interval <duration>', 'time between two fetches (default: 1m)')
     .option('--step-timeout <duration>', 'time for the evaluation, and for each step of the guests (default: 1h)')
+    .option('--rollback <what>', 'what a failure takes back: only what has "failed" (default), or "all" of the commit')
     .option('--take', 'take over objects that were made by hand or by another collection');
 }
 
@@ -91,11 +92,11 @@ A commit that was refused, or has not begun, is judged again.\n${WAIT_NOTE}`,
   }).argument(...FOLLOW);
   add({
     name: 'approve',
-    description: 'allow the deletions of a commit, or accept a rewritten history',
+    description: 'allow the deletions and empty volumes of a commit, or accept a rewritten history',
     destructive: true,
     work: DEPLOYED,
     examples: ['n3xctl follow approve infra', 'n3xctl follow approve infra --commit 3fa9c1e --yes --wait'],
-    notes: `It shows what the commit deletes, and approves only that commit. In scripts, name it with --commit.\n${WAIT_NOTE}`,
+    notes: `It shows what the commit deletes and its notes, and approves only that commit. In scripts, name it with --commit.\n${WAIT_NOTE}`,
     load: async () => (await import('./verbs.ts')).approve,
   })
     .argument(...FOLLOW)

@@ -44,6 +44,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
     [`${create} --time-zone UTC`, 2, /name that with --window/],
     [`${create} --window 03:00-05:00 --time-zone Mars/Base`, 2, /Mars\/Base is no time zone/],
     [`${create} --interval 0`, 2, /--interval: "0" is out of range: 1s to 1d/],
+    [`${create} --rollback some`, 2, /--rollback: "some" is unknown: write failed or all/],
     [`${create} --lock-slots 2`, 2, /name the lock as well/],
     [`${create} --key nobody`, 7, /no valid machine key nobody/],
     [`create infra --flake ${FLAKE}`, 4, /exists with other settings/],
@@ -72,7 +73,7 @@ t.test('create sends only what was given, and set changes only that', async (t) 
     stdout: /^follow shop: created, with the window Sun 03:00-05:00 /,
   });
   t.match(await ctl(line, 'Sun 03:00-05:00'), { code: 0, stdout: 'follow shop: unchanged\n' });
-  const plain = { flake: FLAKE, intervalSeconds: 60, stepSeconds: 3600 };
+  const plain = { flake: FLAKE, intervalSeconds: 60, stepSeconds: 3600, rollback: 'failed' };
   const window = { days: ['Sun'], from: '03:00', until: '05:00', timeZone: localZone() };
   const rollout = { soakSeconds: 0, checks: [{ type: 'unit', unit: 'sshd' }], lock: 'reboots' };
   const all = { ...plain, window, signers: `# team\n${SIGNER}\n`, take: true, skipsHosts: true, rollout };
@@ -84,6 +85,8 @@ t.test('create sends only what was given, and set changes only that', async (t) 
   t.strictSame(settingsOf('shop'), { ...all, window: { ...window, days: ['Sat'], timeZone: 'Asia/Tokyo' } });
   t.equal((await ctl('follow set shop --no-window --signers none --no-take --hosts --no-health --lock none')).code, 0);
   t.strictSame(settingsOf('shop'), { ...plain, rollout: { soakSeconds: 0, checks: [] } });
+  await ctl('follow set shop --rollback all');
+  t.match((await ctl('follow show shop')).stdout, /\nA failure: +takes back all hosts and guests of the commit\n/);
   t.equal((await ctl('follow list -q')).stdout, 'infra\nshop\n');
   t.equal(
     (await runCli(['__complete', '--', '--socket', join(directory, 'n3xd.sock'), 'follow', 'show', 's'])).stdout,
@@ -164,7 +167,7 @@ t.test('--wait ends with a failed commit, a server that is away, or a pause', as
   lab.push({ objects: [declaredVm('web', BROKEN_MIB), declaredVm('db')] });
   t.match(await waited('follow resume'), {
     code: 1,
-    stderr: /follow infra: commit 2aaaaaa has failed, and was rolled back: /,
+    stderr: /follow infra: commit 2aaaaaa has failed, and stopped there: /,
   });
   lab.isGitAway = true;
   const blocked = await waited('follow resume -o json');
@@ -199,4 +202,20 @@ t.test('an apply by hand is drift too, and the list says so', async (t) => {
   writeFileSync(join(directory, 'db.json'), JSON.stringify([{ collection: 'home' }, declaredVm('db', 300)]));
   t.match((await ctl('apply -f db.json')).stdout, /follow infra manages db/);
   t.match((await ctl('follow list')).stdout, /\ninfra +current .* drift in db\n/);
+});
+
+t.test('show and approve have the notes of a commit, and show has what is behind', async (t) => {
+  const { lab, ctl, waited } = await setUp(t);
+  const db = declaredVm('db', 256, { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] } });
+  lab.push({ objects: [db], systems: { n1: 'a' } }, 20);
+  lab.push({}, 10);
+  t.match(await waited('follow approve -y'), { stderr: /\n {2}deletes vm db\n {2}vm db: its volumes are kept\n/ });
+  lab.push({ objects: [db] }, 10);
+  const { stdout } = await ctl('follow show');
+  t.match(stdout, /^host\/n1 +\S+ +the commit has no configuration for it/m);
+  t.match(stdout, /^3aaaaaa +vm\/db +volume data starts empty: for the data of the former db, add "from: /m);
+  t.match(await waited('follow approve -y'), {
+    code: 0,
+    stderr: /gives vm db an empty volume beside a kept one\n {2}vm db: volume data starts empty/,
+  });
 });

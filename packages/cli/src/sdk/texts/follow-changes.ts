@@ -23,6 +23,11 @@ export function signersText({ signers }: FollowDetail['settings']): string {
   return [...new Set(signers.match(/(?<=^[ \t]*)[^\s#]\S*/gm))].join(', ');
 }
 
+/** What a failure takes back. */
+export function rollbackText({ rollback }: FollowDetail['settings']): string {
+  return rollback === 'failed' ? 'takes back only what has failed' : 'takes back all hosts and guests of the commit';
+}
+
 /** What a host has yet to do: `reboot`, or `switching (live)`. Empty if nothing. */
 export function hostPendingText({ pending }: FollowedHost): string {
   if (pending === null) return '';
@@ -34,23 +39,29 @@ export function hostPendingText({ pending }: FollowedHost): string {
 /** What happens to an object: `change spec.memoryMib (restarts or stops it)`. Empty if nothing. */
 export function objectPendingText({ pending }: FollowedObject): string {
   if (pending === null) return '';
-  const { action, fields, interrupts, deletes } = pending;
-  const effects = [interrupts && 'restarts or stops it', deletes && action !== 'delete' && 'deletes VMs or data'];
+  const { action, fields, interrupts, deletes, startsEmpty } = pending;
+  const effects = [
+    interrupts && 'restarts or stops it',
+    deletes && action !== 'delete' && 'deletes VMs or data',
+    startsEmpty && 'with an empty volume',
+  ];
   const remark = effects.filter(Boolean).join(', ');
   return [action, action === 'create' ? '' : fields.join(', '), remark && `(${remark})`].filter(Boolean).join(' ');
 }
 
 /** What a user approves, as lines that follow the name of the commit. */
-export function approvalText({ approval, objects }: FollowDetail): string[] {
+export function approvalText({ approval, objects, notes = [] }: FollowDetail): string[] {
   if (approval?.reason === 'rewritten')
     return [
       'rewrites the history of the branch, so earlier commits may be undone',
       'needs another approval if it deletes anything',
     ];
-  return objects.flatMap(({ kind, name, pending }) => {
-    if (!pending?.deletes) return [];
+  const effects = objects.flatMap(({ kind, name, pending }) => {
+    if (!pending?.deletes) return pending?.startsEmpty ? `gives ${kind} ${name} an empty volume beside a kept one` : [];
     if (pending.action === 'delete') return `deletes ${kind} ${name}`;
     const fields = pending.fields.length === 0 ? '' : `, by a change of ${pending.fields.join(', ')}`;
     return `deletes ${kind === 'vmset' ? 'VMs or data' : 'data'} of ${kind} ${name}${fields}`;
   });
+  const own = notes.filter(({ commit }) => commit === approval?.commit);
+  return [...effects, ...own.map(({ kind, name, message }) => `${kind} ${name}: ${message}`)];
 }

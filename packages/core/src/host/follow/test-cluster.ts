@@ -11,6 +11,8 @@ import { Rollouts } from '../../control/rollouts.ts';
 import { applyProposal } from '../../machine/apply.ts';
 import { COMMAND_FORMATS, type Command } from '../../machine/command.ts';
 import type { CommandResult } from '../../machine/command-result.ts';
+import { builderOf } from '../../machine/follow/builds.ts';
+import { type Next, nextOf } from '../../machine/follow/next.ts';
 import { checkInvariants } from '../../machine/invariants.ts';
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { rolloutCommand } from '../../machine/rollout/request.ts';
@@ -18,11 +20,14 @@ import { SampleCluster } from '../../machine/sample.ts';
 import { sampleSystem } from '../../machine/sample-rollout.ts';
 import { encodeRecord, readRecord } from '../../machine/state/record-codec.ts';
 import { warningsOf } from '../../machine/warning/warnings.ts';
-import { type Changing, type Follow, type FollowSettings, nextStepOf } from '../../model/follow.ts';
+import { type Changing, type Follow, type FollowSettings, isChanging, nextStepOf } from '../../model/follow.ts';
 import type { ObjectChange } from '../../model/object.ts';
 import type { RolloutHost } from '../../model/rollout-host.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { CANCELLED, type DriverOutcome } from '../../ports/driver.ts';
 import type { FollowAction, FollowOutcome } from '../../ports/follow.ts';
+import type { StandbyAction } from '../../ports/standby.ts';
+import { StandbyWorker } from '../standby/worker.ts';
 import type { WholeTurn } from '../worker.ts';
 import { FollowWorker } from './worker.ts';
 
@@ -30,8 +35,12 @@ import { FollowWorker } from './worker.ts';
 export const MONDAY_MS = 1_700_438_400_000;
 /** A guest with this much memory never gets ready. */
 export const BROKEN_MIB = 666;
+/** A guest with this much memory cannot be built. */
+export const UNBUILDABLE_MIB = 665;
 /** A guest with this much memory ends at its first start, with a crash or without, and is not restarted. */
 export const HALTING_MIB = { failed: 667, stopped: 668 } as const;
+
+const JOURNAL = { log: () => undefined, fatal: () => undefined };
 
 /** What a commit declares. A host's system that begins with `kernel` needs a reboot, and one with `bad` rolls back. */
 export interface TestCommit {
@@ -54,6 +63,17 @@ export class FollowCluster extends SampleCluster {
   /** The commits of the branch, oldest first. */
   branch: (TestCommit & { readonly id: string })[] = [];
   isGitAway = false;
+  gitError = 'the server is away';
+  /** The guests that do not get ready, whatever they run. No guest does while n1 has a system that ends with `no-guests`. */
+  readonly sick = new Set<string>();
+  /** The guests on which their hosts do not report. */
+  readonly silent = new Set<string>();
+  /** How n1 builds guests ahead: at once, without an end, or with a failure that may pass. */
+  builds: 'work' | 'hang' | 'offline' = 'work';
+  /** The commit for which n1 holds the runner of each VM. */
+  readonly runners = new Map<string, string>();
+  /** The id of the host that a VM gets. */
+  hostFor: (vm: string) => number | undefined = () => 1;
   /** Whether hosts remove the VMs that are deleted. */
   isRemoving = true;
   /** What the hosts run. */
@@ -71,6 +91,18 @@ export class FollowCluster extends SampleCluster {
   #nowMs = 0;
   #uids = 0;
   #worker = this.#newWorker();
+  readonly #building = new Map<number, StandbyAction>();
+  readonly #standby = new StandbyWorker({
+    id: 1,
+    ports: {
+      standby: {
+        perform: (token, action) => void this.#building.set(token, action),
+        cancel: (token) => this.#endBuild(token, { ok: false, reason: CANCELLED, message: '', retriable: true }),
+      },
+      journal: JOURNAL,
+    },
+    offer: (_key, command) => void this.apply(command),
+  });
 
   constructor(settings: Partial<FollowSettings> = {}) {
     super();
@@ -88,6 +120,12 @@ export class FollowCluster extends SampleCluster {
     const follow = this.state.table('follow').get('infra');
     assert(follow !== undefined, 'the follow exists');
     return follow;
+  }
+
+  /** The next move of its commit. */
+  get next(): Next | undefined {
+    const { follow } = this;
+    return isChanging(follow) ? nextOf(this.state, follow) : undefined;
   }
 
   /** The results of its commits. */
@@ -138,9 +176,19 @@ export class FollowCluster extends SampleCluster {
       for (const one of this.#rollouts.plan(state, nowMs, this.#view()))
         if (one.type === 'command') this.apply(one.command);
       for (const one of [...state.table('rollouthost').all()]) this.#playHost(one);
+      this.#playBuilds();
       for (const vm of [...state.vms()]) this.#playGuest(vm);
     }
-    assert(checkInvariants(this.state).length === 0, 'the invariants hold');
+    const broken = checkInvariants(this.state);
+    assert(broken.length === 0, `the invariants hold: ${broken.join('; ')}`);
+  }
+
+  /** Lets time pass for as long as something is so, which must end within ten minutes. */
+  runWhile(isSo: () => boolean): void {
+    for (let second = 0; isSo(); second++) {
+      assert(second < 600, 'the wait ends');
+      this.run(1);
+    }
   }
 
   #view(): LeaderView {
@@ -161,7 +209,7 @@ export class FollowCluster extends SampleCluster {
     };
   }
 
-  #playHost({ rollout: name, hostId, host, step, token = 0, to = '', way }: RolloutHost): void {
+  #playHost({ rollout: name, hostId, host, step, token = 0, from, to = '', way }: RolloutHost): void {
     const rollout = this.state.table('rollout').get(name);
     if (rollout === undefined || this.state.host(hostId)?.reachable !== true) return;
     const report = (report: RolloutReport) =>
@@ -179,6 +227,8 @@ export class FollowCluster extends SampleCluster {
         unchanged: wanted === running,
       };
       report({ type: 'built', ...found, way: wanted.startsWith('kernel') ? 'reboot' : 'live' });
+    } else if (step === 'switching' && from !== sampleSystem(this.systems.get(host) ?? '')) {
+      report({ type: 'ended', token, kept: false, message: 'it runs another system by now', interrupted: true });
     } else if (step === 'switching' && (label.startsWith('bad') || !report({ type: 'passed', token }).ok)) {
       report({ type: 'ended', token, kept: false, message: 'it has no network' });
     } else if (step === 'keeping') {
@@ -188,21 +238,61 @@ export class FollowCluster extends SampleCluster {
     }
   }
 
+  #endBuild(token: number, outcome: DriverOutcome): void {
+    this.#building.delete(token);
+    this.#standby.handle({ type: 'standbyDone', token, outcome }, this.#nowMs);
+  }
+
+  #playBuilds(): void {
+    const nowMs = this.#nowMs;
+    const failure = (message: string, retriable: boolean) =>
+      ({ ok: false, reason: 'BuildFailed', message, retriable }) as const;
+    for (const [token, action] of this.#building) {
+      const isBuild = action.type === 'build';
+      if (isBuild && this.builds === 'hang') continue;
+      if (isBuild && this.builds === 'offline') this.#endBuild(token, failure('the cache is away', true));
+      else if (isBuild && action.vm.spec.memoryMib === UNBUILDABLE_MIB)
+        this.#endBuild(token, failure('a package does not compile', false));
+      else {
+        if (isBuild) this.runners.set(action.name, action.runner);
+        else this.runners.delete(action.name);
+        this.#endBuild(token, { ok: true });
+      }
+    }
+    const held = [...this.runners].map(([name, runner]) => ({ name, runner }));
+    this.#standby.handle({ type: 'standbyObserved', held }, nowMs);
+    this.#standby.wake();
+    if (this.state.host(1)?.reachable) this.#standby.run({ state: this.state, current: true, nowMs });
+    // The other hosts build at once.
+    const { name = '', change } = this.state.table('follow').get('infra') ?? {};
+    for (const build of change?.builds ?? []) {
+      const hostId = builderOf(this.state, build);
+      if (hostId === 1 || build.report !== undefined || this.state.host(hostId)?.reachable !== true) continue;
+      const reports = [{ vm: build.name, result: 'built' as const, message: '' }];
+      this.apply({ type: 'followBuilt', name, hostId, commit: change?.commit ?? '', reports });
+    }
+  }
+
   #playGuest(vm: Vm): void {
     const { name, uid, assignment, revision, generation, spec } = vm;
-    if (assignment === null) return void (vm.power === 'running' && this.assign(name));
+    const host = vm.power === 'running' ? this.hostFor(name) : undefined;
+    if (assignment === null) return void (host !== undefined && this.assign(name, host));
     const { hostId, epoch } = assignment;
+    if (this.state.host(hostId)?.reachable !== true || this.silent.has(name)) return;
     if (vm.deleting) return void (this.isRemoving && this.apply({ type: 'vmRemoved', hostId, name, uid, epoch }));
     const volumes = vmVolumes(vm).flatMap((one) => (one.created ? [] : one.uid));
     if (volumes.length > 0) this.apply({ type: 'volumesCreated', hostId, name, uid, epoch, volumes });
-    if (vm.status.observedGeneration === generation) return;
-    const isBroken = spec.memoryMib === BROKEN_MIB;
+    const isSick = this.sick.has(name) || this.systems.get('n1')?.endsWith('no-guests') === true;
+    const isBroken = spec.memoryMib === BROKEN_MIB || spec.memoryMib === UNBUILDABLE_MIB || isSick;
+    const hasTurned = vm.status.phase === (isBroken ? 'running' : 'unhealthy');
+    if (vm.status.observedGeneration === generation && !hasTurned) return;
     const halted = (['failed', 'stopped'] as const).find((one) => HALTING_MIB[one] === spec.memoryMib);
     const phase = vm.power === 'stopped' ? 'stopped' : (halted ?? (isBroken ? 'unhealthy' : 'running'));
     const halt = halted && {
       halt: { phase: halted, reason: 'Exited', message: '', generation, restarts: vm.restarts },
     };
-    const isTried = revision?.state === 'pending' && phase !== 'stopped';
+    const isOpen = revision?.state === 'pending' || (revision?.state === 'failed' && !isBroken);
+    const isTried = isOpen && phase !== 'stopped';
     if (isTried || phase !== vm.status.phase) this.done.push(`${name} ${phase} ${spec.memoryMib}`);
     const message = isBroken ? 'its guest is not ready' : '';
     const observed = { observedGeneration: generation, observedRestarts: vm.restarts };
@@ -224,9 +314,12 @@ export class FollowCluster extends SampleCluster {
       ends.push(() => worker.handle({ type: 'followDone', token, outcome }, this.#nowMs));
     };
     const ends: (() => void)[] = [];
-    const journal = { log: () => undefined, fatal: () => undefined };
     const offer = (_key: string, command: Command) => void this.apply(command);
-    const worker = new FollowWorker({ id: 1, ports: { follow: { perform, cancel: () => undefined }, journal }, offer });
+    const worker = new FollowWorker({
+      id: 1,
+      ports: { follow: { perform, cancel: () => undefined }, journal: JOURNAL },
+      offer,
+    });
     // An action ends after the run that has begun it.
     const run = worker.run.bind(worker);
     worker.run = (turn) => {
@@ -252,7 +345,7 @@ export class FollowCluster extends SampleCluster {
 
   #fetch({ base }: Follow): FollowOutcome {
     const head = this.branch.at(-1);
-    if (this.isGitAway || head === undefined) return { type: 'failed', message: 'the server is away', retriable: true };
+    if (this.isGitAway || head === undefined) return { type: 'failed', message: this.gitError, retriable: true };
     const descends = base === undefined || this.branch.some(({ id }) => id === base);
     const { id: commit, subject = 'a change' } = head;
     return { type: 'fetched', head: { commit, subject, descends, isSigned: !head.isUnsigned } };

@@ -8,6 +8,8 @@ import { BROKEN_MIB, declaredVm, FollowCluster, HALTING_MIB, MONDAY_MS } from '.
 const name = 'infra';
 const HOUR_MS = 3_600_000;
 const WINDOW: Partial<FollowSettings> = { window: { days: ['Tue'], from: '03:00', until: '05:00', timeZone: 'UTC' } };
+/** `unattended.test.ts` has the default, in which only what has failed goes back. */
+const ALL = { rollback: 'all' } as const;
 const OPENS_MS = MONDAY_MS + 27 * HOUR_MS;
 const systems = (n1: string, n2 = n1, n3 = n2) => ({ n1, n2, n3 });
 const vms = (...sizes: number[]) => sizes.map((size, at) => declaredVm(`vm${at}`, size));
@@ -42,7 +44,7 @@ t.test('a commit without differences changes no object, and an idle follow write
 });
 
 t.test('a guest that does not get ready takes everything back, and the next commit goes through', async (t) => {
-  const lab = deployed();
+  const lab = deployed(ALL);
   lab.push({ objects: [...vms(512, BROKEN_MIB, 512), declaredVm('a-new')], systems: systems('next') });
   t.same(memory(lab), [256, 256, 256, 256]);
   t.same([...lab.systems.values()], ['first', 'first', 'first']);
@@ -62,7 +64,7 @@ t.test('a guest that does not get ready takes everything back, and the next comm
 });
 
 t.test('a host that rolls back takes the others with it, and resume tries again', async (t) => {
-  const lab = deployed();
+  const lab = deployed(ALL);
   const commit = { objects: vms(512, 256, 256), systems: systems('first', 'next', 'bad') };
   lab.push(commit);
   t.same(lab.done, ['n2 live next', 'n2 live first']);
@@ -81,18 +83,18 @@ t.test(
     const lab = deployed();
     lab.push({ objects: vms(256, 256, 256), systems: systems('kernel', 'first') }, 0);
     const { uid = '', assignment, status } = lab.state.vm('vm0') ?? {};
-    while (![...lab.state.table('rollouthost').all()].some(({ vms }) => vms !== undefined)) lab.run(1);
+    lab.runWhile(() => ![...lab.state.table('rollouthost').all()].some(({ vms }) => vms !== undefined));
     const reports = status && [
       { name: 'vm0', uid, epoch: assignment?.epoch ?? 0, status: { ...status, phase: 'starting' as const } },
     ];
     lab.apply({ type: 'vmReport', hostId: 1, reports: reports ?? [] });
     lab.run(1800);
-    t.match(lab.warnings[0], /VM vm0 on n1 is not ready again in time\. Push a fix/);
+    t.match(lab.warnings[0], /VM vm0 on n1 is not ready again in time\. The hosts are back\. Push a fix/);
   },
 );
 
 t.test('a grown volume stays grown on the way back', async (t) => {
-  const lab = new FollowCluster();
+  const lab = new FollowCluster(ALL);
   const db = (sizeMib: number, memoryMib: number) =>
     declaredVm('db', memoryMib, { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib }] } });
   lab.push({ objects: [db(100, 256), declaredVm('web')] });
@@ -120,7 +122,7 @@ t.test('when the window closes halfway, the other hosts and guests wait for the 
     const lab = deployed(WINDOW);
     lab.push(commit);
     lab.wallMs = OPENS_MS;
-    while (lab.done.length === 0) lab.run(1);
+    lab.runWhile(() => lab.done.length === 0);
     lab.wallMs = OPENS_MS + 2 * HOUR_MS;
     lab.run(900);
     t.equal(lab.done.length, 1);
@@ -197,9 +199,9 @@ t.test('a commit waits for the members of a set, also if they need no new build'
 });
 
 t.test('a pause also holds the hosts on their way back', async (t) => {
-  const lab = deployed();
+  const lab = deployed(ALL);
   lab.push({ objects: vms(BROKEN_MIB, 256, 256), systems: systems('kernel') }, 0);
-  while (lab.follow.change?.phase !== 'hostsBack') lab.run(1);
+  lab.runWhile(() => lab.follow.change?.phase !== 'hostsBack');
   lab.apply({ type: 'followPause', name });
   lab.run();
   t.ok([...lab.systems.values()].filter((one) => one === 'kernel').length >= 2, 'only a host that had begun goes back');
@@ -238,7 +240,7 @@ t.test(
 t.test(
   'an object that cannot go back does not keep the others of its step, and a deleted one is no problem',
   async (t) => {
-    const lab = deployed({ stepSeconds: 30 });
+    const lab = deployed({ ...ALL, stepSeconds: 30 });
     const set = (memoryMib: number) => {
       const template = { source: { kind: 'inline' }, memoryMib };
       return { kind: 'vmset', name: 'web', replicas: 0, onFailure: 'keep', template };
@@ -344,7 +346,7 @@ t.test('the same holds for a deployed commit that has failed at a later try', as
 
 t.test('a server that is away costs two entries, and no commit begins meanwhile', async (t) => {
   const lab = deployed(WINDOW);
-  lab.push({ objects: vms(512, 256, 256) });
+  lab.push({ objects: vms(512, 256, 256), systems: systems('first') });
   const { index } = lab.state;
   lab.isGitAway = true;
   lab.run(2);
@@ -396,19 +398,6 @@ t.test('the rollout of a user goes first, and users cannot start the rollout of 
   t.equal(lab.done.length, 3);
 });
 
-t.test('a host that was away is named, and resume brings it to the commit', async (t) => {
-  const lab = deployed();
-  lab.members([1, 2], [3]);
-  lab.apply({ type: 'hostReachable', hostId: 3, reachable: false });
-  lab.push({ objects: vms(256, 256, 256), systems: systems('first', 'first', 'next') });
-  t.match(lab.warnings.join('\n'), /FollowWaits: commit 2aaaaaa is deployed: it has not reached n3: /);
-  lab.apply({ type: 'hostReachable', hostId: 3, reachable: true });
-  lab.apply({ type: 'followResume', name });
-  lab.run();
-  t.same(lab.done, ['n3 live next']);
-  t.same(lab.warnings, []);
-});
-
 t.test('a change by hand stays until the next commit or resume, and a host reports its drift', async (t) => {
   const lab = deployed();
   lab.systems.set('n1', 'by-hand');
@@ -439,7 +428,7 @@ t.test('a revert replaces a commit that the window or a pause has cut in half', 
       const lab = deployed(WINDOW);
       lab.wallMs = OPENS_MS;
       lab.push(commit, 0);
-      while (lab.done.length === 0) lab.run(1);
+      lab.runWhile(() => lab.done.length === 0);
       cut?.(lab);
       lab.push({ objects: vms(256, 256, 256), systems: systems('first') });
       goOn?.(lab);

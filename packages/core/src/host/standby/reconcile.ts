@@ -7,7 +7,7 @@ import { isExpectedOn } from '../../model/move.ts';
 import type { StandbyHost, StandbyProblem } from '../../model/standby.ts';
 import { type Vm, vmPriority } from '../../model/vm.ts';
 import { wantedBuild } from '../../model/wanted-build.ts';
-import { type HeldRunner, NOT_COPIED, type StandbyAction } from '../../ports/standby.ts';
+import { type HeldRunner, isAhead, NOT_COPIED, type StandbyAction } from '../../ports/standby.ts';
 import { vouchedVm } from '../vm/vouched.ts';
 import { driverVm } from '../vm/want.ts';
 
@@ -35,6 +35,8 @@ export interface StandbyInput {
   readonly held: ReadonlyMap<string, string>;
   readonly running: ReadonlyMap<string, StandbyAction>;
   readonly troubles: ReadonlyMap<string, StandbyTrouble>;
+  /** The VMs whose held runner a commit still needs; see `ahead.ts`. */
+  readonly ahead?: ReadonlySet<string>;
 }
 
 /** Result of a reconciliation. */
@@ -50,7 +52,7 @@ export interface StandbyWork {
 function reportOf(vm: Vm, known: StandbyHost, { held, troubles }: StandbyInput): StandbyReport | undefined {
   const { name, uid } = vm;
   const wanted = wantedBuild(vm)?.runner;
-  const has = held.get(name);
+  const has = isAhead(held.get(name)) ? undefined : held.get(name);
   const trouble = troubles.get(name);
   if (wanted !== undefined && has !== wanted) {
     const isRefused = known.runner === wanted && known.problem !== undefined;
@@ -109,13 +111,14 @@ function dueCopy({ nowMs, running, troubles }: StandbyInput, vm: Vm, runner: str
 
 /** Releases the runners of VMs that this host no longer stands by for. */
 function releases(
-  { state, hostId, nowMs, held, running, troubles }: StandbyInput,
+  { state, hostId, nowMs, held, running, troubles, ahead }: StandbyInput,
   names: ReadonlySet<string>,
 ): StandbyAction[] {
   const actions: StandbyAction[] = [];
   for (const name of held.keys()) {
     if (running.size + actions.length >= RELEASES_MAX) break;
-    if (names.has(name) || running.has(name) || isArriving(state.vm(name), hostId)) continue;
+    const isNeeded = isAhead(held.get(name)) ? ahead?.has(name) : names.has(name) || isArriving(state.vm(name), hostId);
+    if (isNeeded || running.has(name)) continue;
     const trouble = troubles.get(name);
     if (trouble?.runner !== undefined || nowMs >= (trouble?.notBeforeMs ?? nowMs))
       actions.push({ type: 'release', name });
@@ -143,7 +146,7 @@ export function reconcileStandby(input: StandbyInput): StandbyWork {
     const missing = dueCopy(input, vm, runner);
     if (missing !== undefined && (next === undefined || comesFirst(missing, next))) next = missing;
   }
-  const actions = releases(input, names);
+  const actions = releases(input, names).filter(({ name }) => name !== next?.name);
   if (copy === undefined && next !== undefined) actions.push(holdOf(input, next));
   return { actions, reports, unwanted: isCopyWanted ? undefined : copy?.name };
 }

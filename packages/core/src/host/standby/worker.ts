@@ -1,7 +1,9 @@
 /** The worker for the runners that a host holds in advance. */
 
+import type { BackoffLimits } from '../../base/backoff.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
+import { FOLLOW_TEXT_MAX } from '../../model/follow.ts';
 import type { Vm } from '../../model/vm.ts';
 import { CANCELLED, type DriverOutcome } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
@@ -9,6 +11,7 @@ import { NOT_BUILT, NOT_COPIED, OVER_LIMIT, type StandbyAction } from '../../por
 import { Attempts } from '../attempts.ts';
 import type { Schedule } from '../worker.ts';
 import { type Turn, Worker } from '../worker.ts';
+import { type AheadFailure, reconcileAhead } from './ahead.ts';
 import { reconcileStandby, type StandbyTrouble } from './reconcile.ts';
 
 /** After a lack of space, no copy begins for this many ms. Thousands of VMs may lack it, and each attempt runs Nix. */
@@ -16,9 +19,14 @@ const NO_SPACE_PAUSE_MS = 2_000;
 /** The same after any other failure. */
 const FAILURE_PAUSE_MS = 500;
 
+/** Between two builds for a commit. One may take hours, or all the memory. */
+const REBUILD: BackoffLimits = [2_000, 600_000];
+
 /** One action at a time for each VM. */
 export class StandbyWorker extends Worker<'standby', StandbyAction> {
   readonly #troubles = new Attempts<Pick<StandbyTrouble, 'runner' | 'problem'>>();
+  /** The purpose of each is its commit. */
+  readonly #failures = new Attempts<AheadFailure>(REBUILD);
   /** Null before the first look. */
   #held: ReadonlyMap<string, string> | null = null;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
@@ -47,6 +55,10 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
     const action = this.ended(token);
     if (action === undefined) return;
     const { name, type } = action;
+    if (type === 'build') {
+      this.#built(name, action.runner, outcome, nowMs);
+      return;
+    }
     if (outcome.ok) {
       this.#troubles.delete(name);
       if (type === 'release') this.#spaceFreed(nowMs);
@@ -66,6 +78,14 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
     this.#pausedUntilMs = nowMs + (reason === NOT_COPIED ? FAILURE_PAUSE_MS : NO_SPACE_PAUSE_MS);
     if (before?.problem.reason === reason) return;
     this.host.ports.journal.log('warn', 'host.standbyFailed', { vm: name, action: type, reason, message });
+  }
+
+  #built(name: string, commit: string, outcome: DriverOutcome, nowMs: number): void {
+    if (outcome.ok) this.#failures.delete(name);
+    if (outcome.ok || outcome.reason === CANCELLED) return;
+    const { reason, message, retriable } = outcome;
+    this.#failures.record(name, commit, nowMs, { retriable, message: clip(message, FOLLOW_TEXT_MAX) });
+    this.host.ports.journal.log('warn', 'host.buildAheadFailed', { vm: name, commit, reason, message });
   }
 
   #spaceFreed(nowMs: number): void {
@@ -91,10 +111,19 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
     const names = state.indexes.standbyOn(hostId);
     troubles.forget((name, { runner }) => (runner === undefined ? !held.has(name) : !names.has(name)));
     const running = this.lanes(({ name }) => name);
-    const { actions, reports, unwanted } = reconcileStandby({ state, hostId, nowMs, held, running, troubles });
-    for (const [token, { name }] of this.running) if (name === unwanted) port.cancel(token);
+    const ahead = reconcileAhead({ state, hostId, nowMs, held, running, failures: this.#failures });
+    this.#failures.forget((name, { purpose }) => ahead.wanted.get(name) !== purpose);
+    if (ahead.action !== undefined) {
+      this.begin(port, ahead.action);
+      running.set(ahead.action.name, ahead.action);
+    }
+    for (const command of ahead.reports) this.host.offer(`followBuilt/${command.name}`, command);
+    const input = { state, hostId, nowMs, held, running, troubles, ahead: ahead.needed };
+    const { actions, reports, unwanted } = reconcileStandby(input);
+    for (const [token, { name }] of this.running) if (name === unwanted || name === ahead.unwanted) port.cancel(token);
     for (const action of actions) if (action.type !== 'hold' || nowMs >= this.#pausedUntilMs) this.begin(port, action);
     if (reports.length > 0) this.host.offer('standbyReport', { type: 'standbyReport', hostId, reports });
-    this.#settledAt = actions.length + reports.length + troubles.size === 0 ? state.index : -1;
+    const open = actions.length + reports.length + troubles.size + ahead.reports.length + this.#failures.size;
+    this.#settledAt = open === 0 ? state.index : -1;
   }
 }

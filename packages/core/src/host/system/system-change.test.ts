@@ -1,9 +1,11 @@
 import t from 'tap';
+import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { SampleCluster } from '../../machine/sample.ts';
 import { sampleRolloutSpec, sampleSystem } from '../../machine/sample-rollout.ts';
 import type { Rollout } from '../../model/rollout.ts';
 import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { ObservedChange, ObservedSystem } from '../../ports/system.ts';
+import { declaredVm, FollowCluster } from '../follow/test-cluster.ts';
 import { nextSystemStep, type SystemStep } from './system-change.ts';
 
 const OLD = sampleSystem('old');
@@ -177,4 +179,41 @@ t.test('a confined agent leaves the choice of the revision to a server', async (
   t.equal(step(), undefined);
   cluster.apply({ type: 'hostReachable', hostId: 1, reachable: false });
   t.match(step(), { action: { type: 'build', spec: { flake: 'github:me/infra' } } }, 'unless none builds');
+});
+
+/** The next step of n1 for the present commit of a follow. */
+function followed({ state }: FollowCluster, system: Partial<ObservedSystem>): string | undefined {
+  const first = sampleSystem('first');
+  const step = nextSystemStep(state, 1, { running: first, next: first, ...system });
+  return step?.type === 'act' ? step.action.type : step?.report.type;
+}
+
+t.test('for a follow, a host repeats a build that may yet work, and builds again after a switch by hand', async (t) => {
+  const lab = new FollowCluster({ window: { days: ['Tue'], from: '03:00', until: '05:00', timeZone: 'UTC' } });
+  lab.push({ systems: { n1: 'kernel' } }, 10);
+  const { name = '', createdIndex = 0 } = lab.follow.change?.rollout ?? {};
+  const report = (report: RolloutReport) => lab.apply({ type: 'rolloutReport', name, createdIndex, hostId: 1, report });
+  const from = sampleSystem('first');
+  const built = { createdIndex, from, to: NEW, way: 'reboot', message: '' } as const;
+  t.equal(followed(lab, { built }), undefined);
+  t.equal(followed(lab, { built, running: OLD }), 'drifted');
+  report({ type: 'drifted', from });
+  t.equal(followed(lab, { built, running: OLD }), 'build');
+  const failed = { createdIndex, to: null, way: 'live', message: 'no route', retriable: true } as const;
+  t.equal(followed(lab, { built: failed }), 'retrying');
+  report({ type: 'retrying', message: 'no route' });
+  t.equal(followed(lab, { built: failed }), 'build');
+  t.same(lab.warnings, ['FollowWaits: host n1 cannot build its system yet: no route']);
+  t.equal(next({ step: 'building' }, undefined, { system: { built: { ...failed, createdIndex: 3 } } }), 'failed');
+});
+
+t.test('a host keeps its way back until the commit has ended', async (t) => {
+  const lab = new FollowCluster();
+  lab.hostFor = () => undefined;
+  lab.push({ objects: [declaredVm('web')], systems: { n1: 'next' } }, 20);
+  t.equal(lab.follow.change?.phase, 'steps');
+  t.equal(followed(lab, { hasWayBack: true }), undefined);
+  lab.hostFor = () => 1;
+  lab.run(10);
+  t.equal(followed(lab, { hasWayBack: true }), 'release');
 });

@@ -9,13 +9,21 @@
 
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { isQueuedBuilder } from '../../machine/rollout/fleet.ts';
+import { awaitsTurn, followOf, isUnattended } from '../../machine/rollout/followed.ts';
 import { hostOf } from '../../machine/rollout/guard.ts';
 import { revisionStep } from '../../machine/rollout/revision.ts';
 import { activeOf } from '../../machine/rollout/rollout.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Rollout } from '../../model/rollout.ts';
+import { isFinished, type Rollout } from '../../model/rollout.ts';
 import type { RolloutHost } from '../../model/rollout-host.ts';
-import type { Interruption, ObservedChange, ObservedSystem, SystemAction, SystemChange } from '../../ports/system.ts';
+import type {
+  BuiltSystem,
+  Interruption,
+  ObservedChange,
+  ObservedSystem,
+  SystemAction,
+  SystemChange,
+} from '../../ports/system.ts';
 import { afterChange, beforeChange, leaveTurn } from './hooks.ts';
 
 /** The next step: an action on the host, or a report to the cluster. */
@@ -45,11 +53,29 @@ function beforeBuild(rollout: Rollout, { locked }: ObservedSystem, mustLock: boo
   return { type: 'report', rollout, report: { type: 'locked', flake: locked.flake } };
 }
 
-function reportBuilt(rollout: Rollout, system: ObservedSystem, mustLock: boolean): SystemStep {
-  const { built, running, next } = system;
-  if (built?.createdIndex !== rollout.createdIndex) return beforeBuild(rollout, system, mustLock);
+/** The host's build for a rollout, unless somebody has switched the host since. */
+function builtFor({ createdIndex }: Rollout, { built, running }: ObservedSystem): BuiltSystem | undefined {
+  return built?.createdIndex === createdIndex && (built.from ?? running) === running ? built : undefined;
+}
+
+function whileBuilding(
+  state: ClusterState,
+  rollout: Rollout,
+  one: RolloutHost,
+  system: ObservedSystem,
+): SystemStep | undefined {
+  const { running, next } = system;
+  const built = builtFor(rollout, system);
+  if (built === undefined && isQueuedBuilder(state, rollout, one.hostId)) return undefined;
+  const step = revisionStep(state, rollout, one.hostId);
+  if (step === 'wait') return undefined;
+  if (built === undefined) return beforeBuild(rollout, system, step === 'lock');
   const { to, way, message } = built;
   const { action } = rollout.spec;
+  if (built.retriable && isUnattended(state, rollout)) {
+    if (one.retrying && one.message === message) return beforeBuild(rollout, system, step === 'lock');
+    return { type: 'report', rollout, report: { type: 'retrying', message } };
+  }
   if (to === null) return { type: 'report', rollout, report: { type: 'failed', message } };
   // With `reboot`, the host runs the new system on the kernel of an earlier one.
   const unchanged = way === 'live' && action !== 'reboot' && running === to && (action === 'test' || next === to);
@@ -121,6 +147,15 @@ function stayWell(rollout: Rollout, { ill, back }: RolloutHost, system: Observed
   return { type: 'report', rollout, report: { type: 'ill', message: system.ill.message.slice(0, 1024) } };
 }
 
+/** Whether a rollout may yet take the host back: it is not over, or the commit of its follow is not. */
+function needsWayBack(state: ClusterState, hostId: number): boolean {
+  for (const rollout of state.table('rollout').all()) {
+    if (hostOf(state, rollout, hostId)?.token === undefined) continue;
+    if (!isFinished(rollout) || followOf(state, rollout) !== undefined) return true;
+  }
+  return false;
+}
+
 /** The next step of this host; undefined when there is nothing to do. */
 export function nextSystemStep(state: ClusterState, hostId: number, system: ObservedSystem): SystemStep | undefined {
   const rollout = activeOf(state, hostId);
@@ -130,13 +165,12 @@ export function nextSystemStep(state: ClusterState, hostId: number, system: Obse
   const change = rollout === undefined || one === undefined || !mayChange ? undefined : allowed(rollout, one);
   if (found !== undefined && found.token !== change?.token) return cleanUp(found);
   if (system.turn !== undefined && system.turn.token !== change?.token) return act(leaveTurn(system.turn));
+  if (system.hasWayBack && !needsWayBack(state, hostId)) return act({ type: 'release' });
   if (rollout === undefined || one === undefined) return undefined;
   if (change !== undefined) return goOn(state, rollout, one, change, system);
-  if (one.step === 'building') {
-    const hasBuilt = system.built?.createdIndex === rollout.createdIndex;
-    if (!hasBuilt && isQueuedBuilder(state, rollout, hostId)) return undefined;
-    const step = revisionStep(state, rollout, hostId);
-    return step === 'wait' ? undefined : reportBuilt(rollout, system, step === 'lock');
-  }
+  if (one.step === 'building') return whileBuilding(state, rollout, one, system);
+  const { from = system.running } = one;
+  if (from !== system.running && awaitsTurn(rollout, one) && isUnattended(state, rollout))
+    return { type: 'report', rollout, report: { type: 'drifted', from } };
   return one.step === 'updated' ? stayWell(rollout, one, system) : undefined;
 }

@@ -13,6 +13,8 @@ import { type WholeTurn, Worker } from '../worker.ts';
 import { nextSystemStep, type SystemStep } from './system-change.ts';
 
 const RETRY: BackoffLimits = [2_000, 60_000];
+/** A build for a follow is repeated until it works. One may take hours, or all the memory. */
+const REBUILD: BackoffLimits = [2_000, 600_000];
 /** There is one lane. */
 const LANE = 'system';
 /** Attempts to begin a change. Nothing has happened to the host until then, so a rollout need not wait for ever. */
@@ -23,6 +25,8 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
   #system: ObservedSystem | undefined;
   /** The last failure. It delays the same action, and ends a change that cannot begin. */
   readonly #failed = new Attempts<{ readonly outcome: SystemOutcome & { ok: false } }>(RETRY);
+  /** The failed builds for one rollout. */
+  readonly #builds = new Attempts<object>(REBUILD);
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'systemDone') this.#done(input.token, input.outcome, nowMs);
@@ -36,9 +40,12 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
     if (action === undefined) return;
     if (outcome.ok) {
       this.#failed.clear();
+      this.#builds.clear();
       return;
     }
-    this.#failed.record(LANE, action.type, nowMs, { outcome });
+    if (action.type === 'build' || action.type === 'lock')
+      this.#builds.record(LANE, `${action.createdIndex}`, nowMs, {});
+    else this.#failed.record(LANE, action.type, nowMs, { outcome });
     this.host.ports.journal.log('warn', 'system.actionFailed', { action: action.type, message: outcome.message });
   }
 
@@ -93,6 +100,7 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
       return;
     }
     if (this.#failed.isWaiting(LANE, action.type, nowMs)) return;
+    if ('createdIndex' in action && this.#builds.isWaiting(LANE, `${action.createdIndex}`, nowMs)) return;
     // The result of an action that this one overtakes no longer matters.
     this.running.clear();
     this.host.ports.journal.log('info', 'system.action', { action: action.type });

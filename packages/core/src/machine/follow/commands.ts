@@ -1,6 +1,7 @@
 /** Commands about follows. */
 import { z } from 'zod';
 import {
+  buildReportSchema,
   commitPlanSchema,
   commitSchema,
   FOLLOW_TEXT_MAX,
@@ -10,19 +11,28 @@ import {
 } from '../../model/follow.ts';
 import { nameSchema as name } from '../../model/names.ts';
 import { systemPathSchema } from '../../model/rollout-host.ts';
+import { since } from '../../model/since.ts';
 import { keyReferenceSchema, secretHashSchema } from '../../model/user.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
 import { openingSchema } from '../../model/window.ts';
 import { hostId } from '../command-fields.ts';
 
 const message = z.string().max(FOLLOW_TEXT_MAX);
+
+/** Most VMs in one `followBuilt`. */
+export const BUILT_BATCH = 256;
 
 /** What a request of a follow has to wait for. `turns`: its guests must restart one after the other. */
 export const waitSchema = z.enum(['window', 'approval', 'turns']);
 
 /** One step of the leader. */
 export const followControlSchema = z.discriminatedUnion('type', [
-  /** The branch cannot be fetched or evaluated now. Without a message, that is over. */
-  z.strictObject({ type: z.literal('trouble'), message: message.optional() }),
+  /** The branch cannot be fetched now, or `commit` cannot be evaluated. Without a message, that is over. */
+  z.strictObject({
+    type: z.literal('trouble'),
+    message: message.optional(),
+    commit: since(8, 'omit', commitSchema.optional()),
+  }),
   /** The branch has a new head, which must not be deployed. */
   namedCommitSchema.extend({
     type: z.literal('refuse'),
@@ -31,15 +41,17 @@ export const followControlSchema = z.discriminatedUnion('type', [
   }),
   /** The branch has a new head, with this plan. */
   namedCommitSchema.extend({ type: z.literal('plan'), plan: commitPlanSchema }),
+  /** A new plan of the last commit that has begun, for the hosts or the guest that can catch up now. */
+  since(8, 'refuse', z.strictObject({ type: z.literal('catchUp'), plan: commitPlanSchema })),
   /** The window has opened. Without `opening`, it has closed. */
   z.strictObject({ type: z.literal('window'), opening: openingSchema.optional() }),
-  /** Takes the change as far as the state allows. */
+  /** Takes the change as far as the state allows. Without a change, forgets what is no longer behind. */
   z.strictObject({ type: z.literal('advance') }),
   /** The apply of the next step has found nothing to do. */
   z.strictObject({ type: z.literal('skip') }),
   /** The cluster has changed since the plan, so that the next step must wait too. */
   z.strictObject({ type: z.literal('wait'), on: waitSchema }),
-  /** A request was refused, or the time limit of a step has passed. */
+  /** A request was refused, or the time limit of a step has passed. Without a change, nothing can catch up. */
   z.strictObject({ type: z.literal('fail'), message }),
 ]);
 /** One step of the leader. */
@@ -72,6 +84,14 @@ export const FOLLOW_COMMANDS = [
   z.strictObject({ type: z.literal('followControl'), name, seen: z.int().min(1), step: followControlSchema }),
   /** A host reports the system that it runs. */
   z.strictObject({ type: z.literal('followSystem'), name, hostId, system: systemPathSchema }),
+  /** A host reports on the VMs that it builds for a commit. */
+  z.strictObject({
+    type: z.literal('followBuilt'),
+    name,
+    hostId,
+    commit: commitSchema,
+    reports: z.array(buildReportSchema.extend({ vm: vmNameSchema })).max(BUILT_BATCH),
+  }),
 ] as const;
 
 /** The command with the given type. */

@@ -1,27 +1,35 @@
 /** The ways in which the change of a follow ends, and what the follow remembers of it. */
+import { firstFew } from '../../base/first-few.ts';
 import { shortCommit } from '../../model/branch.ts';
 import {
   type Changing,
   type CommitPlan,
   FOLLOW_TEXT_MAX,
-  FOLLOWED_OBJECTS_MAX,
   type Follow,
   hasBegun,
+  isAmong,
   isChanging,
   OUTCOMES_MAX,
   type Outcome,
+  UNATTENDED_SINCE,
 } from '../../model/follow.ts';
 import { ROLLOUT_HOSTS_MAX } from '../../model/rollout.ts';
 import { declarables, findDeclarable, referenceText } from '../collection/members.ts';
+import { inForce } from '../in-force.ts';
 import { hostsOf, listed } from '../rollout/guard.ts';
 import { setRollout } from '../rollout/rollout.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
+import { lagsAfter, lagsOf, withLags } from './behind.ts';
+import { withStrays } from './change.ts';
 import { rolloutOf } from './next.ts';
 
 /** The subject of an event about a follow. */
 export function aboutFollow({ name }: Pick<Follow, 'name'>): { kind: 'follow'; name: string } {
   return { kind: 'follow', name };
 }
+
+/** Most objects that a message names. */
+const NAMED = 4;
 
 const ENDINGS = {
   deployed: ['Deployed', 'is deployed'],
@@ -33,33 +41,26 @@ const ENDINGS = {
 } as const;
 
 /** What became of a commit, in one line. */
-export function outcomeText({ commit, result, message }: Omit<Outcome, 'atMs'>): string {
-  return `commit ${shortCommit(commit)} ${ENDINGS[result][1]}${message && `: ${message}`}`;
+export function outcomeText({ commit, result, message, partial }: Omit<Outcome, 'atMs'>): string {
+  const ending = partial && result === 'returned' ? 'has failed, and stopped there' : ENDINGS[result][1];
+  return `commit ${shortCommit(commit)} ${ending}${message && `: ${message}`}`;
 }
 
 /** The follow without a change, and with one more outcome. */
 export function ended(tx: Transaction, follow: Follow, outcome: Omit<Outcome, 'atMs'>): Follow {
-  const { commit, subject, result, message } = outcome;
+  const { commit, subject, result, message, partial } = outcome;
   const isWell = result === 'deployed' || result === 'replaced';
   tx.event(aboutFollow(follow), ENDINGS[result][0], outcomeText(outcome), isWell ? 'info' : 'error');
-  const last = { commit, subject, result, message: clip(message, FOLLOW_TEXT_MAX), atMs: tx.atMs };
-  return { ...follow, change: undefined, outcomes: [...follow.outcomes, last].slice(-OUTCOMES_MAX) };
+  const last = { commit, subject, result, message: clip(message, FOLLOW_TEXT_MAX), partial, atMs: tx.atMs };
+  const notes = hasBegun(follow) ? follow.change?.notes : undefined;
+  const noted = notes === undefined ? follow.noted : { commit, notes, atMs: tx.atMs };
+  return { ...follow, noted, change: undefined, outcomes: [...follow.outcomes, last].slice(-OUTCOMES_MAX) };
 }
 
 /** Aborts the rollout of a change, if it is not over. Hosts keep the systems that they have. */
 export function abortRollout(tx: Transaction, { change }: Follow): void {
   const name = change && rolloutOf(tx.state, change)?.name;
   if (name !== undefined) setRollout(tx, { name, action: 'abort' });
-}
-
-/** The follow with some objects noted as strays of its change. */
-export function withStrays(follow: Changing, objects: readonly Omit<Follow['strays'][number], 'commit'>[]): Changing {
-  const all = new Map(follow.strays.map((one) => [referenceText(one), one]));
-  for (const { kind, name, isStopped } of objects) {
-    const key = referenceText({ kind, name });
-    all.set(key, { kind, name, commit: follow.change.commit, isStopped: isStopped ?? all.get(key)?.isStopped });
-  }
-  return { ...follow, strays: [...all.values()].slice(-FOLLOWED_OBJECTS_MAX) };
 }
 
 /** The hosts of a follow, with those that have the system of its change now. */
@@ -82,37 +83,101 @@ function withDigests({ state }: Transaction, collections: CommitPlan['collection
   }));
 }
 
-/** The follow after its change has arrived everywhere. */
+/** The objects that a change has been applied to. */
+function arrivedIn({ change }: Changing) {
+  return change.steps.slice(0, change.applied).flatMap(({ items }) => items);
+}
+
+/** The follow after a change that only catches up. The outcome of its commit stays. */
+export function caughtUp(tx: Transaction, follow: Changing, failure?: string): Follow {
+  const { commit, hosts: names, steps } = follow.change;
+  const hosts = hostsAfter(tx, follow, hasBegun(follow));
+  const tried = [...names.map((name) => ({ kind: 'host', name })), ...steps.flatMap(({ items }) => items)];
+  const after = { ...withStrays(follow, failure === undefined ? arrivedIn(follow) : []), hosts, change: undefined };
+  const marked = (follow.behind ?? []).map((one) =>
+    failure !== undefined && isAmong(tried, one) ? { ...one, failure: clip(failure, FOLLOW_TEXT_MAX) } : one,
+  );
+  const lags = lagsOf(tx.state, withLags(after, marked));
+  const done = tried.filter((one) => !isAmong(lags, one)).map(({ kind, name }) => `${kind} ${name}`);
+  const short = `commit ${shortCommit(commit)}`;
+  if (done.length > 0) tx.event(aboutFollow(follow), 'CaughtUp', `${short} has reached ${firstFew(done, NAMED)}`);
+  if (failure !== undefined) tx.event(aboutFollow(follow), 'NotCaughtUp', `${short}: ${failure}`, 'error');
+  return withLags(after, lags);
+}
+
+/** The follow after its change has arrived everywhere, apart from what it has left behind. */
 export function deployed(tx: Transaction, follow: Changing): Follow {
-  const { commit, subject, collections, leftover } = follow.change;
+  const { commit, subject, collections, leftover, catchesUp } = follow.change;
+  if (catchesUp) return caughtUp(tx, follow);
   const inUse = new Set(
     [...collections, ...declarables(tx.state).flatMap((one) => one.collection ?? [])].map(({ name }) => name),
   );
-  const after: Follow = {
+  const after: Changing = {
     ...follow,
     deployed: { commit, subject, collections: withDigests(tx, collections), atMs: tx.atMs },
     hosts: hostsAfter(tx, follow, true),
     strays: [],
     collections: follow.collections.filter((name) => inUse.has(name)),
+    behindSinceMs: undefined,
+    failed: undefined,
   };
+  const outcome = { commit, subject, result: 'deployed', message: leftover?.message ?? '' } as const;
+  if (inForce(tx.state, UNATTENDED_SINCE)) {
+    const lags = lagsAfter(tx, after);
+    const names = lags.map(({ kind, name }) => `${kind} ${name}`);
+    const message = `it has left behind ${firstFew(names, NAMED)}`;
+    const isPartial = lags.length > 0 && leftover === undefined;
+    return ended(tx, withLags(after, lags), isPartial ? { ...outcome, message, partial: true } : outcome);
+  }
   const rollout = rolloutOf(tx.state, follow.change);
   const skipped = (rollout ? hostsOf(tx.state, rollout) : []).filter(
     ({ step, hostId }) => step === 'skipped' && tx.state.host(hostId),
   );
   const lacking = `it has not reached ${listed(skipped.map(({ host }) => host))}: when all hosts are back, run \`n3xctl follow resume ${follow.name}\``;
-  const message = leftover?.message ?? (skipped.length === 0 ? '' : lacking);
-  return ended(tx, after, { commit, subject, result: 'deployed', message });
+  return ended(tx, after, skipped.length === 0 || leftover ? outcome : { ...outcome, message: lacking });
 }
 
-/** The follow after its change has been taken back. */
+/** What stays with a commit that has failed, and what it has not reached, as further sentences. */
+function restText({ state }: Transaction, follow: Changing): string {
+  const { change, failed } = follow;
+  const rollout = rolloutOf(state, change);
+  const hosts = (step: string) =>
+    (rollout ? hostsOf(state, rollout) : []).flatMap((one) =>
+      one.step === step && !one.back ? `host ${one.host}` : [],
+    );
+  const stray = follow.strays.filter(({ commit }) => commit === change.commit);
+  const kept = [...hosts('updated'), ...stray.filter(({ isStopped }) => !isStopped).map(referenceText)];
+  const rest = change.steps.slice(change.applied).flatMap(({ items }) => items.filter((one) => !isAmong(failed, one)));
+  const unreached = [...hosts('skipped'), ...rest.map(referenceText)];
+  return [
+    change.takesBack === 'hosts' &&
+      hosts('updated').length === 0 &&
+      rollout?.state === 'aborted' &&
+      'The hosts are back',
+    kept.length > 0 && `It stays on ${firstFew(kept, NAMED)}`,
+    unreached.length > 0 && `It has not reached ${firstFew(unreached, NAMED)}`,
+  ]
+    .flatMap((one) => (one ? `. ${one}` : []))
+    .join('');
+}
+
+/** The follow after its change has been taken back, or the part of it that has failed. */
 export function returned(tx: Transaction, follow: Changing): Follow {
   const { change } = follow;
-  const hosts = hostsAfter(tx, follow, false);
+  if (change.catchesUp) return caughtUp(tx, follow, change.failure);
   const rollout = rolloutOf(tx.state, change);
-  const stuck = rollout && hostsOf(tx.state, rollout).find(({ step }) => step === 'updated');
+  // If only a failed guest went back, the hosts are through with the commit.
+  const areHostsDone = change.takesBack === 'failed' && (rollout === undefined || rollout.state === 'done');
+  const hosts = hostsAfter(tx, follow, areHostsDone);
+  const mustBeBack = (back: true | undefined) => back === true || change.takesBack !== 'failed';
+  const stuck = rollout && hostsOf(tx.state, rollout).find(({ step, back }) => step === 'updated' && mustBeBack(back));
   const left = change.leftover?.message ?? (stuck && `host ${stuck.host} still runs its system`);
-  const message = `${change.failure}${left === undefined ? '' : `. Not everything is back: ${left}`}`;
-  return ended(tx, { ...follow, hosts }, { ...change, result: 'returned', message });
+  const rest = change.takesBack === undefined ? '' : restText(tx, follow);
+  const message = `${change.failure}${rest}${left === undefined ? '' : `. Not everything is back: ${left}`}`;
+  const after = { ...follow, hosts };
+  const lags = areHostsDone ? lagsAfter(tx, after) : lagsOf(tx.state, after);
+  const partial = change.takesBack && true;
+  return ended(tx, withLags(after, lags), { ...change, result: 'returned', message, partial });
 }
 
 /** The follow without the change that waits, if it has one. What that change has done stays. */
@@ -121,7 +186,7 @@ export function replaced(tx: Transaction, follow: Follow, why: string): Follow {
   const { change } = follow;
   const hosts = hostsAfter(tx, follow, false);
   abortRollout(tx, follow);
-  const arrived = change.steps.slice(0, change.applied).flatMap(({ items }) => items);
+  if (change.catchesUp) return caughtUp(tx, follow);
   const message = hasBegun(follow) ? `it had begun, and ${why}` : why;
-  return ended(tx, { ...withStrays(follow, arrived), hosts }, { ...change, result: 'replaced', message });
+  return ended(tx, { ...withStrays(follow, arrivedIn(follow)), hosts }, { ...change, result: 'replaced', message });
 }

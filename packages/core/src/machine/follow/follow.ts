@@ -9,17 +9,20 @@ import {
   hasBegun,
   isChanging,
   lastFailure,
+  needsApproval,
+  UNATTENDED_SINCE,
 } from '../../model/follow.ts';
 import { DAY_MS, keyIdOf } from '../../model/user.ts';
+import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { inOrder } from '../state/in-order.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { beyondRequester } from '../user/grants.ts';
 import { applyKeyCreate, machineKey, revokeKey } from '../user/key.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { changed } from './change.ts';
 import type { FollowCommand } from './commands.ts';
 import { abortRollout, aboutFollow, replaced } from './endings.ts';
-import { changed } from './progress.ts';
 
 /** Nobody has the secret of a follow's own key, so its expiry would only end the updates. */
 const OWN_KEY_SECONDS = (100 * 365 * DAY_MS) / 1000;
@@ -69,9 +72,12 @@ function lockRefusal({ rollout }: FollowSettings): Verdict | undefined {
 
 /** `followCreate`. */
 export function applyFollowCreate(tx: Transaction, command: FollowCommand<'followCreate'>): Verdict {
-  const { name, settings } = command;
+  const { name } = command;
   const follows = tx.state.table('follow');
   const known = follows.get(name);
+  const ofNew = inForce(tx.state, UNATTENDED_SINCE) ? 'failed' : undefined;
+  const { rollback = known === undefined ? ofNew : known.settings.rollback } = command.settings;
+  const settings = { ...command.settings, ...(rollback && { rollback }) };
   if (known !== undefined) {
     const given = command.key === undefined ? undefined : existingKey(tx, command.key);
     const isSameKey = given === undefined ? known.key.isOwn : 'id' in given && given.id === known.key.id;
@@ -115,6 +121,7 @@ function changedSettings(before: FollowSettings, changes: FollowChanges): Follow
     signers: signers ?? undefined,
     take: take || undefined,
     skipsHosts: skipsHosts || undefined,
+    rollback: changes.rollback ?? before.rollback,
     rollout: { ...before.rollout, ...(lock === null && { lockSlots: undefined }), ...options, lock: lock ?? undefined },
   });
 }
@@ -136,7 +143,11 @@ export function applyFollowSet(tx: Transaction, follow: Follow, command: FollowC
   if (isChanging(next) && !same(settings.window, follow.settings.window)) next = changed(next, { opening: undefined });
   const isOpen = follow.change?.phase === 'planned' || (lastFailure(follow)?.result ?? 'returned') !== 'returned';
   if (isOpen && (key !== follow.key || !same(planning(settings), planning(follow.settings))))
-    next = { ...replaced(tx, next, 'the settings of the follow have changed'), head: undefined };
+    next = {
+      ...replaced(tx, next, 'the settings of the follow have changed'),
+      // What catches up does so again, and the rest keeps its drift.
+      head: follow.change?.catchesUp && settings.flake === follow.settings.flake ? follow.head : undefined,
+    };
   tx.put(next);
   tx.event(aboutFollow(follow), 'Changed', 'its settings were changed');
   return done();
@@ -155,7 +166,7 @@ export function applyFollowDelete(tx: Transaction, follow: Follow): Verdict {
 /** `followPause`. */
 export function applyFollowPause(tx: Transaction, follow: Follow): Verdict {
   if (follow.paused) return unchanged();
-  tx.put({ ...follow, paused: true });
+  tx.put({ ...follow, paused: true, pausedAtMs: inForce(tx.state, UNATTENDED_SINCE) ? tx.atMs : undefined });
   tx.event(aboutFollow(follow), 'Paused', 'no further commit, host or guest begins');
   return done();
 }
@@ -164,10 +175,11 @@ export function applyFollowPause(tx: Transaction, follow: Follow): Verdict {
 export function applyFollowResume(tx: Transaction, follow: Follow): Verdict {
   const goesOn = isChanging(follow) && hasBegun(follow);
   if (!follow.paused && (goesOn || follow.head === undefined)) return unchanged();
-  if (goesOn) tx.put({ ...changed(follow, { wasPaused: true }), paused: undefined });
+  const resumed = { paused: undefined, pausedAtMs: undefined };
+  if (goesOn) tx.put({ ...changed(follow, { wasPaused: true }), ...resumed });
   else {
     abortRollout(tx, follow);
-    tx.put({ ...follow, paused: undefined, change: undefined, head: undefined, retries: true, trouble: undefined });
+    tx.put({ ...follow, ...resumed, change: undefined, head: undefined, retries: true, trouble: undefined });
   }
   tx.event(aboutFollow(follow), 'Resumed', goesOn ? 'its commit goes on' : 'the head of the branch is deployed next');
   return done();
@@ -180,10 +192,10 @@ export function applyFollowApprove(
   { commit }: FollowCommand<'followApprove'>,
 ): Verdict {
   const short = `commit ${shortCommit(commit)}`;
-  if (isChanging(follow) && follow.change.commit === commit && follow.change.steps.some(({ deletes }) => deletes)) {
+  if (isChanging(follow) && follow.change.commit === commit && follow.change.steps.some(needsApproval)) {
     if (follow.change.approved) return unchanged();
     tx.put(changed(follow, { approved: true }));
-    tx.event(aboutFollow(follow), 'Approved', `${short} may delete`);
+    tx.event(aboutFollow(follow), 'Approved', `${short} may delete, and start empty volumes`);
     return done();
   }
   if (follow.accepted === commit && follow.head === undefined) return unchanged();

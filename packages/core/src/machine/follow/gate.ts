@@ -2,8 +2,8 @@
 import type { Change, Watched } from '../../model/follow.ts';
 import { isHalted, type Vm } from '../../model/vm.ts';
 import { templateRevision, type VmSet } from '../../model/vm-set.ts';
-import { findDeclarable, isDeleting } from '../collection/members.ts';
-import { isAvailable, setProgress } from '../set/progress.ts';
+import { findDeclarable, isDeleting, type Reference } from '../collection/members.ts';
+import { isAvailable, setProgress, whatSetWaitsFor } from '../set/progress.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
 
@@ -11,6 +11,18 @@ import { effectiveStatus } from '../vm/effective.ts';
 export interface Holding {
   readonly hasFailed: boolean;
   readonly message: string;
+  /** Set if the guest cannot start, which may last for days: its host is `away`, it has `noHost`, or its host `retries`. */
+  readonly stuck?: 'away' | 'noHost' | 'retries' | undefined;
+}
+
+function whyStuck(state: ClusterState, { assignment, status, revision, generation }: Vm): Holding['stuck'] {
+  if (assignment === null) return 'noHost';
+  if (state.host(assignment.hostId)?.reachable !== true) return 'away';
+  if (status.observedGeneration < generation) return undefined;
+  if (status.phase === 'pending') return 'noHost';
+  // It keeps running while its next build fails.
+  const cannotBuild = status.phase === 'running' && status.reason !== '' && status.reason !== 'Updating';
+  return revision?.state === 'pending' && (status.phase === 'failed' || cannotBuild) ? 'retries' : undefined;
 }
 
 function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
@@ -20,28 +32,38 @@ function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
   if (revision?.restores !== undefined && revision.index > index)
     return failed(`has rolled back: ${vm.revisions?.at(-1)?.message ?? 'a user has asked for that'}`);
   if (revision?.state === 'failed' && revision.index >= index) return failed(`has failed: ${revision.message}`);
+  const stuck = whyStuck(state, vm);
   const waiting = {
     hasFailed: false,
+    stuck,
     message: `VM ${name} is ${status.phase}${status.message && `: ${status.message}`}`,
   };
   // Only a running guest can prove a build.
   if (vm.power === 'stopped') return vm.assignment === null || status.phase === 'stopped' ? undefined : waiting;
-  if (status.observedGeneration < generation) return { hasFailed: false, message: `VM ${name} waits for its host` };
+  if (status.observedGeneration < generation)
+    return stuck ? waiting : { hasFailed: false, message: `VM ${name} waits for its host` };
   // A guest that has powered itself off has done its work.
   if (isAvailable(state, vm) || (isHalted(vm) && vm.status.halt?.phase === 'stopped')) return undefined;
   // The host judges an update itself, and may still be trying.
   const isBroken = (status.phase === 'failed' || status.phase === 'unhealthy') && revision?.state !== 'pending';
   if (isBroken) return { ...waiting, hasFailed: true };
-  return status.phase === 'running' ? { hasFailed: false, message: `VM ${name} is being updated` } : waiting;
+  return status.phase === 'running' && !stuck ? { hasFailed: false, message: `VM ${name} is being updated` } : waiting;
 }
 
 function ofSet(state: ClusterState, set: VmSet, { revision }: Watched): Holding | undefined {
   const wanted = revision === undefined ? undefined : templateRevision(set, revision);
   if (wanted?.outcome === 'failed')
     return { hasFailed: true, message: `set ${set.name} has failed: ${wanted.message}` };
-  const { places, excess } = setProgress(state, set);
+  const progress = setProgress(state, set);
+  const { places, excess, noRoom } = progress;
   const open = places.filter(({ asWanted, updated }) => !asWanted || !updated).length + excess.length;
-  return open === 0 ? undefined : { hasFailed: false, message: `set ${set.name} has ${open} VMs to go` };
+  if (open === 0) return undefined;
+  const down = [...places.filter(({ asWanted }) => !asWanted), ...excess];
+  const causes = down.map(({ vm, taken }) => (vm ? whyStuck(state, vm) : taken || noRoom ? 'noHost' : undefined));
+  // A member that is on trial may still fail the commit.
+  const stuck = causes.includes(undefined) ? undefined : causes[0];
+  const why = stuck === undefined ? '' : `: ${whatSetWaitsFor(set, progress)}`;
+  return { hasFailed: false, stuck, message: `set ${set.name} has ${open} VMs to go${why}` };
 }
 
 function ofObject(state: ClusterState, watched: Watched, index: number): Holding | undefined {
@@ -54,8 +76,11 @@ function ofObject(state: ClusterState, watched: Watched, index: number): Holding
   return object.kind === 'vmset' ? ofSet(state, object, watched) : undefined;
 }
 
-/** The first object that has failed, or else the first that is not ready. Undefined when the gate is passed. */
-export function holding(state: ClusterState, { index, watched }: NonNullable<Change['gate']>): Holding | undefined {
-  const all = watched.flatMap((one) => ofObject(state, one, index) ?? []);
-  return all.find(({ hasFailed }) => hasFailed) ?? all[0];
+/** The objects that are not ready, the failed ones first. Empty when the gate is passed. */
+export function holding(state: ClusterState, gate: Change['gate']): (Holding & Reference)[] {
+  const all = (gate?.watched ?? []).flatMap((one) => {
+    const found = ofObject(state, one, gate?.index ?? 0);
+    return found === undefined ? [] : { ...found, kind: one.kind, name: one.name };
+  });
+  return all.sort((a, b) => Number(b.hasFailed) - Number(a.hasFailed));
 }

@@ -1,5 +1,6 @@
 /** Follows. */
 import { kind } from '../kind.ts';
+import { applyFollowBuilt } from './builds.ts';
 import { FOLLOW_COMMANDS } from './commands.ts';
 import {
   applyFollowApprove,
@@ -24,5 +25,6 @@ export const FOLLOW = kind({
     followApprove: { since: 7, needs: 'govern', apply: onFollow(applyFollowApprove) },
     followControl: { since: 7, needs: 'server', apply: applyFollowControl },
     followSystem: { since: 7, needs: 'host', apply: applyFollowSystem },
+    followBuilt: { since: 8, needs: 'host', apply: applyFollowBuilt },
   },
 });

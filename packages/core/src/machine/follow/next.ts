@@ -10,16 +10,21 @@ import {
   type Follow,
   type FollowStep,
   isChanging,
+  needsApproval,
   nextStepOf,
+  UNATTENDED_SINCE,
 } from '../../model/follow.ts';
 import { isFinished, type Rollout } from '../../model/rollout.ts';
+import { isThrough } from '../../model/rollout-host.ts';
 import { windowText } from '../../model/window.ts';
 import { referenceText } from '../collection/members.ts';
+import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
 import { failuresOf, holdingUp, hostsOf, listed } from '../rollout/guard.ts';
 import { activeOf } from '../rollout/rollout.ts';
 import { nextTurn } from '../rollout/turns.ts';
 import type { ClusterState } from '../state/state.ts';
+import { awaitedBuilds } from './builds.ts';
 import { holding } from './gate.ts';
 
 /** What a change can wait for. `rollout` is somebody else's rollout, and `hosts` its own. */
@@ -67,8 +72,13 @@ function permissionFor(follow: Changing, steps: readonly FollowStep[], hosts: re
   const deleted = steps
     .flatMap(({ deletes, items }) => (deletes ? items : []))
     .map((item) => `${item.action === 'delete' ? '' : 'VMs or data of '}${referenceText(item)}`);
-  if (deleted.length > 0 && !change.approved) {
-    const what = `${commit} deletes ${firstFew(deleted, NAMED)}`;
+  if (steps.some(needsApproval) && !change.approved) {
+    const empty = steps.flatMap(({ items }) => items.filter(({ startsEmpty }) => startsEmpty).map(referenceText));
+    const effects = [
+      deleted.length > 0 && `deletes ${firstFew(deleted, NAMED)}`,
+      empty.length > 0 && `gives ${firstFew(empty, NAMED)} an empty volume beside a kept one`,
+    ];
+    const what = `${commit} ${effects.filter(Boolean).join(', and ')}`;
     return wait('approval', `${what}: run \`n3xctl follow approve ${name}\`, or push another commit`);
   }
   const restarted = [...hosts.map((host) => `host ${host}`), ...namesIn(steps.filter(({ interrupts }) => interrupts))];
@@ -84,10 +94,35 @@ function hostFailure(state: ClusterState, rollout: Rollout): Next | undefined {
   return { type: 'fail', message: `host ${first.host} ${verb} in rollout ${rollout.name}: ${first.message}` };
 }
 
+/** What the builds of the guests of `steps` call for; undefined when all are there. */
+function nextOfBuilds(state: ClusterState, change: Change, steps: readonly FollowStep[]): Next | undefined {
+  const awaited = awaitedBuilds(state, change, steps);
+  const told = awaited.find(({ result }) => result === 'failed') ?? awaited.find(({ result }) => result === 'retrying');
+  if (told?.result === 'failed') return { type: 'fail', message: `VM ${told.name} does not build: ${told.message}` };
+  if (told !== undefined) return wait('builds', `host ${told.host} cannot build VM ${told.name} yet: ${told.message}`);
+  const names = awaited.map(({ name }) => name);
+  return names.length === 0 ? undefined : wait('builds', `guests are being built: ${firstFew(names, NAMED)}`);
+}
+
+/** Why a reachable host repeats its build, in one line; undefined when none does. */
+function whoRetries(state: ClusterState, rollout: Rollout): string | undefined {
+  const one = hostsOf(state, rollout).find(({ retrying, hostId }) => retrying && state.host(hostId)?.reachable);
+  return one && `host ${one.host} cannot build its system yet: ${one.message}`;
+}
+
+/** Whether a build that the change waits for has failed for a reason that may pass. */
+export function retriesBuilds(state: ClusterState, change: Change): boolean {
+  const rollout = rolloutOf(state, change);
+  if (rollout !== undefined && whoRetries(state, rollout) !== undefined) return true;
+  return awaitedBuilds(state, change, change.steps.slice(change.applied)).some(({ result }) => result === 'retrying');
+}
+
 function nextPlanned(state: ClusterState, follow: Changing): Next {
   const { change, trouble } = follow;
   if (trouble !== undefined) return wait('git', trouble.message);
-  if (change.hosts.length === 0) return permissionFor(follow, change.steps, []) ?? { type: 'begin' };
+  const guests = nextOfBuilds(state, change, change.steps);
+  if (guests?.type === 'fail') return guests;
+  if (change.hosts.length === 0) return guests ?? permissionFor(follow, change.steps, []) ?? { type: 'begin' };
   if (change.rollout === undefined) {
     const [other] = change.hosts.flatMap((name) => activeOf(state, state.hostByName(name)?.id ?? 0) ?? []);
     if (other === undefined) return { type: 'rollout' };
@@ -100,9 +135,13 @@ function nextPlanned(state: ClusterState, follow: Changing): Next {
   if (failure !== undefined) return failure;
   const hosts = hostsOf(state, rollout);
   const building = hosts.filter(({ step, hostId }) => step === 'building' && state.host(hostId)?.reachable === true);
-  if (building.length > 0) return wait('builds', `hosts are building: ${listed(building.map(({ host }) => host))}`);
+  if (building.length > 0)
+    return wait(
+      'builds',
+      whoRetries(state, rollout) ?? `hosts are building: ${listed(building.map(({ host }) => host))}`,
+    );
   const rebooting = hosts.filter(({ step, way }) => step === 'ready' && way === 'reboot').map(({ host }) => host);
-  return permissionFor(follow, change.steps, rebooting) ?? { type: 'begin' };
+  return guests ?? permissionFor(follow, change.steps, rebooting) ?? { type: 'begin' };
 }
 
 /** Why no host of a rollout takes its turn, although none is under way; undefined otherwise. */
@@ -110,19 +149,33 @@ function whyHostsStand(state: ClusterState, change: Change): string | undefined 
   const rollout = rolloutOf(state, change);
   if (rollout?.state !== 'running' || holdingUp(state, rollout).length > 0) return undefined;
   const turn = nextTurn(state, rollout, 0, { lost: [], soaking: new Set() });
-  return 'why' in turn && turn.held !== undefined ? turn.why : undefined;
+  if (!('why' in turn)) return undefined;
+  if (turn.held !== undefined) return turn.why;
+  const open = hostsOf(state, rollout).filter((one) => !isThrough(one));
+  const stand = open.length > 0 && open.every(({ retrying, hostId }) => retrying || !state.host(hostId)?.reachable);
+  return stand && inForce(state, UNATTENDED_SINCE) ? (whoRetries(state, rollout) ?? turn.why) : undefined;
 }
 
 /**
  * Whether a new head of the branch can replace the commit of a follow. A commit that has begun must stand between two hosts
- * or steps for that, and wait for something that may take days.
+ * or steps for that, or at guests that cannot start, and wait for something that may take days.
  */
 export function isReplaceable(state: ClusterState, follow: Follow): boolean {
   if (!isChanging(follow) || follow.change.phase === 'planned') return true;
   const { change } = follow;
   if (change.phase === 'hosts') return whyHostsStand(state, change) !== undefined;
-  const step = change.phase === 'steps' && change.gate === undefined ? nextStepOf(change) : undefined;
-  return step !== undefined && (change.wasPaused === true || permissionFor(follow, [step], []) !== undefined);
+  if (change.phase !== 'steps') return false;
+  if (change.gate !== undefined) {
+    const held = inForce(state, UNATTENDED_SINCE) ? holding(state, change.gate) : [];
+    return held.length > 0 && held.every(({ stuck, hasFailed }) => stuck && !hasFailed);
+  }
+  const step = nextStepOf(change);
+  return step !== undefined && (change.wasPaused === true || beforeStep(state, follow, step)?.type === 'wait');
+}
+
+/** What keeps a step from being applied on the way forwards. */
+function beforeStep(state: ClusterState, follow: Changing, step: FollowStep): Next | undefined {
+  return nextOfBuilds(state, follow.change, [step]) ?? permissionFor(follow, [step], []);
 }
 
 function nextOfHosts(state: ClusterState, change: Change): Next {
@@ -145,13 +198,16 @@ function nextOfHosts(state: ClusterState, change: Change): Next {
 function nextOfSteps(state: ClusterState, follow: Changing): Next {
   const { change } = follow;
   if (change.gate !== undefined) {
-    const held = holding(state, change.gate);
+    const all = holding(state, change.gate);
+    // If only what has failed goes back, each guest of the step needs its own verdict.
+    const isPicky = follow.settings.rollback === 'failed' && change.phase === 'steps';
+    const held = all.find(({ hasFailed, stuck }) => isPicky && !hasFailed && !stuck) ?? all[0];
     if (held === undefined) return { type: 'passed' };
     return held.hasFailed ? { type: 'fail', message: held.message } : wait('guests', held.message);
   }
   const step = nextStepOf(change);
   if (step === undefined) return { type: 'stepsDone' };
-  return (change.phase === 'steps' ? permissionFor(follow, [step], []) : undefined) ?? { type: 'apply', step };
+  return (change.phase === 'steps' ? beforeStep(state, follow, step) : undefined) ?? { type: 'apply', step };
 }
 
 /** The next move of a follow's change. `atMs` is the wall clock, by which its key may have expired. */

@@ -1,24 +1,33 @@
 /** The steps of the leader. `apply` decides each of them again by the state, whatever the leader believed. */
 import { ERROR_CODES } from '../../base/errors.ts';
+import { firstFew } from '../../base/first-few.ts';
 import { pinned, shortCommit } from '../../model/branch.ts';
 import {
   type Change,
   type Changing,
-  FOLLOW_TEXT_MAX,
+  type CommitPlan,
   type Follow,
-  type FollowStep,
   hasBegun,
+  isAmong,
   isChanging,
-  nextStepOf,
+  type NamedCommit,
+  UNATTENDED_SINCE,
 } from '../../model/follow.ts';
+import { levelOf } from '../../model/note.ts';
+import { referenceText } from '../collection/members.ts';
+import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
 import { hostsOf } from '../rollout/guard.ts';
 import { setRollout } from '../rollout/rollout.ts';
-import { clip, type Transaction } from '../state/transaction.ts';
+import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { dueLags, lagsOf, withLags } from './behind.ts';
+import { changed, pastStep, withSplitStep } from './change.ts';
 import type { FollowCommand, FollowControl } from './commands.ts';
-import { abortRollout, aboutFollow, deployed, ended, replaced, returned, withStrays } from './endings.ts';
+import { aboutFollow, deployed, ended, replaced, returned } from './endings.ts';
+import { fail, takeHostsBack } from './failure.ts';
 import { isReplaceable, nextOf, rolloutOf } from './next.ts';
+import { unwellIn } from './sparing.ts';
 
 type ControlOf<T extends FollowControl['type']> = Extract<FollowControl, { type: T }>;
 
@@ -27,33 +36,17 @@ export function movedOn(name: string): Verdict {
   return no(ERROR_CODES.conflict, `follow ${name} has moved on`, { name });
 }
 
-/** The follow with some fields of its change replaced. */
-export function changed(follow: Changing, fields: Partial<Change>): Changing {
-  return { ...follow, change: { ...follow.change, ...fields } };
-}
-
-/** The follow with its next step behind it. `undo` takes that step back. */
-export function pastStep(follow: Changing, undo: readonly FollowStep[] = []): Changing {
-  const { change } = follow;
-  if (change.phase === 'stepsBack') return changed(follow, { undo: change.undo.slice(0, -1) });
-  const steps = change.steps.map((step, at) =>
-    at === change.applied ? { ...step, items: step.items.map(({ text: _, ...item }) => item) } : step,
-  );
-  return changed(follow, { steps, applied: change.applied + 1, undo: [...change.undo, ...undo] });
-}
-
-/** The follow with a step for each object of its next step. Undefined if that step has only one. */
-function withSplitStep(follow: Changing): Changing | undefined {
-  const { phase, steps, applied, undo } = follow.change;
-  const step = nextStepOf(follow.change);
-  if (step === undefined || step.items.length === 1) return undefined;
-  const parts = step.items.map((item) => ({ ...step, items: [item] }));
-  if (phase === 'stepsBack') return changed(follow, { undo: [...undo.slice(0, -1), ...parts] });
-  return changed(follow, { steps: steps.toSpliced(applied, 1, ...parts) });
-}
-
-function withLeftover(follow: Changing, message: string): Changing {
-  return changed(follow, { leftover: follow.change.leftover ?? { message: clip(message, FOLLOW_TEXT_MAX) } });
+function changeOf(tx: Transaction, follow: Follow, { commit, subject }: NamedCommit, plan: CommitPlan): Change {
+  return {
+    ...plan,
+    commit,
+    subject,
+    flake: pinned(follow.settings.flake, commit),
+    sinceMs: tx.atMs,
+    phase: 'planned',
+    applied: 0,
+    undo: [],
+  };
 }
 
 /** A new head replaces a commit that waits. */
@@ -61,21 +54,63 @@ function withHead(tx: Transaction, follow: Follow, step: ControlOf<'refuse' | 'p
   const { commit, subject } = step;
   if (follow.paused || !isReplaceable(tx.state, follow) || follow.head === commit) return undefined;
   const cleared = replaced(tx, follow, `the branch has moved on to ${shortCommit(commit)}`);
-  const next = { ...cleared, head: commit, trouble: undefined };
+  const behindSinceMs = inForce(tx.state, UNATTENDED_SINCE) ? (follow.behindSinceMs ?? tx.atMs) : undefined;
+  const next = { ...cleared, head: commit, trouble: undefined, behindSinceMs };
   if (step.type === 'refuse') return ended(tx, next, step);
   tx.event(aboutFollow(follow), 'Planned', `commit ${shortCommit(commit)}: ${subject}`);
-  const flake = pinned(follow.settings.flake, commit);
-  const change: Change = {
-    ...step.plan,
-    commit,
-    subject,
-    flake,
-    sinceMs: tx.atMs,
-    phase: 'planned',
-    applied: 0,
-    undo: [],
+  for (const note of step.plan.notes ?? []) {
+    const message = `commit ${shortCommit(commit)}, ${referenceText(note)}: ${note.message}`;
+    tx.event(aboutFollow(follow), 'Noted', message, levelOf(note.code) === 'warning' ? 'warning' : 'info');
+  }
+  return { ...next, change: changeOf(tx, follow, step, step.plan) };
+}
+
+/** Begins the part of a plan that is about what can catch up. Everything else keeps its drift. */
+function catchUp(tx: Transaction, follow: Follow, { plan }: ControlOf<'catchUp'>): Follow | undefined {
+  const due = dueLags(tx.state, follow, tx.atMs);
+  const known = [follow.deployed, ...follow.outcomes].find((one) => one?.commit === follow.base);
+  const named = { commit: follow.base ?? '', subject: known?.subject ?? '' };
+  if (due.length === 0) return undefined;
+  const steps = plan.steps
+    .map((step) => ({ ...step, items: step.items.filter((one) => one.action === 'change' && isAmong(due, one)) }))
+    .filter(({ items }) => items.length > 0);
+  const part = {
+    collections: [],
+    hosts: plan.hosts.filter((name) => isAmong(due, { kind: 'host', name })),
+    steps,
+    builds: plan.builds?.filter(({ guest }) => isAmong(due, guest)),
   };
-  return { ...next, change };
+  const names = due.map(({ kind, name }) => `${kind} ${name}`);
+  tx.event(aboutFollow(follow), 'Planned', `commit ${shortCommit(named.commit)} goes to ${firstFew(names, 4)}`);
+  const lags = (follow.behind ?? []).map((one) =>
+    due.includes(one) ? { ...one, tried: { times: (one.tried?.times ?? 0) + 1, atMs: tx.atMs } } : one,
+  );
+  return { ...withLags(follow, lags), change: { ...changeOf(tx, follow, named, part), catchesUp: true } };
+}
+
+/** A step of a follow without a change. */
+function whileIdle(tx: Transaction, follow: Follow, step: FollowControl): Follow | undefined {
+  if (step.type === 'catchUp') return catchUp(tx, follow, step);
+  const lags = lagsOf(tx.state, follow);
+  if (step.type === 'advance') return lags.length === (follow.behind?.length ?? 0) ? undefined : withLags(follow, lags);
+  const due = dueLags(tx.state, follow, tx.atMs);
+  if (step.type !== 'fail' || due.length === 0) return undefined;
+  return withLags(
+    follow,
+    lags.map((one) => (due.includes(one) ? { ...one, failure: step.message } : one)),
+  );
+}
+
+function withTrouble(tx: Transaction, follow: Follow, { message, commit }: ControlOf<'trouble'>): Follow | undefined {
+  const { trouble } = follow;
+  if (message === undefined) {
+    if (trouble !== undefined) tx.event(aboutFollow(follow), 'Unblocked', 'it no longer waits for its branch');
+    return trouble && { ...follow, trouble: undefined };
+  }
+  if (trouble !== undefined && !inForce(tx.state, UNATTENDED_SINCE)) return undefined;
+  tx.event(aboutFollow(follow), 'NotFetched', message, 'warning');
+  const changes = trouble && (trouble.changes ?? 0) + 1;
+  return { ...follow, trouble: { message, commit, changes, sinceMs: trouble?.sinceMs ?? tx.atMs } };
 }
 
 function begin(tx: Transaction, follow: Changing): Follow | undefined {
@@ -85,50 +120,17 @@ function begin(tx: Transaction, follow: Changing): Follow | undefined {
   if ((reboots || steps.some(({ interrupts }) => interrupts)) && !isWindowOpen(follow, tx.atMs)) return undefined;
   if (rollout !== undefined) setRollout(tx, { name: rollout.name, action: 'start' });
   tx.event(aboutFollow(follow), 'Started', `commit ${shortCommit(commit)}`);
+  const begun = changed(follow, {
+    phase: rollout === undefined ? 'steps' : 'hosts',
+    unwell: unwellIn(tx.state, steps),
+  });
   return {
-    ...changed(follow, { phase: rollout === undefined ? 'steps' : 'hosts' }),
+    ...withLags(begun, lagsOf(tx.state, follow)),
     base: commit,
     accepted: undefined,
     retries: undefined,
     collections: [...new Set([...follow.collections, ...collections.map(({ name }) => name)])].sort(),
   };
-}
-
-/** Hosts go back last, because the guests had their previous declarations on the new systems too. */
-function takeHostsBack(tx: Transaction, follow: Changing): Changing {
-  const next = changed(follow, { phase: 'hostsBack' });
-  const rollout = rolloutOf(tx.state, follow.change);
-  const verdict = rollout && setRollout(tx, { name: rollout.name, action: 'abort', back: true });
-  if (verdict === undefined || verdict.ok) return next;
-  abortRollout(tx, follow);
-  return withLeftover(next, verdict.error.message);
-}
-
-/** Whether the change has reached its deletions. They come last, and nothing can take them back. */
-function isPastReturn({ steps, applied, gate }: Change): boolean {
-  return steps[gate === undefined ? applied : applied - 1]?.items[0]?.action === 'delete';
-}
-
-function fail(tx: Transaction, follow: Changing, message: string): Follow | undefined {
-  const { change } = follow;
-  if (change.phase === 'hostsBack') return undefined;
-  if (change.phase === 'planned') {
-    abortRollout(tx, follow);
-    return ended(tx, { ...follow, retries: undefined }, { ...change, result: 'refused', message });
-  }
-  // One object that cannot go back must not keep the others of its step.
-  const split = change.phase === 'stepsBack' && change.gate === undefined ? withSplitStep(follow) : undefined;
-  if (split !== undefined) return split;
-  if (change.phase === 'stepsBack' || (change.phase === 'steps' && isPastReturn(change))) {
-    const noted = withLeftover(follow, message);
-    if (change.gate !== undefined) return changed(noted, { gate: undefined });
-    const stuck = change.phase === 'stepsBack' ? (nextStepOf(change)?.items ?? []) : [];
-    return pastStep(withStrays(noted, stuck));
-  }
-  tx.event(aboutFollow(follow), 'Failed', `commit ${shortCommit(change.commit)} rolls back: ${message}`, 'error');
-  const failure = clip(message, FOLLOW_TEXT_MAX);
-  const failed = changed(follow, { phase: 'stepsBack', failure, gate: undefined, opening: undefined });
-  return change.undo.length === 0 ? takeHostsBack(tx, failed) : failed;
 }
 
 function advance(tx: Transaction, follow: Changing): Follow | undefined {
@@ -170,16 +172,12 @@ function waitFor(follow: Changing, { on }: ControlOf<'wait'>): Follow | undefine
 /** The follow after a step; undefined if the step does not fit. */
 function after(tx: Transaction, follow: Follow, step: FollowControl): Follow | undefined {
   if (step.type === 'refuse' || step.type === 'plan') return withHead(tx, follow, step);
-  if (step.type === 'trouble') {
-    const { message } = step;
-    if ((message === undefined) === (follow.trouble === undefined)) return undefined;
-    if (message === undefined) tx.event(aboutFollow(follow), 'Unblocked', 'it no longer waits for its branch');
-    else tx.event(aboutFollow(follow), 'NotFetched', message, 'warning');
-    return { ...follow, trouble: message === undefined ? undefined : { message, sinceMs: tx.atMs } };
-  }
-  if (!isChanging(follow)) return undefined;
+  if (step.type === 'trouble') return withTrouble(tx, follow, step);
+  if (!isChanging(follow)) return whileIdle(tx, follow, step);
   const next = nextOf(tx.state, follow, tx.atMs);
   switch (step.type) {
+    case 'catchUp':
+      return undefined;
     case 'window':
       return changed(follow, { opening: step.opening });
     case 'advance':

@@ -14,9 +14,10 @@ import { isWindowOpen } from '../rollout/followed.ts';
 import { inOrder } from '../state/in-order.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
-import { withStrays } from './endings.ts';
+import { changed, pastStep, withSpared, withStrays } from './change.ts';
 import { nextOf } from './next.ts';
-import { changed, movedOn, pastStep } from './progress.ts';
+import { movedOn } from './progress.ts';
+import { isSpared } from './sparing.ts';
 
 /** An item of the request, with what was true before it. */
 interface Tried extends Effects {
@@ -85,15 +86,17 @@ function applyStep(
 ): Verdict {
   const { state } = tx;
   const tried = command.items.map((item) => ({ item, before: findDeclarable(state, item), ...effectsOf(state, item) }));
+  const spared = tried.filter(({ item, before }) => isSpared(state, follow.change, before, removes(item)));
   const verdict = heldBack(tx, follow, step, tried) ?? work();
   if (!verdict.ok) return verdict;
   const items = tried.flatMap((one) => undoOf(tx, one));
   const undo = items.length === 0 ? [] : [{ collection: step.collection, items, interrupts: false, deletes: false }];
   const isBack = follow.change.phase === 'stepsBack';
-  const watched = tried.flatMap((one) => watchedOf(tx, one, isBack));
+  const watched = tried.flatMap((one) => (spared.includes(one) ? [] : watchedOf(tx, one, isBack)));
+  const unwatched = isBack ? [] : spared.flatMap((one) => watchedOf(tx, one, false));
   const stopped = isBack ? step.items.filter(({ action }) => action === 'create') : [];
   const noted = withStrays(
-    follow,
+    withSpared(follow, unwatched),
     stopped.map((one) => ({ ...one, isStopped: true })),
   );
   tx.put(changed(pastStep(noted, undo), { gate: watched.length === 0 ? undefined : { index: tx.index, watched } }));

@@ -28,6 +28,10 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
   }),
   /** It cannot build the system, or may not run it. Nothing was changed. */
   z.strictObject({ type: z.literal('failed'), message }),
+  /** Its build has failed for a reason that may pass, and it tries again. Only for the rollout of a follow. */
+  since(8, 'refuse', z.strictObject({ type: z.literal('retrying'), message })),
+  /** Somebody has switched it since it has built. Only for the rollout of a follow. */
+  since(8, 'refuse', z.strictObject({ type: z.literal('drifted'), from: systemPathSchema })),
   /** The new system has passed its checks. The host asks to keep it. */
   z.strictObject({ type: z.literal('passed'), token: index }),
   /**

@@ -1,8 +1,9 @@
 /** The rollouts of follows. Their follow starts them, and holds their hosts while it is paused or its window is closed. */
-import { type Changing, goesBack, isChanging } from '../../model/follow.ts';
+import { type Changing, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow.ts';
 import type { Rollout } from '../../model/rollout.ts';
 import type { RolloutHost } from '../../model/rollout-host.ts';
 import { isWithin } from '../../model/window.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** The follow whose present commit a rollout deploys. */
@@ -11,6 +12,17 @@ export function followOf(state: ClusterState, { createdIndex }: Rollout): Changi
   return [...state.table('follow').all()]
     .filter(isChanging)
     .find(({ change }) => change.rollout?.createdIndex === createdIndex);
+}
+
+/** Whether a rollout gets over passing faults by itself, because no user watches it. */
+export function isUnattended(state: ClusterState, rollout: Rollout): boolean {
+  const isOpen = rollout.state === 'planned' || rollout.state === 'running';
+  return isOpen && inForce(state, UNATTENDED_SINCE) && followOf(state, rollout) !== undefined;
+}
+
+/** Whether a host must build again if somebody switches it now. */
+export function awaitsTurn({ state }: Rollout, { step }: RolloutHost): boolean {
+  return step === 'ready' || (step === 'unchanged' && state === 'planned');
 }
 
 /** Whether reboots and restarts may begin. With `atMs`, that moment must be in the window too. */

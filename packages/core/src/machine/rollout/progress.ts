@@ -9,13 +9,16 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { ControlOf, RolloutCommand, RolloutReport } from './commands.ts';
 import { startDrain } from './drains.ts';
-import { followOf } from './followed.ts';
+import { awaitsTurn, followOf, isUnattended } from './followed.ts';
 import { hostOf, hostsOf } from './guard.ts';
 import { revisionStep } from './revision.ts';
 import { aboutRollout, movedOn, pause, setState, setStep, takeBack } from './rollout.ts';
 import { whyNotSwitch, whyNotYet } from './turns.ts';
 import { giveUpWaiting, send, settle, settled } from './vm-steps.ts';
 import { whoIsNotReady, withReadyVms } from './vms.ts';
+
+/** How often a host of a follow begins again after a turn that was interrupted. */
+const REPEATS_MAX = 3;
 
 type ReportOf<T extends RolloutReport['type']> = Extract<RolloutReport, { type: T }>;
 
@@ -44,6 +47,15 @@ export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rol
       setStep(tx, host, { step: 'failed', message: report.message });
       tx.event(aboutRollout(rollout), 'HostFailed', `${host.host} was not changed: ${report.message}`, 'error');
       return done();
+    case 'retrying':
+      if (host.step !== 'building' || !isUnattended(tx.state, rollout)) return movedOn(rollout);
+      tx.put<RolloutHost>({ ...host, retrying: true, message: report.message });
+      return done();
+    case 'drifted':
+      if (!awaitsTurn(rollout, host) || host.from !== report.from || !isUnattended(tx.state, rollout))
+        return movedOn(rollout);
+      buildAgain(tx, rollout, host, 'somebody has switched it since its build');
+      return done();
     case 'passed':
       return passed(tx, rollout, host, report);
     case 'ended':
@@ -55,6 +67,13 @@ export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rol
       tx.event(aboutRollout(rollout), 'HostFailed', `${host.host} did not stay well: ${report.message}`, 'error');
       return done();
   }
+}
+
+/** The host compares the new system with the one that it runs now, and then waits for a turn. */
+function buildAgain(tx: Transaction, rollout: Rollout, host: RolloutHost, why: string): void {
+  const { token: _token, from: _from, to: _to, way: _way, changes: _changes, yields: _yields, ...rest } = host;
+  setStep(tx, rest, { step: 'building', message: why });
+  tx.event(aboutRollout(rollout), 'HostRepeats', `${host.host} builds again: ${why}`, 'warning');
 }
 
 /** The last time that this host went back from this system, in any rollout that is stored. */
@@ -118,6 +137,11 @@ function ended(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
   endTrial(tx, host, kept);
   release(tx, host);
   const { drained: _, ...rest } = host;
+  const repeats = (host.repeats ?? 0) + 1;
+  if (report.interrupted && !kept && repeats <= REPEATS_MAX && isUnattended(tx.state, rollout)) {
+    buildAgain(tx, rollout, { ...rest, repeats }, message);
+    return done();
+  }
   const isInterrupted = report.interrupted === true || (rollout.state === 'returning' && host.back !== true);
   const ill = report.ill === true && step === 'updated' ? ({ ill: true } as const) : {};
   setStep(tx, rest, { step, message, ...ill, ...(isInterrupted && !kept ? { interrupted: true } : {}) });
@@ -159,10 +183,21 @@ export function applyRolloutControl(tx: Transaction, command: RolloutCommand<'ro
     case 'settle':
       return settle(tx, rollout, step);
     case 'overdue':
-      return giveUpWaiting(tx, rollout, step);
+      return leaveOut(tx, rollout, step) ?? giveUpWaiting(tx, rollout, step);
     case 'finish':
       return finish(tx, rollout);
   }
+}
+
+/** A set that cannot spare its VMs says nothing about a new system. So a follow goes on without that host. */
+function leaveOut(tx: Transaction, rollout: Rollout, { hostId, message }: ControlOf<'overdue'>): Verdict | undefined {
+  const one = hostId === undefined || !isUnattended(tx.state, rollout) ? undefined : hostOf(tx.state, rollout, hostId);
+  if (one?.step !== 'ready' && one?.step !== 'draining') return undefined;
+  release(tx, one);
+  const { drained: _, ...rest } = one;
+  setStep(tx, rest, { step: 'skipped', message });
+  tx.event(aboutRollout(rollout), 'HostSkipped', message, 'warning');
+  return done();
 }
 
 /** The membership controller moves the vote of a host with this mark. */

@@ -209,8 +209,9 @@ export function setStep(
   const after = isTaken(change);
   if (rollout !== undefined && after && !before) takeSlot(tx, rollout, host);
   if (rollout !== undefined && before && !after) freeSlot(tx, rollout, host);
-  const { mayStop: _mayStop, yields: _yields, ...lasting } = host;
-  tx.put({ ...(isThrough(change) ? lasting : host), message: '', ...change, sinceMs: tx.atMs });
+  const { retrying: _retrying, ...open } = host;
+  const { mayStop: _mayStop, yields: _yields, ...lasting } = open;
+  tx.put({ ...(isThrough(change) ? lasting : open), message: '', ...change, sinceMs: tx.atMs });
 }
 
 function wrongState({ name, state }: Rollout, action: string): Verdict {
@@ -243,14 +244,16 @@ function dropOut(tx: Transaction, rollout: Rollout): void {
 }
 
 /** Hosts that have not begun drop out. With `back`, updated ones get another turn, to their previous system. */
-function abort(tx: Transaction, rollout: Rollout, back: boolean): Verdict {
+function abort(tx: Transaction, rollout: Rollout, back: boolean, onlyIll: boolean): Verdict {
   if (rollout.state === 'returning' || (rollout.state === 'stopping' && !back))
     return unchanged({ name: rollout.name });
   dropOut(tx, rollout);
   const updated = back ? hostsOf(tx.state, rollout).filter(({ step }) => step === 'updated') : [];
-  for (const host of updated) takeBack(tx, host);
+  for (const host of updated) if (host.ill || !onlyIll) takeBack(tx, host);
   setState(tx, rollout, back ? 'returning' : 'stopping', back ? 'aborted: its hosts roll back' : 'aborted');
-  const text = back ? 'all its hosts roll back to their previous system' : 'no further host is updated';
+  const text = back
+    ? `all its ${onlyIll ? 'failed ' : ''}hosts roll back to their previous system`
+    : 'no further host is updated';
   tx.event(aboutRollout(rollout), 'Aborted', text, 'warning');
   return done({ name: rollout.name });
 }
@@ -266,10 +269,11 @@ export function applyRolloutSet(tx: Transaction, command: RolloutCommand<'rollou
   return no(ERROR_CODES.refused, message, { name, follow: follow.name });
 }
 
-/** Starts, pauses, resumes or aborts a rollout. */
+/** Starts, pauses, resumes or aborts a rollout. `onlyIll` keeps `back` from the hosts that have stayed well. */
 export function setRollout(
   tx: Transaction,
   { name, action, back }: Omit<RolloutCommand<'rolloutSet'>, 'type'>,
+  onlyIll = false,
 ): Verdict {
   const rollout = tx.state.table('rollout').get(name);
   if (rollout === undefined) return notFound('rollout', name, HINT);
@@ -300,7 +304,9 @@ export function setRollout(
     case 'abort': {
       // A finished rollout can still be taken back, as long as its hosts are in no later one.
       if (isFinished(rollout) && back !== true) return unchanged({ name });
-      return (back === true ? whyNoWayBack(tx.state, rollout) : undefined) ?? reopen(tx, rollout, back === true);
+      return (
+        (back === true ? whyNoWayBack(tx.state, rollout) : undefined) ?? reopen(tx, rollout, back === true, onlyIll)
+      );
     }
   }
 }
@@ -328,10 +334,10 @@ function whyNoWayBack(state: ClusterState, rollout: Rollout): Verdict | undefine
 }
 
 /** Aborts a rollout. A finished one can be aborted too. */
-function reopen(tx: Transaction, rollout: Rollout, back: boolean): Verdict {
-  if (!isFinished(rollout)) return abort(tx, rollout, back);
+function reopen(tx: Transaction, rollout: Rollout, back: boolean, onlyIll: boolean): Verdict {
+  if (!isFinished(rollout)) return abort(tx, rollout, back, onlyIll);
   const hasUpdated = hostsOf(tx.state, rollout).some((one) => one.step === 'updated' && one.from !== one.to);
   if (!hasUpdated) return unchanged({ name: rollout.name });
   const { finishedAtMs: _, ...rest } = rollout;
-  return abort(tx, rest, back);
+  return abort(tx, rest, back, onlyIll);
 }

@@ -1,10 +1,21 @@
 /** What a follow needs a person for. */
+import { firstFew } from '../../base/first-few.ts';
 import { shortCommit } from '../../model/branch.ts';
-import { type Follow, isChanging, lastFailure } from '../../model/follow.ts';
+import { roughDuration } from '../../model/duration.ts';
+import { type Follow, isChanging, type Lag, lastFailure, notedCommits } from '../../model/follow.ts';
+import { levelOf } from '../../model/note.ts';
+import { DAY_MS } from '../../model/user.ts';
 import type { WarningCode } from '../../model/warning.ts';
+import { referenceText } from '../collection/members.ts';
+import { lagsOf } from '../follow/behind.ts';
 import { outcomeText } from '../follow/endings.ts';
-import { keyProblem, nextOf } from '../follow/next.ts';
+import { keyProblem, nextOf, retriesBuilds } from '../follow/next.ts';
 import type { ClusterState } from '../state/state.ts';
+
+/** Most hosts, guests or notes that one warning names. */
+const NAMED = 3;
+/** A window opens at least once a week. */
+const WINDOW_MS = 8 * DAY_MS;
 
 /** A problem of a follow. Each commit has its own topic, so that a channel tells of each one once. */
 export interface FollowProblem {
@@ -20,7 +31,7 @@ function failureOf(follow: Follow): FollowProblem | undefined {
     code: 'FollowFailed',
     message,
   });
-  if (change?.failure !== undefined)
+  if (change?.failure !== undefined && !change.catchesUp)
     return problem(change.commit, `commit ${shortCommit(change.commit)} has failed, and rolls back: ${change.failure}`);
   const last = lastFailure(follow);
   if (last === undefined) return undefined;
@@ -32,7 +43,7 @@ function failureOf(follow: Follow): FollowProblem | undefined {
 function waitOf(state: ClusterState, follow: Follow): FollowProblem | undefined {
   if (!isChanging(follow)) {
     const last = follow.outcomes.at(-1);
-    if (last?.result !== 'deployed' || last.message === '') return undefined;
+    if (last?.result !== 'deployed' || last.message === '' || last.partial) return undefined;
     return { topic: `left/${shortCommit(last.commit)}`, code: 'FollowWaits', message: outcomeText(last) };
   }
   const next = nextOf(state, follow);
@@ -40,8 +51,68 @@ function waitOf(state: ClusterState, follow: Follow): FollowProblem | undefined 
   // A running rollout ends by itself, and a paused one has its own warning.
   const isBehindPlan =
     next.on === 'rollout' && [...state.table('rollout').all()].some((one) => one.state === 'planned');
-  if (next.on !== 'approval' && !isBehindPlan) return undefined;
+  const isTroubled = (next.on === 'builds' || next.on === 'hosts') && retriesBuilds(state, follow.change);
+  if (next.on !== 'approval' && !isBehindPlan && !isTroubled) return undefined;
   return { topic: `waits/${shortCommit(follow.change.commit)}`, code: 'FollowWaits', message: next.message };
+}
+
+/** Why a host or guest is behind, and what ends that. */
+export function lagText({ name }: Pick<Follow, 'name'>, { cause, message, failure }: Lag): string {
+  if (failure !== undefined) return `${failure}; push a fix, or run \`n3xctl follow resume ${name}\``;
+  switch (cause) {
+    case 'skipped':
+      return `${message}; it catches up by itself`;
+    case 'missing':
+      return `the commit has no configuration for it; add one, or leave it out with \`n3xctl follow set ${name} --select KEY=VALUE\``;
+    case 'unwell':
+      return 'it was unwell or away before its turn; it catches up when it is well';
+    case 'rollback':
+      return `a user has rolled it back; push a fix, or run \`n3xctl follow resume ${name}\``;
+  }
+}
+
+/** Why the whole cluster is behind the branch, once that has lasted longer than it should. */
+function standstillOf(follow: Follow, wallMs: number): string | undefined {
+  const { name, paused, pausedAtMs, behindSinceMs, trouble, settings, outcomes, createdAtMs } = follow;
+  const lasts = (sinceMs: number | undefined, usualMs = DAY_MS) =>
+    sinceMs === undefined || wallMs - sinceMs < usualMs ? undefined : roughDuration(wallMs - sinceMs);
+  const pause = paused && lasts(pausedAtMs ?? outcomes.at(-1)?.atMs ?? createdAtMs);
+  if (pause) return `it has deployed nothing for ${pause}, because it is paused: run \`n3xctl follow resume ${name}\``;
+  const wait = lasts(behindSinceMs, settings.window === undefined ? DAY_MS : WINDOW_MS);
+  if (wait) return `the cluster has been behind the branch for ${wait}: see \`n3xctl follow show ${name}\``;
+  const block = lasts(trouble?.sinceMs);
+  return block && `it has been unable to read its branch for ${block}`;
+}
+
+/** One warning for everything that is behind. It is told again after each deployed commit. */
+function behindOf(state: ClusterState, follow: Follow, wallMs: number): FollowProblem | undefined {
+  const lags = lagsOf(state, follow).sort((a, b) => a.sinceMs - b.sinceMs);
+  const texts = [
+    ...Map.groupBy(lags, (one) => `${one.sinceMs} ${one.cause} ${one.failure && one.name}`).values(),
+  ].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const names = [first, ...others].map(({ kind, name }) => `${kind} ${name}`);
+    const subject = `${firstFew(names, NAMED)} ${others.length === 0 ? 'has' : 'have'}`;
+    return `${subject} been behind for ${roughDuration(Math.max(0, wallMs - first.sinceMs))} (${lagText(follow, first)})`;
+  });
+  const parts = [standstillOf(follow, wallMs), firstFew(texts, NAMED)].filter(Boolean);
+  if (parts.length === 0) return undefined;
+  const topic = `behind/${shortCommit(follow.deployed?.commit ?? '')}`;
+  return { topic, code: 'FollowBehind', message: parts.join('. Also, ') };
+}
+
+/** The notes of a commit that are warnings, from its plan until a day after its end. */
+function notesOf(follow: Follow, wallMs: number): FollowProblem[] {
+  const { name } = follow;
+  const recent = notedCommits(follow).filter(({ atMs = wallMs }) => Math.abs(wallMs - atMs) < DAY_MS);
+  return recent.flatMap(({ commit, notes }) => {
+    const texts = notes.flatMap((one) =>
+      levelOf(one.code) === 'warning' ? `${referenceText(one)}: ${one.message}` : [],
+    );
+    const more = texts.length > NAMED ? `. \`n3xctl follow show ${name}\` has ${texts.length - NAMED} more` : '';
+    const message = `commit ${shortCommit(commit)}: ${texts.slice(0, NAMED).join('; ')}${more}`;
+    return texts.length === 0 ? [] : { topic: `notes/${shortCommit(commit)}`, code: 'FollowNotes', message };
+  });
 }
 
 /** The problems of a follow at the wall-clock time `wallMs`, the worst first. */
@@ -49,5 +120,6 @@ export function followProblems(state: ClusterState, follow: Follow, wallMs: numb
   const blocked = follow.paused ? undefined : (keyProblem(state, follow, wallMs) ?? follow.trouble?.message);
   const block =
     blocked === undefined ? undefined : ({ topic: 'blocked', code: 'FollowBlocked', message: blocked } as const);
-  return [failureOf(follow), block, waitOf(state, follow)].filter((one) => one !== undefined);
+  const all = [failureOf(follow), block, waitOf(state, follow), behindOf(state, follow, wallMs)];
+  return [...all.filter((one) => one !== undefined), ...notesOf(follow, wallMs)];
 }

@@ -6,6 +6,7 @@ import {
   type FollowedObject,
   hostPendingText,
   objectPendingText,
+  rollbackText,
   shortCommit,
   signersText,
 } from '@n3x/cli/sdk/texts/follow-changes';
@@ -140,6 +141,7 @@ function branch(follow: FollowDetail): View {
       Rollout: objectLink('rollout', change?.rollout),
       Drift: drift && badge('warn', drift),
       Window: windowOf(follow),
+      'A failure': rollbackText(settings),
       Signers: signersText(settings),
       Key: key ?? badge('bad', 'revoked'),
     }),
@@ -154,16 +156,18 @@ function place<Row extends FollowedHost | FollowedObject>(pending: (row: Row) =>
       head: 'Pending change or drift',
       classes: 'prose',
       cell: (one) =>
-        (one.pending || one.drift) && [
+        (one.pending || one.drift || one.behind) && [
           box('', pending(one)),
           one.drift && box('', badge('warn', 'drift'), ' ', one.drift),
+          one.behind &&
+            box('', badge('warn', 'behind'), ' ', dim('for ', age(one.behind.sinceMs)), ' ', prose(one.behind.message)),
         ],
     },
   ];
 }
 
 function places({ hosts, objects }: FollowDetail): View {
-  const isCalm = ({ pending, drift }: FollowedHost | FollowedObject) => Number(pending === null && drift === null);
+  const isCalm = ({ pending, drift, behind }: FollowedHost | FollowedObject) => Number(!pending && !drift && !behind);
   const newsFirst = <Row extends FollowedHost | FollowedObject>(rows: readonly Row[]) =>
     rows.toSorted((a, b) => isCalm(a) - isCalm(b));
   return [
@@ -204,6 +208,25 @@ function places({ hosts, objects }: FollowDetail): View {
   ];
 }
 
+function notes({ notes: rows = [] }: FollowDetail): View {
+  if (rows.length === 0) return null;
+  return card(
+    'Notes',
+    null,
+    table({
+      label: 'Notes',
+      rows,
+      long: false,
+      id: ({ commit, kind, name, message }) => `${commit} ${kind} ${name} ${message}`,
+      columns: [
+        { head: 'Commit', cell: (one) => commitId(one.commit) },
+        { head: 'Object', cell: ({ kind, name }) => [dim(`${kind} `), name] },
+        { head: 'Note', classes: 'prose', cell: (one) => prose(one.message) },
+      ],
+    }),
+  );
+}
+
 function commits({ outcomes }: FollowView): View {
   return table({
     label: 'Last commits',
@@ -234,6 +257,7 @@ export function FollowPage({ name }: { name: string }): View {
     loaded(reading, (follow) => [
       notice(toneOf(follow), STATES[follow.state][1], follow.message && prose(follow.message)),
       branch(follow),
+      notes(follow),
       places(follow),
       card('Last commits', null, commits(follow)),
       h(LastEvents, { about: { kind: 'follow', name } }),

@@ -1,5 +1,5 @@
 /**
- * The runners that a standby host builds, because it must not copy them from an agent. Each VM has a directory below
+ * The runners that a standby host builds, because it must not copy them from an agent, or that a commit will need. Each VM has a directory below
  * `.standby` in the state directory, with the log of its build and the result. The roots belong to the standby driver.
  */
 
@@ -44,12 +44,18 @@ export class StandbyBuilds {
     this.#options = options;
   }
 
-  /** Returns the store path of this host's own runner in place of `claimed`. */
-  async build(vm: DriverVm, claimed: string, signal: AbortSignal): Promise<string> {
+  /** Returns the store path of this host's own runner in place of `claimed`. `hold` gets it while it still has a root. */
+  async build(
+    vm: DriverVm,
+    claimed: string,
+    signal: AbortSignal,
+    hold?: (runner: string) => Promise<void>,
+  ): Promise<string> {
     await this.#options.checkStateDirectory();
     await mkdir(this.layout.directory(vm.name), { recursive: true });
     try {
       const made = await this.#options.make(vm, signal);
+      await hold?.(made.built.runner);
       await writeFileAtomically(this.layout.path(vm.name, FILE), JSON.stringify({ ...made, claimed }), 0o644);
       return made.built.runner;
     } finally {

@@ -1,0 +1,67 @@
+/** The notes that a follow keeps of the plans of a commit. Nobody watches its applies, so they would be lost. */
+import type { Declaration, Planned } from '../api/collection-routes.ts';
+import { firstFew } from '../base/first-few.ts';
+import { findDeclarable } from '../machine/collection/members.ts';
+import { hasDrift, isGuest, leftBuild } from '../machine/follow/guests.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { clip } from '../machine/state/transaction.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
+import {
+  FOLLOW_NOTES_MAX,
+  FOLLOW_TEXT_MAX,
+  type Follow,
+  type FollowNote,
+  type FollowStep,
+  isAmong,
+} from '../model/follow.ts';
+import { levelOf, type NoteCode } from '../model/note.ts';
+import { vmVolumes } from '../model/vm.ts';
+
+/** The steps of a commit show when it takes effect, and the follow itself makes the change. */
+const NEEDLESS: ReadonlySet<string> = new Set<NoteCode>(['NoRestart', 'AtNextStart', 'GuestRestarts', 'Followed']);
+const EMPTY: NoteCode = 'VolumeStartsEmpty';
+const UNDONE: NoteCode = 'RollbackUndone';
+
+/** The notes of one object of a plan. `state` is the state before it. */
+export function notesOf(state: ClusterState, planned: Planned, isRebuilt: boolean): FollowNote[] {
+  const { kind, name, notes, noteCodes = [] } = planned;
+  const own = notes.map((message, at) => ({ kind, name, code: noteCodes[at] ?? '', message }));
+  const guest = findDeclarable(state, planned);
+  const isUndone = isRebuilt && isGuest(guest) && hasDrift(guest) && leftBuild(guest)?.hasFailed === false;
+  const message = 'a user has rolled it back, and this commit gives it another build';
+  return [
+    ...own.filter(({ code }) => !NEEDLESS.has(code)),
+    ...(isUndone ? [{ kind, name, code: UNDONE, message }] : []),
+  ];
+}
+
+/** For a commit that may mean to rename a VM. Its deletion waits for an approval anyway. */
+export function renameNotes(
+  state: ClusterState,
+  follow: Follow,
+  steps: readonly FollowStep[],
+  objects: readonly Declaration[],
+): FollowNote[] {
+  const items = steps.flatMap((step) => step.items).filter(({ kind }) => kind === 'vm');
+  const deleted = items.flatMap(({ action, name }) => (action === 'delete' ? (state.vm(name) ?? []) : []));
+  const created = deleted.length === 0 ? [] : items.filter(({ action }) => action === 'create');
+  return objects.flatMap((declared) => {
+    if (declared.kind !== 'vm' || !isAmong(created, declared)) return [];
+    const fresh = volumeSpecs(declared.spec).flatMap(({ name, from }) => (from === undefined ? name : []));
+    const former = deleted.find((vm) => vmVolumes(vm).some(({ name }) => fresh.includes(name)));
+    if (former === undefined) return [];
+    const { kind, name } = declared;
+    const wayOut = `run \`n3xctl vm rename ${former.name} ${name} --force\` and \`n3xctl follow resume ${follow.name}\``;
+    const message = `volume ${firstFew(fresh, 3)} starts empty, and the data of ${former.name} is only kept: to rename that VM, do not approve, but ${wayOut}`;
+    return { kind, name, code: EMPTY, message };
+  });
+}
+
+/** As many notes as a follow keeps, the gravest first. */
+export function keptNotes(notes: readonly FollowNote[]): FollowNote[] {
+  const rank = ({ code }: FollowNote) => (code === EMPTY ? 0 : levelOf(code) === 'warning' ? 1 : 2);
+  return notes
+    .toSorted((a, b) => rank(a) - rank(b))
+    .slice(0, FOLLOW_NOTES_MAX)
+    .map((one) => ({ ...one, message: clip(one.message, FOLLOW_TEXT_MAX) }));
+}

@@ -1,0 +1,113 @@
+/** The reconciler of the VMs that a host builds while the commit of a follow waits. Pure and level-triggered. */
+import { builderOf, buildsFor } from '../../machine/follow/builds.ts';
+import { BUILT_BATCH, type FollowCommand } from '../../machine/follow/commands.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { type AheadBuild, type Change, isChanging } from '../../model/follow.ts';
+import { clusterPins } from '../../model/sources.ts';
+import { pinsFor } from '../../model/vm-pins.ts';
+import type { DriverVm } from '../../ports/driver.ts';
+import type { StandbyAction } from '../../ports/standby.ts';
+import type { Attempts } from '../attempts.ts';
+import { vouchedVm } from '../vm/vouched.ts';
+import { driverVm } from '../vm/want.ts';
+import type { StandbyInput } from './reconcile.ts';
+
+/** A build that may work later fails this often before the cluster hears of it. */
+const QUIET_ATTEMPTS = 3;
+
+/** Why a build has failed. */
+export interface AheadFailure {
+  readonly message: string;
+}
+
+/** Input of a reconciliation. */
+export interface AheadInput extends Pick<StandbyInput, 'state' | 'hostId' | 'nowMs' | 'held' | 'running'> {
+  /** By the name of the VM. The purpose of each is its commit. */
+  readonly failures: Attempts<AheadFailure>;
+}
+
+/** Result of a reconciliation. */
+export interface AheadWork {
+  readonly action: StandbyAction | undefined;
+  readonly reports: FollowCommand<'followBuilt'>[];
+  /** The commit of each VM that this host must build. */
+  readonly wanted: ReadonlyMap<string, string>;
+  /** The VMs whose held runner must stay. It does until its commit ends, also if the VM has moved. */
+  readonly needed: ReadonlySet<string>;
+  /** The VM whose build is in progress and no longer needed. */
+  readonly unwanted: string | undefined;
+}
+
+type Report = FollowCommand<'followBuilt'>['reports'][number];
+
+/** The VM as its step will ask for it, with the sources that it will get then. */
+function comingVm(state: ClusterState, hostId: number, build: AheadBuild): DriverVm {
+  const { name, uid, spec, allocation, hardware } = build;
+  const vm = state.vm(name);
+  const blank = { name, uid, epoch: 0, generation: 1, fenced: false, rebuilds: 0, ...(hardware && { hardware }) };
+  const present: Omit<DriverVm, 'spec' | 'allocation'> = vm ? vouchedVm(state, hostId, vm, driverVm(vm, 0)) : blank;
+  const { made: _made, claimed: _claimed, restore: _restore, pins: own = [], ...rest } = present;
+  const shared = spec.source.kind === 'inline' ? [...own, ...clusterPins(state.cluster?.sources)] : [];
+  const pins = pinsFor(spec, shared);
+  return { ...rest, spec, allocation, ...(pins.length > 0 && { pins }) };
+}
+
+/** The builds of this host whose steps are yet to come. */
+function ownBuilds({ state, hostId }: AheadInput, change: Change): AheadBuild[] {
+  // While the hosts are updated, VMs move away and return.
+  if (change.phase !== 'planned' && change.phase !== 'steps') return [];
+  return buildsFor(change, change.steps.slice(change.applied)).filter((one) => builderOf(state, one) === hostId);
+}
+
+/** What the host must tell the cluster about a build; undefined when the cluster knows it. */
+function reportOf({ hostId, held, failures }: AheadInput, commit: string, build: AheadBuild): Report | undefined {
+  const { name: vm } = build;
+  const known = build.report?.hostId === hostId ? build.report : undefined;
+  if (held.get(vm) === commit) return known?.result === 'built' ? undefined : { vm, result: 'built', message: '' };
+  const failure = failures.of(vm, commit);
+  if (failure === undefined || (failure.retriable && failure.attempts < QUIET_ATTEMPTS)) return undefined;
+  const report = { vm, result: failure.retriable ? 'retrying' : 'failed', message: failure.message } as const;
+  return known?.result === report.result && known.message === report.message ? undefined : report;
+}
+
+/** Runs one reconciliation. Its cost grows with the number of VMs that waiting commits build. */
+export function reconcileAhead(input: AheadInput): AheadWork {
+  const { state, hostId, nowMs, held, running, failures } = input;
+  const wanted = new Map<string, string>();
+  const needed = new Set<string>();
+  const commands: AheadWork['reports'] = [];
+  const due: { build: AheadBuild; commit: string; attempts: number }[] = [];
+  for (const follow of state.table('follow').all()) {
+    if (!isChanging(follow)) continue;
+    const { commit, builds = [] } = follow.change;
+    // The runner of a replaced commit has most of what the next one needs.
+    for (const { name } of builds) needed.add(name);
+    const own = ownBuilds(input, follow.change);
+    for (const { name } of own) wanted.set(name, commit);
+    const missing = own.filter(({ name }) => held.get(name) !== commit);
+    for (const build of missing) {
+      const { name } = build;
+      if (running.has(name) || failures.isWaiting(name, commit, nowMs)) continue;
+      due.push({ build, commit, attempts: failures.of(name, commit)?.attempts ?? 0 });
+    }
+    // Each report writes the whole follow, so good news waits for the last build.
+    const reports = own.flatMap((one) => reportOf(input, commit, one) ?? []).slice(0, BUILT_BATCH);
+    const isThrough = missing.every(({ name }) => failures.of(name, commit) !== undefined);
+    if (reports.some(({ result }) => isThrough || result !== 'built'))
+      commands.push({ type: 'followBuilt', name: follow.name, hostId, commit, reports });
+  }
+  const present = [...running.values()].find((one) => one.type === 'build');
+  const [next] = present === undefined ? due.sort((a, b) => a.attempts - b.attempts) : [];
+  return {
+    action: next && {
+      type: 'build',
+      name: next.build.name,
+      runner: next.commit,
+      vm: comingVm(state, hostId, next.build),
+    },
+    reports: commands,
+    wanted,
+    needed,
+    unwanted: present && wanted.get(present.name) !== present.runner ? present.name : undefined,
+  };
+}

@@ -1,0 +1,113 @@
+/** The hosts and guests that commits have left behind, and which of them can catch up. */
+import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
+import { type Changing, FOLLOWED_OBJECTS_MAX, type Follow, isAmong, type Lag } from '../../model/follow.ts';
+import { type Host, hostLabels } from '../../model/host.ts';
+import { ROLLOUT_HOSTS_MAX } from '../../model/rollout.ts';
+import type { Vm, VmSpec } from '../../model/vm.ts';
+import type { VmSet } from '../../model/vm-set.ts';
+import { findDeclarable } from '../collection/members.ts';
+import { hostsOf } from '../rollout/guard.ts';
+import { setProgress } from '../set/progress.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { hasDrift, isGuest, isUnwell, leftBuild } from './guests.ts';
+import { rolloutOf } from './next.ts';
+
+/** Between two tries to catch up. Each may drain a host. */
+const CATCH_UP: BackoffLimits = [60_000, 86_400_000];
+
+/** Whether a follow may update a host. */
+export function selects({ settings }: Follow, host: Host | undefined): host is Host {
+  if (host === undefined || settings.skipsHosts) return false;
+  return Object.entries(settings.rollout.select ?? {}).every(([key, value]) => hostLabels(host)[key] === value);
+}
+
+/** The build that a user has rolled a guest back from, for as long as the follow respects that. */
+export function heldFrom({ retries, behind }: Follow, guest: Vm | VmSet): VmSpec | undefined {
+  const left = leftBuild(guest);
+  if (left === undefined || left.hasFailed || retries) return undefined;
+  const held = behind?.filter(({ cause }) => cause === 'rollback');
+  // Without drift, the rollback has only ended a change by hand.
+  return hasDrift(guest) || isAmong(held, guest) ? left.spec : undefined;
+}
+
+/** Whether a guest has given up the build of its declaration. */
+function hasGivenUp(guest: Vm | VmSet): boolean {
+  return leftBuild(guest)?.hasFailed === true && hasDrift(guest);
+}
+
+function isBehind(state: ClusterState, follow: Follow, { kind, name, cause, commit, failure }: Lag): boolean {
+  if (kind === 'host') {
+    const host = state.hostByName(name);
+    if (!selects(follow, host) || host.membership === 'leaving' || host.membership === 'lost') return false;
+    const got = follow.hosts.find(({ hostId }) => hostId === host.id)?.commit;
+    return got === undefined || (got !== commit && got !== follow.base);
+  }
+  const guest = findDeclarable(state, { kind, name });
+  if (!isGuest(guest)) return false;
+  if (failure !== undefined) return true;
+  if (cause === 'rollback') return leftBuild(guest)?.hasFailed === false;
+  const isOutdated = guest.kind === 'vmset' && setProgress(state, guest).updated < guest.replicas;
+  return hasGivenUp(guest) || isUnwell(state, guest) || isOutdated;
+}
+
+/** What is still behind. */
+export function lagsOf(state: ClusterState, follow: Follow): Lag[] {
+  return (follow.behind ?? []).filter((one) => isBehind(state, follow, one));
+}
+
+/** The follow with this list of what is behind. */
+export function withLags<T extends Follow>(follow: T, lags: readonly Lag[]): T {
+  const behind = lags.slice(0, ROLLOUT_HOSTS_MAX + FOLLOWED_OBJECTS_MAX);
+  return { ...follow, behind: behind.length === 0 ? undefined : behind };
+}
+
+/** What is behind after a change whose hosts are through. `follow` already has the hosts that have got it. */
+export function lagsAfter({ state, atMs }: Transaction, follow: Changing): Lag[] {
+  const { change, behind = [] } = follow;
+  const { commit, held = [], spared = [] } = change;
+  const rollout = rolloutOf(state, change);
+  const skipped = (rollout ? hostsOf(state, rollout) : []).filter(({ step }) => step === 'skipped');
+  const updated = follow.hosts.flatMap(({ hostId }) => state.host(hostId)?.name ?? []);
+  const known = new Set([...updated, ...behind.flatMap(({ kind, name }) => (kind === 'host' ? name : []))]);
+  const missing = [...known].filter((name) => !change.hosts.includes(name));
+  // A guest that needs no step of this commit may still lack an earlier one.
+  const earlier = behind.filter((one) => one.cause === 'unwell' && !isAmong([...spared, ...held], one));
+  const guests = (some: readonly Pick<Lag | Changing['strays'][number], 'kind' | 'name'>[], cause: Lag['cause']) =>
+    some.flatMap(({ kind, name }) => (kind === 'vm' || kind === 'vmset' ? { kind, name, cause } : []));
+  const found: Pick<Lag, 'kind' | 'name' | 'cause' | 'message'>[] = [
+    ...skipped.map(({ host, message }) => ({ kind: 'host', name: host, cause: 'skipped', message }) as const),
+    ...missing.map((name) => ({ kind: 'host', name, cause: 'missing' }) as const),
+    ...guests([...spared.filter((one) => !isAmong(held, one)), ...earlier], 'unwell'),
+    ...guests(held, 'rollback'),
+  ];
+  const sinceMs = new Map(behind.map((one) => [`${one.kind} ${one.name}`, one.sinceMs]));
+  const lags = found.map((one) => ({ ...one, commit, sinceMs: sinceMs.get(`${one.kind} ${one.name}`) ?? atMs }));
+  return lags.filter((one) => isBehind(state, follow, one));
+}
+
+function canCatchUp(state: ClusterState, follow: Follow, { kind, name, cause }: Lag): boolean {
+  if (kind === 'host') {
+    const host = state.hostByName(name);
+    // A system that somebody has switched to by hand stays until the next commit.
+    const isByHand = follow.hosts.some(({ hostId, runs }) => hostId === host?.id && runs !== undefined);
+    return cause === 'skipped' && host?.reachable === true && !isByHand;
+  }
+  const guest = findDeclarable(state, { kind, name });
+  return cause === 'unwell' && isGuest(guest) && hasGivenUp(guest) && !isUnwell(state, guest);
+}
+
+/**
+ * What can catch up with the last commit that has begun, at the wall-clock time `atMs`: the hosts that are back, or else
+ * one guest that is well again. So the failure of a guest concerns no other.
+ */
+export function dueLags(state: ClusterState, follow: Follow, atMs: number): Lag[] {
+  if (follow.behind === undefined || follow.head === undefined || follow.paused || follow.change) return [];
+  const due = lagsOf(state, follow).filter((one) => {
+    const { commit, failure, tried } = one;
+    const isEarly = tried !== undefined && Math.abs(atMs - tried.atMs) < backoffDelay(tried.times, CATCH_UP);
+    return commit === follow.base && failure === undefined && !isEarly && canCatchUp(state, follow, one);
+  });
+  const hosts = due.filter(({ kind }) => kind === 'host');
+  return hosts.length > 0 ? hosts : due.slice(0, 1);
+}

@@ -1,0 +1,59 @@
+/** Edits of the commit that a follow has on its way. */
+import {
+  type Change,
+  type Changing,
+  FOLLOW_TEXT_MAX,
+  FOLLOWED_OBJECTS_MAX,
+  type Follow,
+  type FollowStep,
+  nextStepOf,
+  type Watched,
+} from '../../model/follow.ts';
+import { referenceText } from '../collection/members.ts';
+import { clip } from '../state/transaction.ts';
+
+/** The follow with some fields of its change replaced. */
+export function changed(follow: Changing, fields: Partial<Change>): Changing {
+  return { ...follow, change: { ...follow.change, ...fields } };
+}
+
+/** The follow with its next step behind it. `undo` takes that step back. */
+export function pastStep(follow: Changing, undo: readonly FollowStep[] = []): Changing {
+  const { change } = follow;
+  if (change.phase === 'stepsBack') return changed(follow, { undo: change.undo.slice(0, -1) });
+  const steps = change.steps.map((step, at) =>
+    at === change.applied ? { ...step, items: step.items.map(({ text: _, ...item }) => item) } : step,
+  );
+  return changed(follow, { steps, applied: change.applied + 1, undo: [...change.undo, ...undo] });
+}
+
+/** The follow with a step for each object of its next step. Undefined if that step has only one. */
+export function withSplitStep(follow: Changing): Changing | undefined {
+  const { phase, steps, applied, undo } = follow.change;
+  const step = nextStepOf(follow.change);
+  if (step === undefined || step.items.length === 1) return undefined;
+  const parts = step.items.map((item) => ({ ...step, items: [item] }));
+  if (phase === 'stepsBack') return changed(follow, { undo: [...undo.slice(0, -1), ...parts] });
+  return changed(follow, { steps: steps.toSpliced(applied, 1, ...parts) });
+}
+
+/** The follow with something that it could not delete or take back. Only the first one is kept. */
+export function withLeftover(follow: Changing, message: string): Changing {
+  return changed(follow, { leftover: follow.change.leftover ?? { message: clip(message, FOLLOW_TEXT_MAX) } });
+}
+
+/** The follow with further guests that its change does not wait for. */
+export function withSpared(follow: Changing, objects: readonly Watched[]): Changing {
+  const guests = objects.flatMap(({ kind, name, isDeleted }) => (isDeleted ? [] : { kind, name }));
+  return guests.length === 0 ? follow : changed(follow, { spared: [...(follow.change.spared ?? []), ...guests] });
+}
+
+/** The follow with some objects noted as strays of its change. */
+export function withStrays(follow: Changing, objects: readonly Omit<Follow['strays'][number], 'commit'>[]): Changing {
+  const all = new Map(follow.strays.map((one) => [referenceText(one), one]));
+  for (const { kind, name, isStopped } of objects) {
+    const key = referenceText({ kind, name });
+    all.set(key, { kind, name, commit: follow.change.commit, isStopped: isStopped ?? all.get(key)?.isStopped });
+  }
+  return { ...follow, strays: [...all.values()].slice(-FOLLOWED_OBJECTS_MAX) };
+}

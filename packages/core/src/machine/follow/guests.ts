@@ -1,0 +1,53 @@
+/** What a follow needs to know about a VM or a set: whether it is well, and whether it has rolled back. */
+import { isHalted, type Vm, type VmSpec } from '../../model/vm.ts';
+import type { VmSet } from '../../model/vm-set.ts';
+import { type Declarable, isDeleting, settingsDigest } from '../collection/members.ts';
+import { isAvailable, setProgress } from '../set/progress.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** Whether an object is a VM or a set, and is not being deleted. */
+export function isGuest(object: Declarable | undefined): object is Vm | VmSet {
+  return (object?.kind === 'vm' || object?.kind === 'vmset') && !isDeleting(object);
+}
+
+/** Whether a VM has a host that the leader does not hear. */
+export function isAway(state: ClusterState, { assignment }: Vm): boolean {
+  return assignment !== null && state.host(assignment.hostId)?.reachable !== true;
+}
+
+/** The VM itself, or the members of a set. */
+export function vmsOf(state: ClusterState, guest: Vm | VmSet): Vm[] {
+  return guest.kind === 'vm' ? [guest] : setProgress(state, guest).places.flatMap(({ vm }) => vm ?? []);
+}
+
+/** Whether a guest should run, and is not ready: it is sick, has no host, its host is away, or its set is incomplete. */
+export function isUnwell(state: ClusterState, object: Declarable | undefined): boolean {
+  if (!isGuest(object) || object.power === 'stopped') return false;
+  if (object.kind === 'vmset') return setProgress(state, object).unavailable > 0;
+  // A guest that has powered itself off has done its work.
+  const isDone = isHalted(object) && object.status.halt?.phase === 'stopped' && !isAway(state, object);
+  return !isDone && !isAvailable(state, object);
+}
+
+/** Whether an object differs from what its last apply has made of it. */
+export function hasDrift(object: Declarable): boolean {
+  return object.collection !== undefined && object.collection.digest !== settingsDigest(object);
+}
+
+/** The build that a guest has left by a rollback. `hasFailed`: n3x has rolled it back, and no user. */
+export interface LeftBuild {
+  readonly spec: VmSpec;
+  readonly hasFailed: boolean;
+}
+
+/** Undefined unless the guest has an earlier build than its newest. */
+export function leftBuild(guest: Vm | VmSet): LeftBuild | undefined {
+  if (guest.kind === 'vmset') {
+    const newest = guest.revisions.at(-1);
+    if (newest === undefined || newest.number === guest.current) return undefined;
+    return { spec: newest.template, hasFailed: newest.outcome === 'failed' };
+  }
+  if (guest.revision?.restores === undefined) return undefined;
+  const newest = guest.revisions?.findLast(({ restores }) => restores === undefined);
+  return newest && { spec: newest.spec, hasFailed: newest.outcome === 'failed' };
+}

@@ -1,0 +1,38 @@
+/** Notes about changes by hand to objects that a follow manages. */
+import { type Declarable, declarationOf } from '../machine/collection/members.ts';
+import { heldFrom } from '../machine/follow/behind.ts';
+import { hasDrift } from '../machine/follow/guests.ts';
+import { inForce } from '../machine/in-force.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { type Follow, UNATTENDED_SINCE } from '../model/follow.ts';
+import type { Note } from '../model/note.ts';
+import type { Vm } from '../model/vm.ts';
+import type { VmSet } from '../model/vm-set.ts';
+
+/** The follow that manages an object. */
+function followOf(state: ClusterState, object: Declarable | undefined): Follow | undefined {
+  const name = object?.collection?.name ?? '';
+  return [...state.table('follow').all()].find(({ collections }) => collections.includes(name));
+}
+
+/** For a VM or set that a user has just rolled back. */
+export function followedRollbackNotes(state: ClusterState, guest: Vm | VmSet): Note[] {
+  const follow = followOf(state, guest);
+  if (follow === undefined || !hasDrift(guest)) return [];
+  const isHeld = inForce(state, UNATTENDED_SINCE) && heldFrom(follow, guest) !== undefined;
+  const effect = isHeld
+    ? `this rollback lasts until a commit changes its build, or until \`n3xctl follow resume ${follow.name}\``
+    : 'its next commit undoes this rollback';
+  return [
+    { code: 'Followed', message: `follow ${follow.name} manages ${guest.name}: ${effect}, so push a fix or a revert` },
+  ];
+}
+
+/** For a change of an object by hand. */
+export function followNotes(state: ClusterState, before: Declarable | undefined, after: Declarable): Note[] {
+  const follow = followOf(state, before);
+  if (follow === undefined || before === undefined || same(declarationOf(before), declarationOf(after))) return [];
+  const message = `follow ${follow.name} manages ${after.name}: its next commit undoes this change, unless you push the change too`;
+  return [{ code: 'Followed', message }];
+}

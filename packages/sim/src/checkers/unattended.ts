@@ -1,0 +1,77 @@
+/** Judges a follow that is left alone, by what the machines run at the end of each week. It needs a run without faults. */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { followProblems } from '@n3x/core/machine/warning/follows';
+import type { Follow } from '@n3x/core/model/follow';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { Violation } from '../world/observer.ts';
+import type { Commit, SimulatedBranch } from '../world/simulated-branch.ts';
+import type { World } from '../world/world.ts';
+import { FOLLOW_ALONE, FOLLOW_BLAME } from './follow-rules.ts';
+import { askedOf, Processes, vmNames } from './followed-guests.ts';
+
+function serialOf(edition: string | undefined): number {
+  return Number(edition?.slice('edition-'.length));
+}
+
+/** Whether every guest of a commit builds and boots. */
+export function isGood({ guests }: Commit): boolean {
+  return [...guests.values()].every(({ flaw }) => flaw === undefined);
+}
+
+/** The rules of weekly commits. */
+export class UnattendedRules {
+  readonly #world: () => World;
+  readonly #branch: SimulatedBranch;
+  readonly #processes: Processes;
+  /** The guest that is sick at times. */
+  readonly #frail: string;
+
+  constructor(world: () => World, branch: SimulatedBranch, frail: string) {
+    this.#world = world;
+    this.#branch = branch;
+    this.#processes = new Processes(world);
+    this.#frail = frail;
+  }
+
+  /** A guest gets an earlier edition only if the later one has a flaw. */
+  applied(changes: readonly ObjectChange[]): void {
+    for (const { name, before, object } of changes) {
+      const from = askedOf(before)?.edition;
+      const to = askedOf(object)?.edition;
+      if (name === this.#frail || !(serialOf(to) < serialOf(from))) continue;
+      const declared = this.#branch.heads.map(({ guests }) => guests.get(name));
+      if (declared.some((one) => one?.flaw !== undefined && one.edition === from)) continue;
+      throw new Violation(FOLLOW_BLAME, `the healthy ${name} is downgraded from ${from} to ${to}`);
+    }
+  }
+
+  /** The hosts and guests that do not run a commit. */
+  lacking(state: ClusterState, { systems, guests }: Commit): string[] {
+    const hosts = [...systems].filter(
+      ([name, system]) => this.#world().host(name)?.system.systems.running.endsWith(`-${system}`) !== true,
+    );
+    const outdated = [...guests].filter(([name, { edition, replicas }]) =>
+      vmNames(name, { edition, tag: '', runs: true, ...(replicas && { replicas }) }).some(
+        (vm) => this.#processes.running(state, vm) !== edition || !this.#processes.wasReady(vm, edition),
+      ),
+    );
+    return [...hosts, ...outdated].map(([name]) => name);
+  }
+
+  /** Call this when a good commit has ended. Only the `excused` may lack it, and the one warning must name them. */
+  needArrived(state: ClusterState, follow: Follow, commit: Commit, excused: readonly string[]): void {
+    const fail = (what: string): never => {
+      throw new Violation(FOLLOW_ALONE, `commit ${commit.id.slice(0, 7)} ${what}`);
+    };
+    const outcome = follow.outcomes.findLast((one) => one.commit === commit.id);
+    if (outcome?.result !== 'deployed') fail(`is good, and was ${outcome?.result}: ${outcome?.message}`);
+    const lacking = this.lacking(state, commit);
+    const wronged = lacking.find((name) => !excused.includes(name));
+    if (wronged !== undefined) fail(`has not reached ${wronged}`);
+    const untold = lacking.find((name) => follow.behind?.some((one) => one.name === name) !== true);
+    const warnings = followProblems(state, follow, this.#world().leader?.clock.wallMs ?? 0).map(({ code }) => code);
+    if (untold !== undefined) fail(`has left ${untold} behind in silence`);
+    if (lacking.length > 0 && warnings.filter((code) => code === 'FollowBehind').length !== 1)
+      fail(`has left something behind, with the warnings ${warnings.join(', ')}`);
+  }
+}
