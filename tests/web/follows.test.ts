@@ -79,5 +79,17 @@ await t.test('a follow shows its commits and drift, and is approved, paused and 
   await me.press('Deploy again');
   await me.press('Resume', 'dialog');
   await until('the follow tries again', PATIENCE_MS, async () => lab.follow.retries === true);
+
+  const db = declaredVm('db', 256, { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] } });
+  const push = (...more: object[]) => lab.push({ objects: [declaredVm('web', 512), ...more], systems: { n1: 'a' } });
+  push(db);
+  lab.apply({ type: 'followApprove', name: 'infra', commit: push() });
+  lab.run();
+  push(db);
+  await me.sees('tr', /n2.*behind.*the commit has no configuration for it/);
+  await me.sees('table[aria-label="Notes"] tr', /vm db.*volume data starts empty/);
+  await me.look('follow-notes');
+  await me.press('Approve');
+  await me.sees('dialog', /gives vm db an empty volume beside a kept one.*volume data starts empty/);
   t.same(me.errors, []);
 });

@@ -35,7 +35,13 @@ t.test('a host builds a system, tries it, and keeps it', { buffered: true }, asy
   t.match(host.system, { running: host.path('old'), next: host.path('old') });
   const spec = { ...SPEC, flake: host.flake('new') };
   t.same(await host.perform({ type: 'build', name: 'r1', createdIndex: 5, spec }), OK);
-  const built = { createdIndex: 5, to: host.path('new'), way: 'live', message: 'only files differ, no packages' };
+  const built = {
+    createdIndex: 5,
+    from: host.path('old'),
+    to: host.path('new'),
+    way: 'live',
+    message: 'only files differ, no packages',
+  };
   t.same(host.system?.built, built);
 
   await tryNew(t, host);

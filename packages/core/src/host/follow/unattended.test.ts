@@ -237,6 +237,20 @@ t.test('a host that somebody has switched, before or at its turn, builds again',
   }
 });
 
+t.test('a host whose reboot a set cannot spare is left behind, and the commit goes on', async (t) => {
+  const lab = deployed();
+  const template = { source: { kind: 'inline' }, placement: { host: 'n1' }, readyTimeoutSeconds: 10 };
+  const set = { kind: 'vmset', name: 'web', replicas: 2, template };
+  lab.push({ objects: [...vms(256, 256, 256), set] }, 10);
+  const uid = lab.state.table('vmset').get('web')?.uid ?? '';
+  for (const ordinal of [0, 1]) lab.apply({ type: 'vmSetStep', name: 'web', uid, step: { type: 'create', ordinal } });
+  lab.run(10);
+  lab.push({ objects: [...vms(512, 256, 256), set], systems: systems('kernel') }, 90);
+  t.same(Object.fromEntries(lab.systems), systems('first', 'kernel'));
+  t.equal(lab.state.vm('vm0')?.spec.memoryMib, 512);
+  t.match(lab.warnings[0], /^FollowBehind: host n1 has been behind for \w+ \(n1 cannot reboot, because /);
+});
+
 t.test('a fix replaces a commit whose guest cannot start', async (t) => {
   const lab = deployed();
   lab.push({ objects: [...vms(256, 256, 256), declaredVm('new', 1_000_000)] }, 10);
