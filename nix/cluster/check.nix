@@ -12,6 +12,8 @@ derivation {
   # n3xctl opens no file that an option names, so nothing must be built for it.
   content = builtins.unsafeDiscardStringContext (builtins.toJSON content);
   passAsFile = [ "content" ];
+  preferLocalBuild = true;
+  allowSubstitutes = false;
   builder = "/bin/sh";
   args = [
     "-ec"

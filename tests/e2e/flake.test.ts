@@ -133,7 +133,7 @@ t.test('an export gives an empty cluster the same export', async (t) => {
   ]);
   await n1.ok(['network', 'create', 'mesh', '--ipv4', '10.8.0.0/24', '--vxlan', 'auto', '--no-wait']);
   const exported = (await ctl('export --nix')).stdout;
-  t.match(exported, /vms.by-hand = {[^}]+}[^}]+nixpkgs = "default";[^}]+extra = /);
+  t.match(exported, /vms.by-hand = {[^}]+}[^}]+nixpkgs = "default";[^}]+extra.spec.source = /);
   const outputs = 'n3x = { version = 1; inherit ((import ./cluster.nix).n3x) collections; };';
   flake.write({ 'cluster.nix': exported }).declare({ outputs });
   t.match(await ctl('apply --flake .', empty), { code: 0, stdout: /cluster: 7 created/ });

@@ -140,7 +140,7 @@ mkdir -p n3xctl/bin
 printf '#!/bin/sh\\nexec "%s" "%s" "$@"\\n' "$NODE" "$N3XCTL" >n3xctl/bin/n3xctl
 chmod +x n3xctl/bin/n3xctl
 check() {
-  visible="/bin /lib /lib64? /usr $N3X $(dirname "$NODE")"
+  visible="/bin /lib /lib64? /usr $CHECKOUT $(dirname "$NODE")"
   if nix flake check --option sandbox-paths "$visible" 2>~/said; then echo passes; else echo fails $(cat ~/said); fi
 }
 git init -q -b main
@@ -170,7 +170,7 @@ ask
 check`;
 
 async function guest(nix: Nix): Promise<void> {
-  const programs = `NODE='${process.execPath}' N3XCTL='${join(ROOT, 'packages/cli/bin/n3xctl.mjs')}'`;
+  const programs = `CHECKOUT='${ROOT}' NODE='${process.execPath}' N3XCTL='${join(ROOT, 'packages/cli/bin/n3xctl.mjs')}'`;
   const printed = await nix.shell(`${programs}\n${COMMITS}`, REPOSITORY);
   const [first = '', passed, readme, motd = '', small = '', checked = '', typo = '', typed = ''] = printed.split('\n');
   match(first, /"attribute":"n3x.guestModules.db"}\],"nixpkgs":"path:[^"]+narHash=[^"]+","microvm":"path:/);

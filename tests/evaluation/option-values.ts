@@ -146,7 +146,7 @@ const REFUSED: readonly (readonly [lines: string, error: RegExp])[] = [
   [vm('flake = ".#nope";'), /`flake`: this flake has no nixosConfigurations.nope$/],
   [vm('flake = ".?submodules=1#db";'), /`flake`: the path .\?submodules=1 means nothing on a host: write .#NAME/],
   [vm('flake = "."; volumes.data.size = 64;'), /`flake` defines the whole guest and cannot go with `volumes`$/],
-  ['vms.a.after = "b"; vms.b.after = "a";', /vms.a: .*\bb\b/],
+  ['vms.a.after = "b"; vms.b.after = "a";', /vms.a: .*`after`/],
   [network('allow.sql = { to = "vm:db"; from = [ ]; };'), /`allow.sql`: `from` is empty/],
   [schedule('at = "daily"; keep = 3;'), /`at`: "daily" is no time of the day/],
   [schedule('at = "25:00"; keep = 3;'), /`at`: "25:00" is no time of the day/],

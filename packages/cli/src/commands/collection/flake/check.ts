@@ -18,6 +18,7 @@ import type { VmSpec } from '@n3x/core/model/vm';
 import { hasOwnCode } from '@n3x/core/model/vm-data';
 import type { Terminal } from '../../../terminal/terminal.ts';
 import { type Collection, guestSpec, readCollections } from './collections.ts';
+import { withOptionNames } from './option-types.ts';
 import { flakeGroups, type Group } from './options.ts';
 import { wrongFlake } from './programs.ts';
 
@@ -49,14 +50,16 @@ function problemOf(object: Declaration): string | undefined {
     : undefined;
 }
 
-function refuseCycles(collections: readonly Collection[]): void {
+function refuseCycles(groups: readonly Group[], collections: readonly Collection[]): void {
+  const options = groups.flatMap((group) => (group.kind === 'vm' ? group.options : []));
   const all = collections.flatMap(({ objects }) => objects);
   const specs = new Map(all.flatMap((one) => [guestSpec(one) ?? []].flat().map((spec) => [one.name, spec] as const)));
   const after = (name: string) => [specs.get(name) ?? []].flat().flatMap((spec) => predecessorNames(name, spec));
   for (const { objects, places } of collections) {
     for (const { kind, name } of objects.filter(guestSpec)) {
       const cycle = chainTo(after(name), (one) => one === name, after);
-      if (cycle !== undefined) throw wrongFlake(`${places.get(`${kind} ${name}`)}: ${cycleText(name, cycle)}`);
+      if (cycle !== undefined)
+        throw wrongFlake(`${places.get(`${kind} ${name}`)}: ${withOptionNames(cycleText(name, cycle), options)}`);
     }
   }
 }
@@ -66,7 +69,7 @@ export async function checkedCollections(groups: readonly Group[], content: unkn
   const source = { here: REFERENCES, there: REFERENCES };
   const present = { existing: [], imageBytes: {}, problemOf };
   const { collections = [] } = await readCollections({ evaluate: async () => content }, groups, source, present);
-  refuseCycles(collections);
+  refuseCycles(groups, collections);
   return collections;
 }
 
