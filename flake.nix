@@ -38,6 +38,7 @@
       nixosModules.default = ./nix/module.nix;
       nixosModules.guest-secrets = ./nix/guest-secrets.nix;
       nixosModules.guest-live = ./nix/guest-live.nix;
+      nixosModules.guest-switch = ./nix/guest-switch.nix;
       nixosModules.guest-web = ./nix/guest-web.nix;
       nixosModules.installer = ./nix/provision/installer.nix;
       nixosModules.class = ./nix/provision/class.nix;

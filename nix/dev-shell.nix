@@ -19,6 +19,8 @@
   openipmi,
   btrfs-progs,
   e2fsprogs,
+  erofs-utils,
+  squashfsTools,
   xfsprogs,
   bubblewrap,
   dosfstools,
@@ -50,6 +52,8 @@ mkShell {
     openipmi
     btrfs-progs
     e2fsprogs
+    erofs-utils
+    squashfsTools
     xfsprogs
     bubblewrap
     dosfstools

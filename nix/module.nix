@@ -113,6 +113,10 @@ let
         # File systems of volumes, and the extents and flags of their images.
         pkgs.e2fsprogs
         pkgs.dosfstools
+        # Packs the store paths that a guest needs for a switch, if necessary from its store disk.
+        pkgs.gnutar
+        pkgs.erofs-utils
+        pkgs.squashfsTools
         # Makes holes in copies of volumes.
         pkgs.util-linux
       ]

@@ -4,12 +4,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
 import { SECRETS_MODULE } from '@n3x/core/guest/secrets';
+import { OWN_FLAKE_MODULE } from '@n3x/core/guest/switch-module';
 import './operations.ts';
 import { ROOT } from './reporting/suites.ts';
 
 const FILES = {
   'nix/guest-live.nix': LIVE_MODULE,
   'nix/guest-secrets.nix': SECRETS_MODULE,
+  'nix/guest-switch.nix': OWN_FLAKE_MODULE,
 };
 
 /** Each of these tests makes a text to compare a file with. With `N3X_REWRITE=1`, it first writes that file. */

@@ -87,6 +87,12 @@ have mcopy || need 'mtools' mtools
 have xorriso || need 'xorriso' xorriso
 ! have apt-get || [ -d /usr/lib/systemd/boot/efi ] || need 'systemd-boot' systemd-boot-efi
 case " $* " in *' --suite '* | *debian*) ! have apt-get || [ -x /usr/sbin/debootstrap ] || need 'debootstrap' debootstrap ;; esac
+# Store disks, from which a guest gets the paths for a switch.
+case " $* ${N3X_SETUP:-}" in *' --suite '* | *switch* | *bench)
+  have mkfs.erofs || need 'erofs-utils' erofs-utils
+  have mksquashfs || need 'squashfs-tools' squashfs-tools
+  ;;
+esac
 case "$qemu $* " in *x86_64*' --suite '* | *x86_64*cluster-test*) ! have apt-get || have syslinux || need 'syslinux' syslinux ;; esac
 case " $* " in *' --suite '* | *smart*) have smartctl || [ -x /usr/sbin/smartctl ] || need 'smartctl' smartmontools ;; esac
 case " $* " in *' --suite nightly '*) have qemu-system-aarch64 || need 'QEMU for arm64' qemu-system-arm ;; esac

@@ -44,6 +44,7 @@ const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   'tests/e2e/disk-faults': ['acceptance', 'heavy'],
   'tests/e2e/gate': ['gate', 'heavy'],
   'tests/e2e/single-files/debian.test.ts': ['acceptance', 'heavy'],
+  'tests/e2e/switching.test.ts': ['acceptance', 'heavy'],
   'tests/e2e/upgrade-b6bebde5.test.ts': ['acceptance', 'heavy'],
   'tests/e2e/upgrade.test.ts': ['acceptance', 'heavy'],
   'tests/evaluation': ['gate', 'light'],

@@ -5,7 +5,7 @@ import { allFiles, read, withoutComments } from './sources.ts';
 /** Files that read the words of another program, which gives no code. */
 const FOREIGN: Readonly<Record<string, readonly string[]>> = {
   Nix: ['nix-build.ts', 'nix-failure.ts', 'nix-output.ts', 'flake/programs.ts', 'configuration.ts'],
-  'NixOS, its boot loaders and systemd': ['change.sh', 'boot-loader.ts'],
+  'NixOS, its boot loaders and systemd': ['read-activation.sh', 'boot-loader.ts'],
   ssh: ['ssh-ports.ts'],
   Git: ['git-branch.ts'],
   'qemu-img': ['confine.ts', 'qemu-img.ts'],

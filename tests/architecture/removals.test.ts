@@ -18,6 +18,7 @@ const IN_DAEMON: Removals = {
     'drivers/storage/images/image-store.ts': 1,
     'drivers/storage/images/image-work.ts': 2,
     'drivers/storage/images/intake/convert.ts': 1,
+    'drivers/vm/switch/new-paths.ts': 1,
     'follow/git-branch.ts': 1,
     'nix/nix-build.ts': 1,
     'single-files/appliance.ts': 1,
@@ -37,7 +38,7 @@ const IN_DAEMON: Removals = {
     'drivers/standby/standby-driver.ts': 3,
     'drivers/system/arming.ts': 1,
     'drivers/vm/build/standby-builds.ts': 1,
-    'drivers/vm/vm-actions.ts': 1,
+    'drivers/vm/vm-actions.ts': 2,
   },
   'a user has named it': { 'drivers/vm/kept-data.ts': 1 },
 };
@@ -59,6 +60,7 @@ const ELSEWHERE: Removals = {
     'packages/cli/src/tofu/plugin/server.ts': 1,
   },
   "n3xd's clone of a branch, removed by the user that runs Git": { 'packages/agent/src/follow/git-branch.ts': 1 },
+  'its own stage in the memory of a guest': { 'packages/agent/src/drivers/vm/switch/guest-switch.sh': 2 },
   'dead links, and its own earlier copy of a removed member of etcd': {
     'packages/cli/src/commands/k3s/k3s-node.sh': 2,
   },

@@ -50,6 +50,7 @@ import { benchSimulator } from './simulator.ts';
 import { benchSingleFiles } from './single-files.ts';
 import { benchSnapshots } from './snapshots.ts';
 import { benchStandby } from './standby.ts';
+import { benchSwitching } from './switching.ts';
 import { etcdVersion } from './systems/etcd-cluster.ts';
 import { benchTofu } from './tofu.ts';
 import { benchTraces } from './traces.ts';
@@ -104,6 +105,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   simulator: benchSimulator,
   snapshots: benchSnapshots,
   standby: benchStandby,
+  switching: onCluster(benchSwitching),
   tofu: benchTofu,
   traces: benchTraces,
   turns: onCluster(benchTurns),

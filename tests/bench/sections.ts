@@ -25,6 +25,11 @@ export const SECTIONS = {
     about: 'The tiny guest, whose runner or template Nix has built before. Medians of seven.',
     hidden: /in times of/,
   },
+  switching: {
+    title: 'An update without a reboot',
+    about:
+      "One service changes in an emulated guest with Debian's systemd and a small store disk, whose `switch-to-configuration` is a double. The times begin after the build, and include the wait for failing units. Medians of three.",
+  },
   faults: {
     title: 'Failover of VMs',
     about:

@@ -95,7 +95,7 @@ function folderItem(folder: string): Item {
 }
 
 /** The modules for guests from users' flakes. */
-const MODULES = ['guest-secrets', 'guest-live'].map(
+const MODULES = ['guest-secrets', 'guest-live', 'guest-switch'].map(
   (name): Item => ({
     name: `module/${name}`,
     sources: ['flake.nix', `nix/${name}.nix`],

@@ -5,6 +5,7 @@ import { collisionItems } from './collisions.ts';
 import { exampleItems } from './examples.ts';
 import { flakeItems } from './flake.ts';
 import { guestBootItems } from './guest-boot.ts';
+import { guestSwitchItems } from './guest-switch.ts';
 import { guestItems } from './guests.ts';
 import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
@@ -23,6 +24,7 @@ const PROVIDERS: readonly (() => readonly Item[])[] = [
   exampleItems,
   guestItems,
   guestBootItems,
+  guestSwitchItems,
   webItems,
   collectionItems,
   microvmVmsItems,

@@ -186,7 +186,7 @@ export const OTHER_FIELDS: Readonly<Record<string, readonly string[]>> = {
     'sharedStorage',
     'disposable',
   ],
-  'it matters only for a NixOS guest with systemd, which the lab does not have': ['switch'],
+  'tests/e2e/switching.test.ts takes a switched guest through a live migration and a failover': ['switch'],
   'the lab has no other hypervisor, no device and no KVM': [
     'source.hypervisor',
     'source.devices',

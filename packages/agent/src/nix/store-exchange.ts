@@ -256,8 +256,8 @@ async function query(options: StoreOptions, args: readonly string[], paths: read
   return found;
 }
 
-/** Each path comes after its references. */
-async function closureOf(options: StoreOptions, roots: readonly string[]): Promise<string[]> {
+/** Each path comes after its references. Rejects when one is not there. */
+export async function closureOf(options: StoreOptions, roots: readonly string[]): Promise<string[]> {
   return [...new Set(await query(options, ['--query', '--requisites'], roots))];
 }
 

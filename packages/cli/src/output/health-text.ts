@@ -52,6 +52,12 @@ export function careFields(vm: VmView): [string, string | undefined][] {
     ['Healthy when', healthText(spec)],
     ['Restart', restartText(spec)],
     ['Restarted', again === undefined ? undefined : `${again} lately, because its process had ended`],
+    ['Updates', spec.switch && 'switch in place where possible'],
+    [
+      'Had to reboot',
+      status.rebootCause &&
+        `for generation ${status.rebootCause.generation}, because ${printable(status.rebootCause.message)}`,
+    ],
     ['Stop within', `${spec.stopTimeoutSeconds}s`],
     ['Last stop', status.killed === undefined ? undefined : killedText(vm, status.killed)],
   ];

@@ -223,6 +223,11 @@ function interfaceFields(vm: VmView): (readonly [string, string])[] {
   });
 }
 
+function switchedText({ switchedRunner, currentRunner, switching }: VmView['status']): string | undefined {
+  if (switchedRunner === undefined) return undefined;
+  return `${switchedRunner === currentRunner ? 'the runner above' : switchedRunner}${switching ? '; its last switch is not confirmed' : ''}`;
+}
+
 function bootedText(status: VmView['status']): string | undefined {
   if (status.bootedRunner === undefined) return undefined;
   return status.bootedRunner === status.currentRunner ? 'the same' : status.bootedRunner;
@@ -321,6 +326,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ['PID', status.pid === undefined ? undefined : String(status.pid)],
     ['Runner', status.currentRunner],
     ['Booted', bootedText(status)],
+    ['Switched to', switchedText(status)],
     ['Warning', status.foreignRunner && `it ${foreignRunnerText(vm.name)}`],
     ['Set', vm.memberOf === undefined ? undefined : `${vm.memberOf.set}, revision ${vm.memberOf.template}`],
     ['Build', buildText(vm)],

@@ -2,6 +2,7 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/boot-limits';
 import { CHANGING_KEYS } from '@n3x/core/model/guest-keys';
+import { SWITCHING } from '@n3x/core/model/switching';
 import { reasonText } from '../output/vm-text.ts';
 import { vmWork } from '../sdk/texts/work.ts';
 
@@ -89,7 +90,8 @@ function checkStatus(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalState 
 }
 
 function checkUpdated({ phase, status }: VmView): GoalState | undefined {
-  if ([CHANGING_CDROM, CHANGING_KEYS].includes(status.reason)) return { type: 'waiting', text: status.message };
+  if ([CHANGING_CDROM, CHANGING_KEYS, SWITCHING].includes(status.reason))
+    return { type: 'waiting', text: status.message };
   if (status.reason === CDROM_FAILED) return { type: 'failed', text: status.message, log: 'console' };
   return phase === 'running' ? { type: 'reached' } : undefined;
 }

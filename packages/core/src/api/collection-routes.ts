@@ -98,7 +98,7 @@ const plannedSchema = z.object({
   fields: changedFieldsSchema,
   /** Whether something other than an apply has changed its settings. */
   drift: z.boolean(),
-  /** Whether a guest restarts. */
+  /** Whether a guest restarts, or may have to if it cannot switch. */
   restarts: z.boolean(),
   /** The consequences, or the reason for a refusal. */
   notes: z.array(z.string()),

@@ -18,7 +18,13 @@ import { levelOf, type NoteCode } from '../model/note.ts';
 import { vmVolumes } from '../model/vm.ts';
 
 /** The steps of a commit show when it takes effect, and the follow itself makes the change. */
-const NEEDLESS: ReadonlySet<string> = new Set<NoteCode>(['NoRestart', 'AtNextStart', 'GuestRestarts', 'Followed']);
+const NEEDLESS: ReadonlySet<string> = new Set<NoteCode>([
+  'NoRestart',
+  'AtNextStart',
+  'GuestRestarts',
+  'GuestSwitches',
+  'Followed',
+]);
 const EMPTY: NoteCode = 'VolumeStartsEmpty';
 const UNDONE: NoteCode = 'RollbackUndone';
 

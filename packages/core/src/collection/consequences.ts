@@ -45,7 +45,7 @@ export function addConsequences(state: ClusterState, planned: Planned, before: D
   const after = findDeclarable(state, planned);
   if (after === undefined || !['create', 'change'].includes(planned.action)) return;
   const effects = before !== undefined && 'uid' in before && 'uid' in after ? effectsOn(state, before, after) : [];
-  planned.restarts = effects.some(({ code }) => code === 'GuestRestarts');
+  planned.restarts = effects.some(({ code }) => code === 'GuestRestarts' || code === 'GuestSwitches');
   const added = before?.kind === 'vm' && after.kind === 'vm' ? addedVolumeNotes(before.spec, after.spec) : [];
   addNotes(planned, [...effects, ...added, ...notesOn(state, before, after)]);
 }

@@ -21,11 +21,10 @@ in
 const FAILURE_MESSAGE = 'd9b373ed55a64feb8242e02dbe79a49c';
 
 /**
- * Prints the failed units after the boot, and then at each change. A service that waits for its restart after an error, or
- * fails again and again, counts too, because it may never reach the state `failed`. After the boot, it has 30 seconds to
- * recover. The script opens the console for each line, because getty hangs up on all who have it open.
+ * Shell functions that print units, a line each. For `failed_since SECONDS`, a service that waits for its restart after an error,
+ * or has failed again and again since then, counts too, because it may never reach the state `failed`.
  */
-export const UNITS_SCRIPT = `units_in() {
+export const UNITS_FUNCTIONS = `units_in() {
   systemctl list-units --state="$1" --plain --full --no-legend | while read -r unit _; do
     [ "$(systemctl show --property=Result --value -- "$unit")" = success ] || printf '%s\\n' "$unit"
   done
@@ -33,6 +32,15 @@ export const UNITS_SCRIPT = `units_in() {
 failures_since() {
   journalctl --quiet --boot --since="@$1" --output=cat --output-fields=UNIT _PID=1 MESSAGE_ID=${FAILURE_MESSAGE} || true
 }
+failed_since() {
+  { units_in failed,auto-restart; failures_since "$1" | sort | uniq -d; } | sort -u
+}`;
+
+/**
+ * Prints the failed units after the boot, and then at each change. After the boot, a service has 30 seconds to recover. The
+ * script opens the console for each line, because getty hangs up on all who have it open.
+ */
+export const UNITS_SCRIPT = `${UNITS_FUNCTIONS}
 timeout 100 systemctl is-system-running --wait >/dev/null || true
 for _ in $(seq 6); do
   sleep 5
@@ -41,7 +49,7 @@ for _ in $(seq 6); do
 done
 last=unknown
 while true; do
-  now=$({ units_in failed,auto-restart; failures_since "$since" | sort | uniq -d; } | sort -u | sed -n 1,${FAILED_UNITS_MAX}p | paste -sd ' ')
+  now=$(failed_since "$since" | sed -n 1,${FAILED_UNITS_MAX}p | paste -sd ' ')
   [ "$now" = "$last" ] || printf '${UNITS_MARK} [%s]\\n' "$now" >/dev/console
   last=$now
   sleep 15

@@ -33,6 +33,7 @@ t.test('a flake has its inputs, its modules in their order, and the options of i
     'panic',
     '0-my-module',
     'agent',
+    'switch',
     'user-ids',
   ];
   t.same(Object.keys(files), ['n3x-settings', ...modules.map((name) => `modules/${name}.nix`), 'flake.nix']);

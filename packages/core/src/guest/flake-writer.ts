@@ -39,6 +39,7 @@ import {
 import { SECRETS_MODULE } from './secrets.ts';
 import { guestFiles, portsOfFirewalld, SETTINGS_DISK, SETTINGS_MODULE, settingsDisk } from './settings.ts';
 import { DEFAULTS_MODULE, IDENTITY_MODULE } from './shared-system.ts';
+import { SWITCH_MODULE } from './switch-module.ts';
 import { idKeepers, USER_IDS_MODULE } from './user-ids.ts';
 import { AGENT_MODULE, mountOptions, PRIVATE_DIRECTORIES_MODULE } from './volume-care.ts';
 
@@ -92,8 +93,6 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
   };
   const mounts = labelledMounts(source.volumes, input.volumes);
   const isMounting = source.volumes.some(({ mountPoint }) => mountPoint !== undefined);
-  // Its port is a device, which the first revision has only for snapshots.
-  const getsAgent = isMounting || (hardwareOf(input) !== FIRST_HARDWARE && hasRoomForSettings(input.spec));
   const keepers = idKeepers(source.volumes);
   const routes = routeCommands(source, input.allocation);
   const isEmulated = guestSystem(input) !== input.system;
@@ -123,11 +122,19 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     ...(input.spec.secrets === undefined ? [] : [file('secrets', SECRETS_MODULE)]),
     ...(usedDevices(input.spec).length === 0 ? [] : [file('devices', devicesModule(input.spec))]),
     ...(isMounting ? [mountOptions(source.volumes)] : []),
-    ...(source.hypervisor === 'qemu' && getsAgent ? [file('agent', AGENT_MODULE)] : []),
+    ...(hasAgentPort(input) ? [file('agent', AGENT_MODULE), file('switch', SWITCH_MODULE)] : []),
     ...(keepers.length === 0 ? [] : [file('user-ids', USER_IDS_MODULE, nixValue(keepers, '          '))]),
   ];
   files['flake.nix'] = flakeText(input, inputs, modules, outputs);
   return { files, unsupported: findUnsupported(input.spec) };
+}
+
+/** Whether a generated guest gets n3x's agent. Its port is a device, which the first revision has only for snapshots. */
+export function hasAgentPort(vm: Pick<FlakeInput, 'spec' | 'hardware'>): boolean {
+  const { hypervisor, volumes } = inlineOf(vm);
+  if (hypervisor !== 'qemu') return false;
+  const isMounting = volumes.some(({ mountPoint }) => mountPoint !== undefined);
+  return isMounting || (hardwareOf(vm) !== FIRST_HARDWARE && hasRoomForSettings(vm.spec));
 }
 
 function guestSystem({ spec, system }: FlakeInput): NixSystem {

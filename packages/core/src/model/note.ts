@@ -8,6 +8,7 @@ export const NOTE_LEVELS = {
   NoRestart: 'effect',
   AtNextStart: 'effect',
   GuestRestarts: 'warning',
+  GuestSwitches: 'effect',
 
   KeysDelayed: 'warning',
   KeysStay: 'warning',

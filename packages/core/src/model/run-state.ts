@@ -64,3 +64,8 @@ export function isCrash(runState: string | undefined): boolean {
   if (runState === POWERED_OFF) return true;
   return runState !== undefined && runState !== 'running' && standstillOf(runState).reason === CRASHED;
 }
+
+/** Whether a status has the reason of a guest that has failed to boot. */
+export function hasFailedToBoot({ reason }: { readonly reason: string }): boolean {
+  return reason === 'NotReadyInTime' || reason === EMERGENCY_MODE;
+}

@@ -431,6 +431,13 @@ export function buildGeneration(vm: Pick<Vm, 'revision' | 'portsGeneration' | 'r
   return Math.max(vm.revision?.generation ?? 1, vm.portsGeneration ?? 1, vm.renamed?.generation ?? 1);
 }
 
+/** The status without the process and the runners, for a VM that is taken off its host. */
+export function withoutProcess(status: VmStatus): VmStatus {
+  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...rest } = status;
+  const { switchedRunner: _switched, switching: _switching, ...others } = rest;
+  return others;
+}
+
 /** Whether its host may still have it under an earlier name. The host reports no later generation until that is gone. */
 export function isRenaming({ assignment, renamed, status }: Vm): boolean {
   return assignment !== null && status.observedGeneration < (renamed?.generation ?? 0);

@@ -131,3 +131,20 @@ t.test('a dry run names the cause of a restart in the words of the manual', asyn
   const spec = sampleSpec({ ...db.spec, source: { kind: 'inline', interfaces: [{ type: 'user' }], forwards } });
   t.match(effectNotes(db, { ...db, spec }), [{ message: /because of (networks, )?ports(, networks)?$/ }]);
 });
+
+t.test('a dry run says whether a guest with --switch will restart', async (t) => {
+  const { db } = new DataCluster({ source: { kind: 'inline' } });
+  const running = { ...db, hardware: 3, status: { ...db.status, phase: 'running' as const, failedUnits: [] } };
+  const said = (changes: object, before: typeof db = running) =>
+    effectNotes(before, { ...before, spec: sampleSpec({ ...db.spec, switch: true, ...changes }) }, true)
+      .map(({ code, message }) => `${code}: ${message}`)
+      .join();
+  const source = (fields: object) => ({ source: { ...db.spec.source, ...fields } });
+  const modules = [{ kind: 'text', name: 'web', text: '{ }' }];
+  t.match(said(source({ modules })), /^GuestSwitches: rebuilds and switches in place, /);
+  t.equal(said({ ...source({ modules }), memoryMib: 777 }), 'GuestRestarts: rebuilds and restarts, because of memory');
+  t.match(said(source({ nixpkgs: 'github:NixOS/nixpkgs' })), /^GuestRestarts: .* unless the other nixpkgs/);
+  t.match(said({}, { ...running, hardware: 1 }), /^GuestRestarts: .* no port for a guest agent/);
+  const { failedUnits: _, ...older } = running.status;
+  t.match(said({}, { ...running, status: older }), /^GuestRestarts: .* its present build cannot switch$/);
+});

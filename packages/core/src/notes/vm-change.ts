@@ -1,16 +1,19 @@
 /** What a change of a VM or a set does to its guests. */
 
 import { assert } from '../base/assert.ts';
-import { firstFew } from '../base/first-few.ts';
+import { hasAgentPort } from '../guest/flake-writer.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { buildCauses, changedSettings, specChanges } from '../machine/vm/spec-changes.ts';
+import { buildCauses, causesText, changedSettings, rebootCauses, specChanges } from '../machine/vm/spec-changes.ts';
 import { isMachineVolume } from '../model/boot-limits.ts';
 import { usedDevices } from '../model/device-uses.ts';
 import { haveSameKeys, keysOf, keysWithout, setsKeysAtBoot } from '../model/guest-keys.ts';
+import { NEWEST_HARDWARE } from '../model/hardware-revision.ts';
 import type { Note } from '../model/note.ts';
+import { hasFailedToBoot } from '../model/run-state.ts';
 import { keysText } from '../model/ssh-key.ts';
+import { switchObstacle } from '../model/switching.ts';
 import { bootOf, type Vm, type VmSpec, vmFailover, vmVolumes } from '../model/vm.ts';
 import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/vm-set.ts';
 import type { VmVolume } from '../model/volume.ts';
@@ -18,20 +21,6 @@ import { followedRollbackNotes } from './followed.ts';
 import { endedProtections } from './protections.ts';
 import { replacedVmLists } from './replaced-lists.ts';
 import { startOrderNotes } from './start-order.ts';
-
-/** Most fields that the note of a restart names. */
-const CAUSES_NAMED = 4;
-/** The words for fields whose names users do not know from the flags. */
-const CAUSE_WORDS: Readonly<Record<string, string>> = {
-  forwards: 'ports',
-  interfaces: 'networks',
-  memoryMib: 'memory',
-};
-
-function causeText(path: string): string {
-  const field = path.replace(/^source\.(boot\.)?/, '');
-  return CAUSE_WORDS[field] ?? field;
-}
 
 /** The spec of a VM, or the current template of a set. */
 export function specOf(object: Vm | VmSet): VmSpec {
@@ -160,9 +149,32 @@ export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = fal
   if (!hasGuests || before.power === 'stopped' || after.power === 'stopped')
     return [{ code: 'AtNextStart', message: 'takes effect at the next start' }];
   const pace = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
-  const why =
-    causes.length === 0 ? 'if the new build differs' : `because of ${firstFew(causes.map(causeText), CAUSES_NAMED)}`;
-  return [{ code: 'GuestRestarts', message: `rebuilds and restarts${pace}, ${why}` }];
+  const restarts = (why: string): Note[] => [
+    { code: 'GuestRestarts', message: `rebuilds and restarts${pace}, ${why}` },
+  ];
+  if (next.switch !== true)
+    return restarts(causes.length === 0 ? 'if the new build differs' : `because of ${causesText(causes)}`);
+  const fixed = rebootCauses(old, next);
+  if (fixed.length > 0) return restarts(`because of ${causesText(fixed)}`);
+  const obstacle = switchObstacle(next) ?? (before.kind === 'vm' ? guestObstacle(before) : undefined);
+  if (obstacle !== undefined) return restarts(`because ${obstacle}`);
+  if (causes.includes('source.nixpkgs'))
+    return restarts('unless the other nixpkgs has the same kernel, initrd and QEMU');
+  const message = `rebuilds and switches${pace || ' in place'}, and restarts only for another kernel, initrd, mount or machine`;
+  return [{ code: 'GuestSwitches', message }];
+}
+
+/** Why this guest cannot switch now, as far as its status shows. */
+function guestObstacle(vm: Vm): string | undefined {
+  const { status, spec } = vm;
+  if (status.runState !== undefined) return `its guest stands still (${status.runState})`;
+  if (hasFailedToBoot(status)) return 'its guest is not ready';
+  if (spec.source.kind === 'flake') return undefined;
+  if (!hasAgentPort(vm))
+    return `it has no port for a guest agent, which needs --hardware ${NEWEST_HARDWARE} and a free slot`;
+  // Generated guests have reported their units for as long as they can switch.
+  const isOld = status.phase === 'running' && status.failedUnits === undefined;
+  return isOld ? 'its present build cannot switch' : undefined;
 }
 
 /** How a guest comes to use a larger volume. */

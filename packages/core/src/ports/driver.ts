@@ -20,6 +20,7 @@ import type { Need } from '../model/vm-pins.ts';
 import type { AttachedVolume } from '../model/volume.ts';
 import type { Incoming, LiveAction, Transfer } from './live.ts';
 import type { Mark } from './mark.ts';
+import type { ObservedSwitch, SwitchAction } from './switch.ts';
 
 /** Most restart times that a driver keeps per VM. */
 export const AGAIN_KEPT = 64;
@@ -61,6 +62,8 @@ export interface DriverVm {
   readonly flakePin?: Pin;
   /** Set for a live move: even a runner that n3xd writes itself must be the one in `made`. */
   readonly isExact?: true;
+  /** With `isExact`: the runner that a switched guest has booted. If this host can get it, it becomes `oldRunner`. */
+  readonly booted?: string;
   /**
    * Versions for the flake that n3x writes: of the previous build, the VM's set or the cluster. For one with `agentId`,
    * here or in `claimed`, the host must read the reference itself, and fail if it finds another version.
@@ -130,6 +133,7 @@ export type DriverAction =
       readonly incoming?: Incoming;
     }
   | LiveAction
+  | SwitchAction
   /** Begin to set the keys of its running guest through the agent. This waits for no guest: `ObservedVm.keys` has the result. */
   | { readonly type: 'keys'; readonly name: string; readonly uid: string; readonly wanted: WantedKeys }
   /** Change the CD-ROMs of its process, if it has one. The images are on this host. */
@@ -214,6 +218,9 @@ export interface ObservedVm {
   readonly leftBy?: string;
   readonly currentRunner?: string;
   readonly bootedRunner?: string;
+  /** The runner before `currentRunner`, which is protected from garbage collection too. Only given without a process. */
+  readonly oldRunner?: string;
+  readonly lastSwitch?: ObservedSwitch;
   /** The hypervisor's process. It was verified that the driver started it. */
   readonly process?: { readonly pid: number; readonly startedAtMs: number };
   /** Whether the guest has been ready since its process started. */

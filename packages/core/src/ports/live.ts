@@ -10,6 +10,8 @@ import type { PartRef } from './snapshots.ts';
  */
 export interface Incoming {
   readonly sourceId: number;
+  /** Set for a guest that has switched to the system of `current`. The process starts from this runner, which is `oldRunner`. */
+  readonly booted?: string | undefined;
   /** By uid of a volume: the room that it takes, and a snapshot on this host from which its copy may begin. */
   readonly copies: Readonly<Record<string, { readonly usedBytes: number; readonly base: PartRef | undefined }>>;
 }

@@ -19,7 +19,7 @@ import type { Host } from '../model/host.ts';
 import { canTakeOver } from '../model/mirror.ts';
 import { withoutMove } from '../model/move.ts';
 import type { Stored } from '../model/stored-backup.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import { type Vm, vmVolumes, withoutProcess } from '../model/vm.ts';
 import { TARGETS_MAX } from '../model/vm-backups.ts';
 import { leavesDataBehind } from '../model/vm-data.ts';
 import type { VmVolume } from '../model/volume.ts';
@@ -59,7 +59,7 @@ function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
   const volumes = vmVolumes(vm).map(
     (one): VmVolume => (hasLost(spare, one) ? { ...bare(tx, one), origin: { type: 'outside' } } : one),
   );
-  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
+  const status = withoutProcess(vm.status);
   // No backup has such disks, and a start would make empty ones.
   const power = leavesDataBehind(vm) ? 'stopped' : vm.power;
   const phase = leavesDataBehind(vm) ? 'lost' : power === 'running' ? 'pending' : 'stopped';

@@ -54,6 +54,7 @@ import { SOURCE_MUTATIONS } from './sources.ts';
 import { STANDBY_MUTATIONS } from './standby.ts';
 import { START_ORDER_MUTATIONS } from './start-order.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
+import { SWITCH_MUTATIONS } from './switches.ts';
 import { UPKEEP_MUTATIONS } from './upkeep.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
 import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
@@ -116,6 +117,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PROTECTED_MUTATIONS,
   ...CLONE_MUTATIONS,
   ...START_ORDER_MUTATIONS,
+  ...SWITCH_MUTATIONS,
   ...FOLLOW_MUTATIONS,
   ...OWN_DATA_MUTATIONS,
 ];

@@ -14,6 +14,7 @@ import { isUnderWay } from '@n3x/core/ports/live';
 import { GuestMemory } from '../checkers/guest-memory.ts';
 import { checkLivePromise } from '../checkers/live-promise.ts';
 import { SameHardware } from '../checkers/same-hardware.ts';
+import { checkSwitchedMove } from '../checkers/switches.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import { processorOf } from '../world/processors.ts';
@@ -135,6 +136,7 @@ export class LiveParts implements Parts {
     this.#transfers = new SimulatedTransfers(world, random.fork('transfers'), {
       staged: (stage, source, target) => {
         if (stage === 'waiting') checkLivePromise(source, target);
+        if (stage === 'waiting') checkSwitchedMove(source, target);
         this.#strike(stage, source, target);
       },
       copied: (source, target) => memory.copied(source.vm, target.vm),

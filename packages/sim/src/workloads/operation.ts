@@ -169,6 +169,8 @@ export interface Workload {
   readonly installs?: true;
   /** Adds guests that move live, and faults that aim at them. */
   readonly live?: true;
+  /** Whether guests switch in place. */
+  readonly switches?: true;
   /** Adds images, and VMs that need them. */
   readonly images?: true;
   /** Hosts have mirrored pools. Adds users who keep VMs on these engines. */

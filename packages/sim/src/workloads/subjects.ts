@@ -25,6 +25,7 @@ import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
 import { startOrderParts } from './start-order.ts';
+import { SwitchParts } from './switches.ts';
 import { UnattendedParts } from './unattended.ts';
 import { uplinkParts } from './uplink.ts';
 import { vouchingParts } from './vouching.ts';
@@ -46,6 +47,7 @@ export function partsOf(
   if (workload.devices) parts.push(deviceParts(world, random.fork('devices')));
   if (workload.ownData) parts.push(new OwnDataParts(world, state, random.fork('own data')));
   if (workload.live) parts.push(new LiveParts(world, random.fork('live'), workload.mirrors));
+  if (workload.switches) parts.push(new SwitchParts(world, random.fork('switches')));
   if (workload.images) parts.push(new ImageParts(world, random.fork('images'), !workload.casualties));
   const mirrored = workload.mirrors && new MirrorParts(world, state, random, workload, trustsLeases);
   if (mirrored) parts.push(mirrored);

@@ -500,6 +500,16 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
     live: true,
     next: vmRead,
   },
+  switches: {
+    name: 'switches',
+    summary: 'guests that switch in place to good and bad builds, between their live migrations',
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    live: true,
+    switches: true,
+    next: vmRead,
+  },
   protected: {
     name: 'protected',
     summary: 'VMs that are protected while users try to delete them and their data',

@@ -47,6 +47,8 @@ export function durationOf(profile: DriverProfile, action: DriverAction): readon
     case 'send':
     case 'resume':
     case 'plug':
+    case 'switch':
+    case 'keep':
       return [10, 100];
     case 'stop':
       return profile.stopMs;
@@ -110,7 +112,7 @@ export const BARE_MACHINE: DriverMachine = {
 
 /**
  * Name of the module that makes a source bad. With the text `build` it cannot be built, and with `boot` its guest never
- * becomes ready.
+ * becomes ready. `simulated-switches.ts` knows further texts.
  */
 export const BAD_MODULE = 'bad';
 

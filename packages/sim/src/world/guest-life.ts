@@ -25,7 +25,14 @@ export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
   const grows = Number(spec.labels[GROWS_LABEL] ?? 0);
   const evaluated = grows === 0 ? undefined : { vcpu: spec.vcpu + grows, memoryMib: spec.memoryMib };
   const known = restore ?? (vm.isExact === true ? (vm.made ?? vm.claimed) : undefined);
-  return { epoch, runner: known?.runner ?? `/nix/store/${uid}-${content}`, builtGeneration: generation, evaluated };
+  const runner = known?.runner ?? `/nix/store/${uid}-${content}`;
+  return {
+    epoch,
+    runner,
+    builtGeneration: generation,
+    evaluated,
+    ...(vm.booted !== undefined && { oldRunner: vm.booted }),
+  };
 }
 
 interface Fate extends Readonly<Record<'random' | 'care' | 'kills', Random>> {

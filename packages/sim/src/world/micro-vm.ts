@@ -4,6 +4,7 @@ import type { BootState } from '@n3x/core/model/live';
 import type { AttachedVolume } from '@n3x/core/model/volume';
 import type { Cdroms, LastExit, ObservedKeys, ObservedVm, UsedVolume } from '@n3x/core/ports/driver';
 import type { Transfer } from '@n3x/core/ports/live';
+import type { ObservedSwitch } from '@n3x/core/ports/switch';
 import type { Tenant } from './tenant.ts';
 
 /** A microVM. */
@@ -27,6 +28,10 @@ export interface MicroVm {
   /** Since when its guest is or was ill, on the host's clock; undefined for a process whose guest was well so far. */
   unhealthySinceMs: number | undefined;
   bootedRunner: string;
+  oldRunner?: string | undefined;
+  /** The host's record of the last switch of its process, and what its guest really runs. */
+  lastSwitch?: ObservedSwitch | undefined;
+  guestSystem?: GuestSystem | undefined;
   cdroms?: Cdroms | undefined;
   /** The volumes of its process, or of its last one. */
   volumes?: readonly AttachedVolume[];
@@ -57,6 +62,28 @@ export interface MicroVm {
   /** The `-cpu` of its process, unless that is the runner's own. */
   cpu?: string | undefined;
   transfer?: Transfer | undefined;
+}
+
+/** The memory of a guest that has begun a switch. Systems go by the names of their runners. */
+export interface GuestSystem {
+  runner: string;
+  /** Where its timer takes it. */
+  good: string;
+  trial?: { phase: 'activating' | 'trial' | 'kept' | 'reverted' };
+}
+
+/** The system of a guest with a process. */
+export function guestSystemOf(vm: MicroVm): GuestSystem {
+  vm.guestSystem ??= { runner: vm.bootedRunner, good: vm.bootedRunner };
+  return vm.guestSystem;
+}
+
+/** The kinds of source, at the end of a runner's name, whose guests report their units. With `unit`, a service fails. */
+const REPORTS_UNITS = /\/(?:well|unit|hang|kernel)$/;
+
+/** The failed units of a guest with a system. A guest whose name ends with 1 or 3 has one under every system. */
+export function failedUnitsIn(name: string, runner: string): string[] {
+  return [...(runner.endsWith('/unit') ? ['app.service'] : []), ...(/[13]$/.test(name) ? ['old.service'] : [])];
 }
 
 /** A microVM before its first build. Only its name, uid and owner are known. */
@@ -106,12 +133,16 @@ export function observedOf(vm: MicroVm): ObservedVm {
     vm;
   const { bootedRunner, mark } = vm;
   const still = standstillIn(vm);
+  const active = vm.guestSystem?.runner ?? bootedRunner;
   return {
     name,
     ...(vm.managed ? { managed: { uid, mark, epoch, builtGeneration, restarts, startedGeneration, again } } : {}),
     currentRunner: runner,
     ...(process === undefined ? {} : { process, bootedRunner }),
     ready,
+    ...(vm.oldRunner !== undefined && process === undefined && { oldRunner: vm.oldRunner }),
+    ...(vm.lastSwitch && { lastSwitch: vm.lastSwitch }),
+    ...(ready && REPORTS_UNITS.test(active) && { units: { failed: failedUnitsIn(name, active), isComplete: true } }),
     ...(vm.volumes && { volumes: usedVolumes(vm.volumes, process !== undefined) }),
     ...(vm.cdroms && { cdroms: vm.cdroms }),
     ...(vm.bootState && process && { bootState: vm.bootState }),

@@ -16,6 +16,7 @@ import {
   NO_LEASE,
   type ShutdownOrder,
 } from '@n3x/core/ports/driver';
+import type { SwitchAction } from '@n3x/core/ports/switch';
 import { cpuValue } from '@n3x/core/runner/cpu';
 import { BUILD_CANCELLED, failure, refusal } from './driver-failures.ts';
 import {
@@ -85,6 +86,8 @@ export class SimulatedDriver {
   readonly sick = new Set<string>();
   /** Set on a machine whose guests can move live. */
   transfers: MachineTransfers | undefined;
+  /** Set on a machine whose guests can switch in place. */
+  switches: ((vm: MicroVm, action: SwitchAction) => DriverOutcome) | undefined;
   readonly processes: Processes = {
     wake: (vm, start) => this.#execute(vm, start),
     pause: (vm, isPaused) => {
@@ -358,6 +361,8 @@ export class SimulatedDriver {
     vm.unhealthy = false;
     vm.frozen = false;
     vm.thawedAtMs = undefined;
+    vm.lastSwitch = undefined;
+    vm.guestSystem = undefined;
   }
 
   #inspect(incarnation: number): void {
@@ -427,6 +432,11 @@ export class SimulatedDriver {
         return askForKeys(this.#own(action.name, action.uid), action.wanted);
       case 'plug':
         return this.#plug(action);
+      case 'switch':
+      case 'keep': {
+        const vm = this.#own(action.name, action.uid);
+        return (vm && this.switches?.(vm, action)) ?? refusal('Unsupported', 'it cannot switch');
+      }
       case 'send':
       case 'resume': {
         const vm = this.#own(action.name, action.uid);
@@ -514,7 +524,9 @@ export class SimulatedDriver {
     vm.ready = false;
     vm.lastExit = undefined;
     vm.cpu = start.cpu && cpuValue(start.cpu.booted, wanted.spec, start.cpu.here);
-    vm.bootedRunner = vm.runner;
+    vm.bootedRunner = (incoming?.booted && vm.oldRunner) ?? vm.runner;
+    if (vm.bootedRunner !== vm.runner)
+      vm.lastSwitch = { runner: vm.runner, generation: wanted.generation, attempt: 1, phase: 'kept', sinceMs: 0 };
     Object.assign(vm, { paused: true, transfer: undefined, bootState: this.transfers && start.bootState });
     if (incoming === undefined) this.#execute(vm, start);
     else this.transfers?.receive(vm, start);

@@ -176,6 +176,7 @@ export class SimulatedTransfers {
       const copy = target.host.volumes.disk.copies.get(uid);
       if (copy?.move === target.move) copy.content = host.volumes.disk.images.get(uid)?.content ?? TORN;
     }
+    target.vm.guestSystem = vm.guestSystem && { ...vm.guestSystem };
     this.#events?.copied(source, target);
     this.#tell(target, { progress: { part: 'memory', doneMib: 2, totalMib: 2 } });
     if (!startArguments({ processor: '' }, true).includes('-S')) this.cont(target.host, target.vm);

@@ -90,18 +90,30 @@ export class GuestAgent {
     }
   }
 
+  /** Replaces the content of a file. */
+  async write(path: string, data: Buffer): Promise<void> {
+    const handle = await this.execute('guest-file-open', { path, mode: 'w' });
+    try {
+      const { count } = await this.execute('guest-file-write', { handle, 'buf-b64': data.toString('base64') });
+      if (count !== data.length) throw new CommandRefused('guest-file-write', undefined, 'the file system is full');
+    } finally {
+      await this.execute('guest-file-close', { handle });
+    }
+  }
+
   /** Starts a shell script as root, and returns its pid. */
   async start(script: string): Promise<number> {
     const input = Buffer.from(script).toString('base64');
     return (await this.execute('guest-exec', { path: '/bin/sh', 'input-data': input, 'capture-output': true })).pid;
   }
 
-  /** Waits for a script as long as the connection lasts. Returns its exit code, if it has one, and its last error. */
-  async ended(pid: number): Promise<{ code: number | undefined; said: string }> {
+  /** Waits for a script as long as the connection lasts. Returns its exit code, if it has one, its last error and its output. */
+  async ended(pid: number): Promise<{ code: number | undefined; said: string; output: string }> {
     for (let polls = 1; ; polls += 1) {
       await sleep(backoffDelay(polls, [20, 500]));
-      const { exited, exitcode, 'err-data': errors = '' } = await this.execute('guest-exec-status', { pid });
-      if (exited) return { code: exitcode, said: guestText(errors.slice(errors.trimEnd().lastIndexOf('\n') + 1)) };
+      const status = await this.execute('guest-exec-status', { pid });
+      const { exited, exitcode: code, 'out-data': output = '', 'err-data': errors = '' } = status;
+      if (exited) return { code, said: guestText(errors.slice(errors.trimEnd().lastIndexOf('\n') + 1)), output };
     }
   }
 }

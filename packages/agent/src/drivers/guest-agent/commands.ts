@@ -54,15 +54,21 @@ const TABLE = {
   ),
   'guest-ssh-get-authorized-keys': takes<{ username: string }>().returns(z.object({ keys: list(z.string()) })),
 
-  'guest-file-open': takes<{ path: string }>().returns(z.int()),
+  'guest-file-open': takes<{ path: string; mode?: 'w' }>().returns(z.int()),
   'guest-file-read': takes<{ handle: number; count: number }>().returns(z.object({ 'buf-b64': base64 })),
+  'guest-file-write': takes<{ handle: number; 'buf-b64': string }>().returns(z.object({ count: z.int() })),
   'guest-file-close': takes<{ handle: number }>(),
 
   'guest-exec': takes<{ path: string; 'input-data': string; 'capture-output': true }>().returns(
     z.object({ pid: z.int() }),
   ),
   'guest-exec-status': takes<{ pid: number }>().returns(
-    z.object({ exited: z.boolean(), exitcode: z.int().optional(), 'err-data': base64.optional() }),
+    z.object({
+      exited: z.boolean(),
+      exitcode: z.int().optional(),
+      'out-data': base64.optional(),
+      'err-data': base64.optional(),
+    }),
   ),
 };
 

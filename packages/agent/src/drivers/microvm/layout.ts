@@ -48,8 +48,8 @@ import { MARKER_FILE, type Marker, readMarker, writeMarker } from './marker.ts';
 import { isVmFile } from './own-files.ts';
 
 /** The links of a VM into the store. */
-export type LinkName = 'current' | 'booted' | 'old' | 'source';
-/** All of them. */
+export type LinkName = 'current' | 'booted' | 'old' | 'source' | `switched-${number}`;
+/** All but those of `switch-file.ts`, which a stop removes. */
 export const LINKS: readonly LinkName[] = ['current', 'booted', 'old', 'source'];
 
 /** Where things are. */
@@ -370,8 +370,8 @@ export class Layout {
     await replaceLink(path, storePath);
   }
 
-  /** Makes `storePath` the runner for the next start. The previous one becomes `old`. */
-  async install(name: string, storePath: string): Promise<void> {
+  /** Makes `storePath` the runner for the next start. The previous one becomes `old`. `active`: the one that its guest has switched to. */
+  async install(name: string, storePath: string, active?: string): Promise<void> {
     const before = await this.readLink(name, 'current');
     if (before === storePath) {
       // A crash may have come between link and root. Repeating this sets both right.
@@ -379,8 +379,8 @@ export class Layout {
       return;
     }
     // After two builds without a start in between, the running one is the one to go back to.
-    const booted = await this.readLink(name, 'booted');
-    const old = booted === undefined || booted === storePath ? before : booted;
+    const running = active ?? (await this.readLink(name, 'booted'));
+    const old = running === undefined || running === storePath ? before : running;
     if (old !== undefined) await this.setLink(name, 'old', old);
     await this.setLink(name, 'current', storePath);
   }
@@ -439,7 +439,7 @@ export class Layout {
   /** Path of the root that protects a link from Nix's garbage collection. */
   rootPath(name: string, link: LinkName): string {
     // VM names never begin with a dot.
-    const prefix = link === 'current' ? '' : link === 'source' ? '.source-' : `${link}-`;
+    const prefix = link === 'current' ? '' : link === 'booted' || link === 'old' ? `${link}-` : `.${link}-`;
     return join(this.#options.gcrootsDir, `${prefix}${name}`);
   }
 }

@@ -2,18 +2,20 @@ import { isTemporaryOf } from '../../base/atomic-file.ts';
 import type { TreeEntry } from '../../base/tree.ts';
 
 const FILES = [
-  /^(?:n3x|n3x-host|addresses|built|cdroms|guest|killed|live|places|taps)\.json$/,
+  /^(?:n3x|n3x-host|addresses|built|cdroms|guest|guest-switch|killed|live|places|taps)\.json$/,
   /^(?:flake|switch|lease-lost|n3x\.args|devices\.cfg|programs\.env|runner\.nix)$/,
   /^\.n3x-(?:paused|frozen|copying)$/,
   /^\.export-[0-9a-f-]{36}$/,
   /^(?:console|build|supervisord|virtiofsd|virtiofsd-\d+)\.log(?:\.\d+)?$/,
   /^(?:definition|template)\/(?:.+\.nix|flake\.lock|n3x-settings)$/,
+  /^\.unpacked\/.+$/,
   /^seed\/(?:meta-data|user-data|vendor-data|network-config)$/,
   // From the runner of examples/tiny-guest.
   /^(?:initrd\.cpio|\.kvm|\.initrd\.\d+\/.+)$/,
 ];
 /** `new` comes from microvm.deploy, and `toplevel` from microvm.vms. */
-const LINKS = /^(?:current|booted|old|new|toplevel|source|switch-froze|n3x-secrets|cdrom\d+\.iso|\.build\/.+)$/;
+const LINKS =
+  /^(?:current|booted|old|new|toplevel|source|switched-\d+|switch-froze|n3x-secrets|cdrom\d+\.iso|\.build\/.+)$/;
 /** The image of a volume in a pool, or the device of a mirror. */
 const VOLUME = /\/\.?v\d+-\d+(?:@[0-9a-f]{8})?(?:\.copy)?\/volume\.img$|^\/dev\/(?:drbd|rbd)/;
 const PID_FILE = /^(?:[^/]+\.)?pid$/;

@@ -1,11 +1,12 @@
 /** Reads a built runner's `share/microvm`, and checks whether it can run next to the other VMs of this host. */
 
 import { join } from 'node:path';
-import { SYSTEM_LINK } from '@n3x/core/guest/fill-template';
+import { SYSTEM_LINK, TEMPLATE_LINK } from '@n3x/core/guest/fill-template';
+import type { RunnerFiles } from '@n3x/core/guest/runner-difference';
 import { NOTES_FILE, type RunnerNotes, runnerNotesSchema } from '@n3x/core/guest/runner-modules';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Forward } from '@n3x/core/model/vm';
-import { open, readFile, readlink } from '../../base/disk.ts';
+import { open, readdir, readFile, readlink, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, isMissing, unlessMissing } from '../../base/files.ts';
 import { readStored } from '../../base/guarded-files.ts';
@@ -39,6 +40,18 @@ export async function readRunner(runner: string): Promise<RunnerFacts> {
     macs: macvtaps.flatMap(([, mac]) => mac?.toLowerCase() ?? []),
     pciDevices: await lines('pci-devices'),
   };
+}
+
+/** The scripts and facts of a runner, by their paths. Its links to the guest's system and to its template are left out. */
+export async function readRunnerFiles(runner: string): Promise<RunnerFiles> {
+  const files: Record<string, string> = {};
+  const read = async (path: string): Promise<void> => {
+    if (path === SYSTEM_LINK || path === TEMPLATE_LINK) return;
+    if ((await stat(join(runner, path))).isFile()) files[path] = await readStored(join(runner, path));
+    else for (const entry of await readdir(join(runner, path))) await read(`${path}/${entry}`);
+  };
+  for (const folder of ['bin', 'share/microvm']) await read(folder);
+  return files;
 }
 
 /** What n3x has noted in a runner of a flake that it wrote. Undefined for any other runner. */

@@ -13,8 +13,9 @@ import { exists, readJsonFile, unlessMissing } from '../../base/files.ts';
 import { scriptText } from '../../base/inline-script.ts';
 import { journalName, type SystemPlaces, textOf } from './places.ts';
 import { preSwitchCheckOf } from './pre-switch-checks.ts';
+import { READ_ACTIVATION } from './read-activation.ts';
 
-const SCRIPT = scriptText(new URL('change.sh', import.meta.url));
+const SCRIPT = `${READ_ACTIVATION}\n${scriptText(new URL('change.sh', import.meta.url))}`;
 
 const interruptionSchema = z.enum(INTERRUPTIONS);
 const outcomeSchema = z.object({

@@ -58,6 +58,7 @@ import type { Supervisor } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice } from './supervise/supervisor-choice.ts';
 import { SystemdSupervisor } from './supervise/systemd-supervisor.ts';
 import { UnitHolds } from './supervise/unit-holds.ts';
+import { Switches } from './switch/switches.ts';
 import { VmActions } from './vm-actions.ts';
 
 const BUILD_CANCELLED: DriverOutcome = {
@@ -101,6 +102,7 @@ export class MicrovmDriver implements DriverPort {
   readonly guests: RunningGuests;
   readonly agents: GuestAgents;
   readonly transfers: Transfers;
+  readonly #switches: Switches;
   #found: readonly ObservedVm[] = [];
   /** The processes of the managed VMs, as of the last check. */
   readonly processes = () => this.#observer.processes;
@@ -141,6 +143,13 @@ export class MicrovmDriver implements DriverPort {
       // A paused guest must not wait for a poll of all VMs.
       onChange: () => this.#abort.signal.aborted || this.#report(this.#found),
     });
+    this.#switches = new Switches({
+      layout,
+      journal,
+      nix: () => this.#settings.nix,
+      probe: (guest, probe) => this.#observer.ask(guest, probe),
+      onChange: () => this.#observer.refresh(),
+    });
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
       options.journal.log('warn', event, fields);
     const environment = () => ({ N3X_KVM: options.probes.kvm ? 'yes' : 'no' });
@@ -174,6 +183,7 @@ export class MicrovmDriver implements DriverPort {
       supervisorOf: (marker) => this.#supervisorOf(marker),
       frozen: this.#frozen,
       agents: this.agents,
+      switches: this.#switches,
       exec,
       onObserved: (vms) => this.#report(vms),
       onError: (error) => log('microvm.observeFailed', { error: String(error) }),
@@ -217,6 +227,7 @@ export class MicrovmDriver implements DriverPort {
       allQemus,
       probes: options.probes,
       transfers: this.transfers,
+      switches: this.#switches,
       get fence() {
         return options.fence;
       },
@@ -520,7 +531,7 @@ export class MicrovmDriver implements DriverPort {
     this.#observer.stop();
     this.usage.close();
     await this.#buildersGone;
-    await Promise.all([this.#queue.idle(), this.sources.idle(), this.transfers.close()]);
+    await Promise.all([this.#queue.idle(), this.sources.idle(), this.transfers.close(), this.#switches.close()]);
     await this.#direct.close();
   }
 

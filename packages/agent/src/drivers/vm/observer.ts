@@ -1,7 +1,9 @@
 /** Finds the VMs on the host by inspecting it, and reports changes. */
 
 import { same } from '@n3x/core/machine/state/difference';
+import { healthOf as healthSettings } from '@n3x/core/model/care';
 import { sinceLastShutdown } from '@n3x/core/model/console-signs';
+import type { Probe } from '@n3x/core/model/health';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
@@ -9,7 +11,7 @@ import type { Exec } from '../../base/exec.ts';
 import { readProcess, ticksMs } from '../../base/process-identity.ts';
 import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
-import { agentAnswers } from '../guest-agent/port.ts';
+import { agentAnswers, type GuestProcess } from '../guest-agent/port.ts';
 import { noteFile } from '../guests/running-guests.ts';
 import type { Claim, Layout } from '../microvm/layout.ts';
 import { observeLive } from '../microvm/live-file.ts';
@@ -23,10 +25,11 @@ import { managedOf, readBuild, readLastEnd, readRunners } from './observed-files
 import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
 import { GuestSigns } from './probes/guest-signs.ts';
-import type { ProbeContext } from './probes/probe.ts';
+import { type Answer, ask, no, type ProbeContext } from './probes/probe.ts';
 import { type Condition, ProbeLoop, UNASKED } from './probes/probe-loop.ts';
 import { StalledGuests } from './probes/stalled-guests.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
+import type { Switches } from './switch/switches.ts';
 import { UsedVolumes } from './used-volumes.ts';
 
 /** Time in ms between two full checks, and between two checks of the known processes. */
@@ -44,6 +47,7 @@ export interface ObserverOptions {
   readonly supervisorOf: (marker: Marker) => Supervisor;
   readonly frozen: FrozenVms;
   readonly agents?: GuestAgents;
+  readonly switches?: Pick<Switches, 'observe'>;
   /** Runs a program with the rights of the VMs' runners. */
   readonly exec: Exec;
   readonly onObserved: (vms: readonly ObservedVm[]) => void;
@@ -141,6 +145,13 @@ export class Observer {
     return this.#watcher.observe();
   }
 
+  /** Asks a probe once, outside of the periodic checks. */
+  async ask({ name, pid }: GuestProcess, probe: Probe): Promise<Answer> {
+    const vm = this.#watched.get(name);
+    if (vm === undefined) return no('not asked yet');
+    return await ask(probe, vm, this.#context(name, pid), healthSettings(vm.spec).timeoutSeconds * 1000);
+  }
+
   async #poll(): Promise<ObservedVm[]> {
     const { layout } = this.#options;
     const found: ObservedVm[] = [];
@@ -198,6 +209,7 @@ export class Observer {
       name,
       managed: managedOf({ marker, mark: claim.mark }, layout),
       ...links,
+      ...(await this.#otherRunners(name, running?.pid)),
       ...live,
       ...healthOf(condition),
       ...(await readBuild(layout, name, marker, { links, isLinked })),
@@ -208,6 +220,15 @@ export class Observer {
       ...(isFrozen ? { frozen: true } : {}),
       ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
     };
+  }
+
+  async #otherRunners(name: string, pid: number | undefined): Promise<Pick<ObservedVm, 'oldRunner' | 'lastSwitch'>> {
+    if (pid === undefined) {
+      const oldRunner = await this.#options.layout.readLink(name, 'old');
+      return oldRunner === undefined ? {} : { oldRunner };
+    }
+    const lastSwitch = await this.#options.switches?.observe(name, pid);
+    return lastSwitch === undefined ? {} : { lastSwitch };
   }
 
   /** Finds out who owns a VM. For a managed one, it finds the process and does the periodic upkeep. */

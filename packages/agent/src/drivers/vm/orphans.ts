@@ -46,7 +46,7 @@ const CALL_TIMEOUT_MS = 30_000;
 const OUR_INTERFACE = /^n3x[0-9a-z]+x\d+$/;
 /** Temporary directories that n3x makes while it creates or removes a VM. */
 const OUR_DIRECTORY = /^\.(.+)\.(?:new|removed)$/;
-const ROOT = /^(?:booted-|old-|\.source-)?(.+)$/;
+const ROOT = /^(?:booted-|old-|\.source-|\.switched-\d+-)?(.+)$/;
 
 /**
  * Finds everything without an owner. Skips `busy`, the VMs with an action in progress, and `interfaces`, the ones that

@@ -1,4 +1,4 @@
-/** The driver's actions on one VM: build, start, insert, keys, plug, send, resume, stop, remove. Each may be repeated. */
+/** The driver's actions on one VM: build, start, insert, keys, plug, switch, keep, send, resume, stop, remove. Each may be repeated. */
 
 import { createHash } from 'node:crypto';
 import { emulatedOn } from '@n3x/core/model/emulation';
@@ -7,6 +7,7 @@ import type { Evaluated } from '@n3x/core/model/revision';
 import { bootOf } from '@n3x/core/model/vm';
 import { pinFor } from '@n3x/core/model/vm-pins';
 import { type DriverAction, type DriverVm, NO_LEASE } from '@n3x/core/ports/driver';
+import type { SwitchAction } from '@n3x/core/ports/switch';
 import { rm } from '../../base/disk.ts';
 import { DriverFailure, noLeaseText } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
@@ -33,6 +34,7 @@ import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
+import type { Switches } from './switch/switches.ts';
 import { unlinkOthers } from './used-volumes.ts';
 
 /** The VM's addresses, in its state directory. For tools that configure a guest that n3x does not configure. */
@@ -44,6 +46,7 @@ export interface ActionContext extends MachineHost {
   /** Whether VMs have units. */
   readonly hasUnits: boolean;
   readonly transfers: Transfers;
+  readonly switches?: Switches;
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
   readonly agents?: Pick<GuestAgents, 'beginKeys'>;
@@ -80,7 +83,8 @@ export class VmActions {
   async perform(action: DriverAction, signal: AbortSignal, firings = this.#context.fence.firings): Promise<void> {
     switch (action.type) {
       case 'build':
-        return await this.#build(action.vm, signal);
+        await this.#build(action.vm, signal);
+        return await this.#obtainBooted(action.vm, signal);
       case 'start':
         return await this.#start(action, firings);
       case 'insert':
@@ -89,6 +93,9 @@ export class VmActions {
         return this.#context.agents?.beginKeys(action);
       case 'plug':
         return await this.#plug(action);
+      case 'switch':
+      case 'keep':
+        return await this.#switch(action);
       case 'send':
         return await this.#context.transfers.send(action);
       case 'resume':
@@ -121,7 +128,7 @@ export class VmActions {
     await writeBuilt(layout, vm.name, built, vm.rebuilds);
     await writeTaps(layout, vm, resources?.taps);
     await writeGuest(layout, vm.name, resources?.guest);
-    await layout.install(vm.name, built.runner);
+    await this.#install(vm.name, built.runner);
     await rm(layout.path(vm.name, ROOTS), { recursive: true, force: true });
     await layout.updateMarker(vm.name, (before) => ({
       ...before,
@@ -130,6 +137,18 @@ export class VmActions {
       inputHash,
       ...(resources === undefined ? {} : { evaluated: withoutTaps(resources) }),
     }));
+  }
+
+  async #install(name: string, runner: string): Promise<void> {
+    await this.#context.layout.install(name, runner, await this.#context.switches?.keptRunner(name));
+  }
+
+  /** Without that runner the migration is an offline one, so this does not fail the build. */
+  async #obtainBooted({ name, booted }: DriverVm, signal: AbortSignal): Promise<void> {
+    const { layout, builder } = this.#context;
+    if (booted === undefined || !(await builder.obtain(name, booted, signal))) return;
+    await layout.setLink(name, 'old', booted);
+    await rm(layout.path(name, ROOTS), { recursive: true, force: true });
   }
 
   /** If a VM moves during its build, both hosts build it. The one in the log counts. */
@@ -165,7 +184,7 @@ export class VmActions {
     await installPlaces(layout, vm, restore.runner, restore.evaluated?.places);
     await writeTaps(layout, vm, restore.evaluated?.taps);
     await writeGuest(layout, vm.name, restore.evaluated?.guest);
-    await layout.install(vm.name, restore.runner);
+    await this.#install(vm.name, restore.runner);
     await layout.updateMarker(vm.name, ({ evaluated, ...before }) => {
       const known = restore.evaluated === undefined ? evaluated : withoutTaps(restore.evaluated);
       return {
@@ -232,9 +251,20 @@ export class VmActions {
     await (await import('./boot/plug.ts')).plugDisks(action, running.pid, support);
   }
 
+  async #switch(action: SwitchAction): Promise<void> {
+    const guest = await this.#guest(action);
+    if (guest !== undefined) await this.#context.switches?.perform(action, guest);
+  }
+
+  async #guest({ name, uid }: Pick<DriverVm, 'name' | 'uid'>): Promise<{ name: string; pid: number } | undefined> {
+    const marker = await this.#context.layout.managed(name, uid);
+    const running = await this.#context.supervisorOf(marker).inspect(name, marker);
+    return running && { name, pid: running.pid };
+  }
+
   async #start(action: Extract<DriverAction, { type: 'start' }>, firings: number): Promise<void> {
     const { vm, restarts, incoming } = action;
-    const { layout, supervisorOf, transfers, volumes } = this.#context;
+    const { layout, supervisorOf, transfers, volumes, switches } = this.#context;
     const marker = await layout.managed(vm.name, vm.uid);
     if ((await supervisorOf(marker).inspect(vm.name, marker)) !== undefined) {
       if (marker.run?.restarts !== restarts) {
@@ -244,8 +274,12 @@ export class VmActions {
       return;
     }
     await layout.guard(vm.name);
-    const runner = await layout.readLink(vm.name, 'current');
-    if (runner === undefined || !(await exists(`${runner}/bin/microvm-run`))) {
+    await switches?.forget(vm.name);
+    const current = await layout.readLink(vm.name, 'current');
+    // The log names the runner of a receiver, but only one that this host has accepted may run.
+    const runner = incoming?.booted === undefined ? current : await layout.readLink(vm.name, 'old');
+    const isWanted = runner !== undefined && runner === (incoming?.booted ?? current);
+    if (current === undefined || !isWanted || !(await exists(`${runner}/bin/microvm-run`))) {
       throw new DriverFailure('NotBuilt', `${vm.name} has no runner yet: it must be built first`, true);
     }
     await refuseWithoutKvm(vm.name, runner);
@@ -268,6 +302,8 @@ export class VmActions {
     await transfers.receive(vm, incoming, async () => {
       const copies = await volumes.attachCopies(vm, incoming, linkOf);
       await this.#equip(action, runner, firings);
+      const guest = runner === current ? undefined : await this.#guest(vm);
+      if (guest !== undefined) await switches?.arrive(guest, current, vm.generation);
       return copies;
     });
   }
@@ -358,6 +394,7 @@ export class VmActions {
     await this.#context.transfers.stop({ name, uid }, () =>
       supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs),
     );
+    await this.#context.switches?.forget(name);
     await detachSecrets(this.#context, name);
     await this.#context.devices?.stopped(name);
     await unmountShares(this.#context, name);

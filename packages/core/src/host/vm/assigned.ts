@@ -20,13 +20,22 @@ import { portsInUse } from './ports-in-use.ts';
 import { renamingStatus } from './renamed.ts';
 import { wishOf, withStartOrder } from './start-order.ts';
 import { seenWhile } from './status.ts';
+import type { Step } from './step.ts';
 import { stopSecondsOf } from './stop-limit.ts';
-import { type Step, stepFor, stepToGone } from './want.ts';
+import { stepFor, stepToGone } from './want.ts';
 
 type Assignment = NonNullable<Vm['assignment']>;
 
 /** Actions that change no phase. */
-const QUIET: ReadonlySet<DriverAction['type']> = new Set(['insert', 'keys', 'plug', 'send', 'resume']);
+const QUIET: ReadonlySet<DriverAction['type']> = new Set([
+  'insert',
+  'keys',
+  'plug',
+  'send',
+  'resume',
+  'switch',
+  'keep',
+]);
 
 /** With this many actions in progress, new VMs wait for their first build: even a queued build has files to poll. */
 export const ACTIONS_MAX = 256;

@@ -50,6 +50,9 @@ export function purposeOf(action: DriverAction): string {
       return `${action.uid}/${action.cdroms.join()}`;
     case 'keys':
       return `${action.uid}/${action.wanted.generation}`;
+    case 'switch':
+    case 'keep':
+      return `${action.uid}/${action.generation}/${action.attempt}`;
     case 'plug':
       return `${action.uid}/${action.volumes.map(({ uid }) => uid).join()}`;
     case 'stop':

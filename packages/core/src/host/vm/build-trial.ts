@@ -2,7 +2,7 @@
 import { firstFew } from '../../base/first-few.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
 import { lateVolumes } from '../../model/hot-plug.ts';
-import { EMERGENCY_MODE } from '../../model/run-state.ts';
+import { hasFailedToBoot } from '../../model/run-state.ts';
 import { buildGeneration, type Vm } from '../../model/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import type { Attempt } from './backoff.ts';
@@ -29,17 +29,21 @@ function isOpen(vm: Vm): boolean {
   return vm.revision !== undefined && vm.revision.state !== 'ready';
 }
 
-function judged(vm: Vm, outcome: TrialResult['outcome'], message: string): Judged {
+/** The verdict, unless the log already has one. */
+export function judged(vm: Vm, outcome: TrialResult['outcome'], message: string): Judged {
   // After a failure, the only possible news is that the build works after all.
   if (!isOpen(vm) || (outcome === 'failed' && vm.revision?.state !== 'pending')) return NOTHING;
   return { gate: { generation: vm.revision?.generation ?? 1, outcome, message: message.slice(0, 1024) } };
 }
 
 /** Whether the process runs the wanted build. A different build with the same result counts as the same. */
-export function runsBuild(vm: Vm, { managed, bootedRunner, currentRunner }: ObservedVm): boolean {
-  if (bootedRunner !== undefined && bootedRunner === currentRunner) return true;
+export function runsBuild(vm: Vm, { managed, bootedRunner, currentRunner, lastSwitch }: ObservedVm): boolean {
+  // A guest may be between two systems until it has kept one.
+  if (lastSwitch !== undefined && lastSwitch.phase !== 'kept') return false;
+  const active = lastSwitch?.runner ?? bootedRunner;
+  if (active !== undefined && active === currentRunner) return true;
   if (lateVolumes(vm, bootedRunner).length > 0) return true;
-  return (managed?.startedGeneration ?? 0) >= buildGeneration(vm);
+  return (lastSwitch?.generation ?? managed?.startedGeneration ?? 0) >= buildGeneration(vm);
 }
 
 /** Whether the installed build may be of a spec that a recovery has lost, with other disks. */
@@ -62,11 +66,6 @@ export function judgeStart(vm: Vm, exit: LastExit | undefined, attempt: Attempt 
   return judged(vm, 'failed', `${failure.reason}: ${failure.message}`);
 }
 
-/** Whether a status has the reason of a guest that has failed to boot. */
-export function hasFailedToBoot({ reason }: Pick<Seen, 'reason'>): boolean {
-  return reason === 'NotReadyInTime' || reason === EMERGENCY_MODE;
-}
-
 /** A guest proves its build if it gets ready in time, and has no newly failed unit. It has run for `upMs`. */
 export function judgeGuest(vm: Vm, { ready, units }: ObservedVm, seen: Seen, upMs: number): Judged {
   if (!ready) return hasFailedToBoot(seen) ? judged(vm, 'failed', seen.message) : NOTHING;
@@ -74,9 +73,14 @@ export function judgeGuest(vm: Vm, { ready, units }: ObservedVm, seen: Seen, upM
   const before = vm.revision?.restores === undefined ? vm.revision?.failedUnitsBefore : undefined;
   if (units === undefined || before === undefined) return judged(vm, 'ready', '');
   if (!units.isComplete && upMs < vm.spec.readyTimeoutSeconds * 1000 + UNITS_MS) return NOTHING;
-  const newlyFailed = units.failed.filter((unit) => !before.includes(unit));
-  if (newlyFailed.length === 0) return judged(vm, 'ready', '');
-  return judged(vm, 'failed', `${firstFew(newlyFailed, 3)} failed in the guest`);
+  const fault = newlyFailedText(units.failed, before);
+  return judged(vm, fault === undefined ? 'ready' : 'failed', fault ?? '');
+}
+
+/** Names the units that have failed since `before`. Undefined if there are none. */
+export function newlyFailedText(failed: readonly string[], before: readonly string[]): string | undefined {
+  const newlyFailed = failed.filter((unit) => !before.includes(unit));
+  return newlyFailed.length === 0 ? undefined : `${firstFew(newlyFailed, 3)} failed in the guest`;
 }
 
 /** The status of a VM that still runs its previous build while the next one is being made. */

@@ -5,7 +5,7 @@ import { bootOf, type Vm } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { cdromsOn, imageHold } from '../images/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
-import type { Step } from './want.ts';
+import type { Step } from './step.ts';
 
 interface Turn {
   readonly state: ClusterState;

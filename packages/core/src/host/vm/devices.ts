@@ -7,7 +7,7 @@ import type { Vm } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';
 import type { BackoffView } from './backoff.ts';
-import type { Step } from './want.ts';
+import type { Step } from './step.ts';
 
 interface Turn {
   readonly state: ClusterState;

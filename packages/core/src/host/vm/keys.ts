@@ -3,7 +3,7 @@ import { CHANGING_KEYS, KEYS_PENDING, setsKeysAtBoot, wantedKeys } from '../../m
 import { type Vm, wishGeneration } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
-import type { Step } from './want.ts';
+import type { Step } from './step.ts';
 
 interface Turn {
   readonly backoff: BackoffView;

@@ -7,7 +7,8 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { imageHold } from '../images/start-hold.ts';
 import { type VolumeView, volumeHold } from '../volumes/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
-import { driverVm, type Step } from './want.ts';
+import type { Step } from './step.ts';
+import { driverVm } from './want.ts';
 
 interface Turn {
   readonly state: ClusterState;

@@ -10,6 +10,7 @@ import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, type Move, streamOf } from '../../model/move.ts';
+import { hasFailedToBoot } from '../../model/run-state.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { lineOf } from '../../model/volume.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
@@ -21,8 +22,8 @@ import { hasOpenedMirrors } from '../mirrors/receiver.ts';
 import { networkHold } from '../networks/host-networks.ts';
 import type { VolumeHold, VolumeView } from '../volumes/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
-import { hasFailedToBoot } from './build-trial.ts';
 import { withCdroms } from './cdroms.ts';
+import { bootedOf } from './prepare.ts';
 import { secretHold } from './secret-hold.ts';
 import type { Seen } from './seen.ts';
 import { type Clocks, driverVm } from './want.ts';
@@ -149,7 +150,7 @@ function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
     const base = commonBase(state, lineOf(volume), [hostId, hostId], state.index + 1);
     return [volume.uid, { base, usedBytes: volume.usedBytes ?? 0 }] as const;
   });
-  const incoming = { sourceId: vm.assignment?.hostId ?? 0, copies: Object.fromEntries(copies) };
+  const incoming = { sourceId: vm.assignment?.hostId ?? 0, copies: Object.fromEntries(copies), ...bootedOf(vm) };
   const start: DriverAction = {
     type: 'start',
     vm: driverVm(vm, move.index),

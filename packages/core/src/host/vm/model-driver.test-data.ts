@@ -64,6 +64,9 @@ export class ModelDriver {
         return this.#build(action, name, vm);
       case 'start':
         return this.#start(action, name, vm, nowMs);
+      case 'switch':
+      case 'keep':
+        return { ok: true };
       case 'insert':
       case 'keys':
       case 'plug':

@@ -21,6 +21,16 @@ export function cannotPrepare(hostId: number, { name, uid }: Vm, { index }: Move
   return { type: 'vmMoveBuilt', hostId, name, uid, index, failure: why.slice(0, 256) };
 }
 
+/** The runner that a switched guest has booted, which its receiver needs beside the present build. */
+export function bootedOf({ status: { switchedRunner, bootedRunner } }: Vm): { booted?: string } {
+  return switchedRunner === undefined || bootedRunner === undefined ? {} : { booted: bootedRunner };
+}
+
+/** The runner from which this host can start a receiver. The migration is live only if the guest has booted that one. */
+function receivingRunner({ status }: Vm, { currentRunner, oldRunner }: ObservedVm): string | undefined {
+  return currentRunner === status.switchedRunner && oldRunner === status.bootedRunner ? oldRunner : currentRunner;
+}
+
 /**
  * The next step for a VM that is moving to host `hostId` and still belongs to another one. The build is stamped with
  * the index of the move, which is not the epoch of any assignment. So nothing can be started from it before it is
@@ -52,12 +62,12 @@ export function stepToPrepared(
         name,
         uid,
         index: move.index,
-        ...(move.live && { runner: observed.currentRunner }),
+        ...(move.live && { runner: receivingRunner(vm, observed) }),
       },
     };
   const build: DriverAction = {
     type: 'build',
-    vm: { ...driverVm(vm, move.index), ...(move.live && { isExact: true }) },
+    vm: { ...driverVm(vm, move.index), ...(move.live && { isExact: true, ...bootedOf(vm) }) },
   };
   const failure = backoff.attempt(name, 'build', purposeOf(build))?.failure;
   if (failure === undefined) return { action: build };

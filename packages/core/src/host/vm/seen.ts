@@ -11,4 +11,6 @@ export interface Seen {
   readonly halt?: Halt;
   /** Set while it waits for its predecessors. */
   readonly waitIndex?: number;
+  /** Set when its guest must reboot although its spec asks for a switch. */
+  readonly rebootCause?: VmStatus['rebootCause'];
 }

@@ -14,7 +14,7 @@ import { isHalted, type Vm, type VmPhase, type VmStatus } from '../../model/vm.t
 import type { VmSet } from '../../model/vm-set.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { Seen } from './seen.ts';
-import type { Step } from './want.ts';
+import type { Step } from './step.ts';
 
 const FAILING: ReadonlySet<VmPhase> = new Set(['pending', 'unhealthy', 'failed', 'lost']);
 

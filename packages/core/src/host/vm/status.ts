@@ -11,7 +11,10 @@ import { foreignRunnerOf, withUnknownData } from './foreign-runner.ts';
 import { type CpuHost, reportedBootState } from './guest-cpu.ts';
 import type { Seen } from './seen.ts';
 import { stopLimitOf } from './stop-limit.ts';
+import { switchedRunnerOf } from './switching.ts';
 import { type Clocks, seenDuring, seenHeld, seenRunning } from './want.ts';
+
+type Draft = { -readonly [Field in keyof VmStatus]: VmStatus[Field] };
 
 /** The whole status of a VM, from its phase in `seen` and the driver's observation. */
 export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, input: Clocks & CpuHost): VmStatus {
@@ -24,7 +27,7 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   const halt = seen.halt ?? (own?.process === undefined && isHalted(vm) ? vm.status.halt : undefined);
   const built = builtOf(vm, own);
   const startedAgain = own === undefined ? 0 : recentRestarts(own, restartOf(vm.spec), bootMs);
-  const status: { -readonly [Field in keyof VmStatus]: VmStatus[Field] } = {
+  const status: Draft = {
     phase: seen.phase,
     reason: seen.reason.slice(0, 64),
     message: seen.message.slice(0, 1024),
@@ -36,6 +39,7 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   if (own?.process !== undefined) status.pid = own.process.pid;
   if (own?.currentRunner !== undefined) status.currentRunner = own.currentRunner;
   if (own?.bootedRunner !== undefined) status.bootedRunner = own.bootedRunner;
+  addSwitch(status, vm, seen, own);
   const foreignRunner = foreignRunnerOf(vm, own);
   if (foreignRunner !== undefined) status.foreignRunner = foreignRunner;
   if (evaluated !== undefined) status.evaluated = foreignRunner === undefined ? evaluated : withUnknownData(evaluated);
@@ -54,12 +58,23 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   return status;
 }
 
+function addSwitch(status: Draft, vm: Vm, seen: Seen, own: ObservedVm | undefined): void {
+  const rebootCause = seen.rebootCause ?? vm.status.rebootCause;
+  if (rebootCause?.generation === buildGeneration(vm)) status.rebootCause = rebootCause;
+  if (own?.lastSwitch === undefined) return;
+  const switchedRunner = switchedRunnerOf(own);
+  if (switchedRunner !== undefined) status.switchedRunner = switchedRunner;
+  if (own.lastSwitch.phase !== 'kept') status.switching = true;
+}
+
 /**
  * The last list stays while the VM is stopped, for the verdict on its next update. It also stays while the same runner
- * runs on, because the console's log begins anew after a live migration.
+ * runs on, because the console's log begins anew after a live migration. And it stays until the guest has a new one, or an
+ * update in between would be blamed for old failures.
  */
 function failedUnitsOf({ status }: Vm, own: ObservedVm | undefined): VmStatus['failedUnits'] {
-  if (own?.units !== undefined) return [...own.units.failed];
+  if (own?.units?.isComplete === true) return [...own.units.failed];
+  if (own?.units !== undefined) return [...(own.lastSwitch?.units?.failed ?? status.failedUnits ?? [])];
   return own?.process === undefined || own.bootedRunner === status.bootedRunner ? status.failedUnits : undefined;
 }
 

@@ -32,6 +32,8 @@ export function mayServe(state: ClusterState, hostId: number, path: string, name
   for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
     if ([status.built, revision?.built].some((built) => built?.runner === path && isVouched(state, hostId, built)))
       return true;
+    if (status.switchedRunner !== undefined && status.bootedRunner === path && isVouched(state, hostId, status))
+      return true;
   }
   return pinAt(namedPins(state, hostId), path) !== undefined;
 }

@@ -9,7 +9,7 @@ import type { DriverVm } from '../../ports/driver.ts';
 
 /** `given` without the runners that nobody vouches for. Only the pins that this host must check keep their `agentId`. */
 export function vouchedVm(state: ClusterState, hostId: number, vm: Vm, given: DriverVm): DriverVm {
-  const { made, restore, pins, ...rest } = given;
+  const { made, restore, pins, booted, ...rest } = given;
   const wanted = wantedBuild(vm);
   const { revision } = vm;
   const mayRun = ({ runner }: { readonly runner: string }, ...records: readonly (typeof wanted | typeof revision)[]) =>
@@ -22,6 +22,7 @@ export function vouchedVm(state: ClusterState, hostId: number, vm: Vm, given: Dr
   return {
     ...rest,
     ...(restore && mayRun(restore, wanted, revision?.built, revision) && { restore }),
+    ...(booted !== undefined && isVouched(state, hostId, vm.status) && { booted }),
     ...(pins && { pins: pins.map(judged) }),
     ...(checked &&
       (mayRun(checked, wanted) ? { made: checked } : { claimed: { runner: checked.runner, pins: checked.pins } })),

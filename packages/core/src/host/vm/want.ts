@@ -14,28 +14,14 @@ import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/d
 import { isUnderWay } from '../../ports/live.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
-import {
-  hasLostBuild,
-  judgeBuild,
-  judgeGuest,
-  judgeStart,
-  runsBuild,
-  seenUpdating,
-  type TrialResult,
-} from './build-trial.ts';
+import { hasLostBuild, judgeBuild, judgeGuest, judgeStart, runsBuild, seenUpdating } from './build-trial.ts';
 import { discardedPaths, neededVolumes, placesAreKnown } from './data-places.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
 import { SEEN_FROZEN, unleased } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
+import type { Step } from './step.ts';
 import { isForced, stopLimitOf, stopSecondsOf } from './stop-limit.ts';
-
-/** The next step for one VM. */
-export interface Step {
-  readonly action?: DriverAction;
-  readonly seen: Seen;
-  /** The verdict on a new build. */
-  readonly gate?: TrialResult;
-}
+import { beforeRestart, type SwitchTurn, stepToKept, stepToSwitched } from './switching.ts';
 
 /**
  * The clocks of one reconciliation. `nowMs` is monotonic. `bootMs` is the clock of the driver's reports. `wallMs` is ms
@@ -56,6 +42,7 @@ interface StepContext extends Clocks {
   readonly hold: (vm: Vm) => VolumeHold | undefined;
 }
 
+type Managed = NonNullable<ObservedVm['managed']>;
 type StartAction = Extract<DriverAction, { type: 'start' }>;
 
 function seen(phase: VmStatus['phase'], reason = '', message = ''): Seen {
@@ -321,6 +308,9 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     return stepAfterCrash(vm, observed, observed.runState, from);
   const { halt } = vm.status;
   if (observed?.process === undefined && halt !== undefined && isHalted(vm)) return { seen: seenHalted(halt) };
+  const keeping =
+    observed?.lastSwitch && managed?.restarts === vm.restarts && stepToKept(switchTurn(vm, observed, from));
+  if (keeping) return keeping;
   const built = ours && managed.builtGeneration >= buildGeneration(vm) && observed?.currentRunner !== undefined;
   if (!built || observed === undefined || (observed.process === undefined && hasLostBuild(vm, observed))) {
     // The build also stamps existing files with the epoch.
@@ -353,10 +343,20 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     const attempt = backoff.attempt(vm.name, 'start', purposeOf(start));
     return { ...stepToStarted(vm, epoch, observed, from), ...judgeStart(vm, endOf(vm, observed), attempt) };
   }
-  if (managed.restarts !== vm.restarts) return stepToStopped(vm, observed, backoff, nowMs);
+  return stepWithProcess(vm, observed, managed, from);
+}
+
+function switchTurn(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: StepContext): SwitchTurn {
+  return { vm, observed, running: seenRunning(vm, observed, bootMs), backoff, nowMs, bootMs };
+}
+
+/** The step for a VM whose build is installed, and whose process may be of an earlier build or request. */
+function stepWithProcess(vm: Vm, observed: ObservedVm, managed: Managed, from: StepContext): Step {
+  const stop = () => stepToStopped(vm, observed, from.backoff, from.nowMs);
   // A start may have followed a forced stop before this host saw that.
-  if (isForced(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
-  if (!runsBuild(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
+  if (isForced(vm, observed)) return stop();
+  if (managed.restarts !== vm.restarts) return beforeRestart(switchTurn(vm, observed, from)) ?? stop();
+  if (!runsBuild(vm, observed)) return stepToSwitched(switchTurn(vm, observed, from)) ?? stop();
   const next = stepWhileRunning(vm, observed, from);
   return { ...next, ...judgeGuest(vm, observed, next.seen, bootingMs(observed, from.bootMs)) };
 }

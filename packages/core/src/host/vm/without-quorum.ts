@@ -10,6 +10,8 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 export function needsNoQuorum(state: ClusterState, action: DriverAction, observed: readonly ObservedVm[]): boolean {
   // The guest is dead already, and its process is in the way of that start.
   if (action.type === 'stop') return action.crashed !== undefined;
+  // The log has decided this, and the guest's timer does not wait for a quorum.
+  if (action.type === 'keep') return true;
   if (action.type !== 'start' || action.incoming !== undefined) return false;
   const vm = state.vm(action.vm.name);
   if (vm === undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined)) return false;

@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
-import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
 import { restoreAdvice } from '../backup/record.ts';
 import { inForce } from '../in-force.ts';
@@ -212,7 +212,7 @@ function abandon(tx: Transaction, vm: Vm, host: Host): void {
       : hasData
         ? `host ${host.name} was removed, and the VM's data with it: bring that host back, recreate its volumes with \`n3xctl vm recreate-volumes ${vm.name}\` and start it, or delete it${restoreAdvice(vm)}`
         : `host ${host.name} was removed: start the VM to recreate it, or delete it`;
-  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
+  const status = withoutProcess(vm.status);
   tx.putVmStatus(
     { ...unsettleVolumes(withoutMove(vm)), power: 'stopped', assignment: null, generation: vm.generation + 1 },
     { ...status, phase: 'lost', reason: 'HostRemoved', message },

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.ts';
 import { type Move, withoutMove } from '../../model/move.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import { hostNameOf } from '../about.ts';
 import type { Entry } from '../kind.ts';
@@ -30,7 +30,7 @@ export function copiedText(vm: Vm, move: Move): string {
 export function startCopying(tx: Transaction, vm: Vm, move: Move, targetId: number): Verdict {
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const to = hostNameOf(tx.state, targetId);
-  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
+  const status = withoutProcess(vm.status);
   const names = volumesToCopy(vm, targetId).map(({ name }) => name);
   const message = `copies ${names.join(', ')} from ${from} to ${to}`;
   const phase = vm.power === 'running' ? 'building' : 'stopped';

@@ -10,7 +10,7 @@ import { isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
 import { liveText } from '../../model/live-text.ts';
 import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
-import type { Vm } from '../../model/vm.ts';
+import { type Vm, withoutProcess } from '../../model/vm.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';
@@ -269,7 +269,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const waits = vm.power === 'running';
   const room = displacedBy(vm);
-  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
+  const status = withoutProcess(vm.status);
   const phase = waits ? 'pending' : 'stopped';
   const off = `${room === undefined ? `left ${from}` : `was preempted for ${room} on ${from}`}`;
   const isOutgrown = vm.moving?.cause === 'outgrown';

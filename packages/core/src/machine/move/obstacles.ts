@@ -9,6 +9,7 @@ import { FIRST_HARDWARE, hardwareOf, NEWEST_HARDWARE } from '../../model/hardwar
 import type { Host } from '../../model/host.ts';
 import { type BootState, EMULATED, type Processor } from '../../model/live.ts';
 import { canTakeOver } from '../../model/mirror.ts';
+import { activeRunner } from '../../model/switching.ts';
 import { isRenaming, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { SPEC_OBSTACLES, type SpecObstacle } from '../../model/vm-fields/field.ts';
 import { VM_FIELDS } from '../../model/vm-fields/table.ts';
@@ -58,6 +59,7 @@ function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
 export function passingObstacle(vm: Vm): string | undefined {
   const { bootState, reason } = vm.status;
   if (bootState === undefined) return undefined;
+  if (vm.status.switching === true) return 'it is switching to another build: wait for that';
   const volume = vmVolumes(vm).find(({ created, growing }) => !created || growing === true);
   if (volume !== undefined) return `its volume ${volume.name} is being changed: wait for that`;
   return reason === CHANGING_CDROM || reason === CDROM_FAILED
@@ -82,7 +84,7 @@ function processObstacle(vm: Vm): string | undefined {
       ? `it has booted under an older n3xd, or its build rules that out: try \`n3xctl vm restart ${name}\`, or ${rebuild}`
       : `its build is too old for that, or a module rules it out: try ${rebuild}`;
   }
-  const isBooted = status.bootedRunner === (wantedBuild(vm)?.runner ?? status.currentRunner);
+  const isBooted = activeRunner(status) === (wantedBuild(vm)?.runner ?? status.currentRunner);
   return isBooted ? undefined : `it has got a disk since it booted: run \`n3xctl vm restart ${name}\``;
 }
 

@@ -1,6 +1,7 @@
 /** Releases the addresses of a deleted VM, and those that a VM has given up. */
 import { assert } from '../../base/assert.ts';
 import { allocatedTexts } from '../../model/allocated-texts.ts';
+import { activeRunner } from '../../model/switching.ts';
 import type { Vm } from '../../model/vm.ts';
 import type { FormerAddress } from '../../model/vm-address.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -36,7 +37,7 @@ function mayNeedFormer({ assignment, power, generation, revision, status }: Vm):
   if (assignment === null) return false;
   if (status.observedGeneration < generation) return true;
   if (power === 'stopped' && status.phase === 'stopped') return false;
-  return revision?.state !== 'ready' || status.bootedRunner !== status.currentRunner;
+  return revision?.state !== 'ready' || activeRunner(status) !== status.currentRunner;
 }
 
 /** Releases the addresses that a VM has given up, once no guest can have them. */

@@ -13,7 +13,7 @@ import { poolEngine } from '../../model/mirror.ts';
 import { poolAbilities } from '../../model/pool.ts';
 import { FULL_HOSTS_MAX } from '../../model/protection.ts';
 import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
-import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
@@ -179,7 +179,7 @@ export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmU
   const from = vmVolumes(vm)[0]?.place?.host;
   const replaced = replacements(tx.index, snapshot, vmVolumes(vm), host);
   leaveNewerRounds(tx, snapshotIndex(snapshot.id), replaced);
-  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
+  const status = withoutProcess(vm.status);
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
   const free = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });
   const lost = choice.lossMs > 0 &&

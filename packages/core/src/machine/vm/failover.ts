@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { takenFrom } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
-import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import { isHostBound } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
@@ -42,7 +42,7 @@ function takeOff(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): voi
     return;
   }
   const rest = withoutMove(vm);
-  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
+  const status = withoutProcess(vm.status);
   const waits = vm.power === 'running';
   const why = isPlanned ? `${from} was shut down` : `its lease on ${from} has run out`;
   const message = `${why}${waits ? `: ${waitText(tx.state, vm, from)}` : ''}`;

@@ -140,6 +140,8 @@ function statusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): vo
   if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
     tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
   }
+  if (status.rebootCause !== undefined && status.rebootCause.generation !== vm.status.rebootCause?.generation)
+    tx.event(aboutVm(vm.name), 'RebootNeeded', `reboots for its new build, because ${status.rebootCause.message}`);
   revertedRunnerEvent(tx, vm, status);
   fallbackEvents(tx, vm, status);
   startOrderEvent(tx, vm, status);

@@ -1,8 +1,18 @@
 /** The fields in which two specs differ, and how each new value reaches a running guest. */
+import { firstFew } from '../../base/first-few.ts';
 import type { VmSpec } from '../../model/vm.ts';
 import type { Change } from '../../model/vm-fields/field.ts';
 import { VM_FIELDS } from '../../model/vm-fields/table.ts';
 import { same } from '../state/difference.ts';
+
+/** Maximum number of fields that the cause of a restart names. */
+const CAUSES_NAMED = 4;
+/** The words for fields whose names users do not know from the flags. */
+const CAUSE_WORDS: Readonly<Record<string, string>> = {
+  forwards: 'ports',
+  interfaces: 'networks',
+  memoryMib: 'memory',
+};
 
 interface SpecChange {
   readonly path: readonly string[];
@@ -15,10 +25,26 @@ export function specChanges(before: VmSpec, after: VmSpec): SpecChange[] {
   return changed.map((field) => ({ path: field.path, change: field.changeIn(after) }));
 }
 
+function fieldsWith(changes: readonly Change[], before: VmSpec, after: VmSpec): string[] {
+  const found = specChanges(before, after).filter(({ change }) => changes.includes(change));
+  return [...new Set(found.map(({ path }) => path.join('.')))];
+}
+
 /** The fields of a spec, such as `source.forwards`, whose change needs a new build. */
 export function buildCauses(before: VmSpec, after: VmSpec): string[] {
-  const built = specChanges(before, after).filter(({ change }) => change === 'build' || change === 'start');
-  return [...new Set(built.map(({ path }) => path.join('.')))];
+  return fieldsWith(['build', 'system', 'start'], before, after);
+}
+
+/** Those of them that no guest can switch to in place. */
+export function rebootCauses(before: VmSpec, after: VmSpec): string[] {
+  return fieldsWith(['build', 'start'], before, after);
+}
+
+/** The first of such fields, in the words of their flags. */
+export function causesText(paths: readonly string[]): string {
+  const fields = paths.map((path) => path.replace(/^source\.(boot\.)?/, ''));
+  const words = fields.map((field) => CAUSE_WORDS[field] ?? field);
+  return firstFew(words, CAUSES_NAMED);
 }
 
 /** Whether a change of the spec needs a new build. */

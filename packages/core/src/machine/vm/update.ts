@@ -7,6 +7,7 @@ import { hostZone } from '../../model/host.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
+import { activeRunner } from '../../model/switching.ts';
 import { failoverWord, isFenced, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
 import { declaredVolumes } from '../../model/vm-data.ts';
 import { aboutVm } from '../about.ts';
@@ -275,9 +276,10 @@ export function applyTrialResult(
   if (revision === undefined || revision.generation !== gate.generation || revision.state === 'ready') return undefined;
   if (gate.outcome === 'ready') {
     const { held: _held, message: _message, agentId: _agentId, ...rest } = revision;
-    const { bootedRunner, currentRunner, evaluated } = vm.status;
+    const { currentRunner, evaluated, switching } = vm.status;
+    const active = activeRunner(vm.status);
     // A rollback must not return to a runner without the new volumes.
-    const runner = revision.live === undefined ? bootedRunner : currentRunner;
+    const runner = revision.live === undefined ? active : currentRunner;
     tx.put({
       ...vm,
       revision: {
@@ -287,7 +289,7 @@ export function applyTrialResult(
         ...(evaluated === undefined ? {} : { evaluated }),
       },
     });
-    const verb = runner === bootedRunner ? 'runs' : 'will start with';
+    const verb = runner !== active ? 'will start with' : switching === true ? 'has switched in place to' : 'runs';
     tx.event(
       aboutVm(vm.name),
       'Updated',

@@ -4,7 +4,7 @@ import type { GuestVolume } from '../../model/found-volumes.ts';
 import { foundVolumesText, VOLUMES_DIFFER } from '../../model/found-volumes-text.ts';
 import type { Host } from '../../model/host.ts';
 import { moveOf } from '../../model/move.ts';
-import { bootOf, type Vm, VOLUMES_MAX, type Volume, vmVolumes } from '../../model/vm.ts';
+import { bootOf, type Vm, VOLUMES_MAX, type Volume, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { DEFAULT_POOL, lineOf, madeAt, renamed, type StoredVolume, type VmVolume } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
@@ -171,7 +171,7 @@ function keepFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host:
     tx.put(next);
   } else {
     // Its next start places it where its volumes are.
-    const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = next.status;
+    const status = withoutProcess(next.status);
     tx.putVmStatus({ ...next, assignment: null }, { ...status, phase: 'stopped', reason: 'NotStarted', message: '' });
   }
   storeReplaced(tx, name, replaced, replacedIn(vm));

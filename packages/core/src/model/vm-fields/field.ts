@@ -10,10 +10,11 @@ import type { VmSpec } from '../vm.ts';
  * - `immediate`: the cluster or the host uses it, without a restart.
  * - `agent`: through the guest agent, or else at the next start.
  * - `build`: a new build. The guest restarts if the runner differs.
+ * - `system`: the same, but it may change only the guest's NixOS system. Then a guest can switch in place.
  * - `start`: a new build and a restart, even if the runner is the same.
  * - a note: a guest that has booted gets it in part or never. The note tells the user.
  */
-export type Change = 'immediate' | 'agent' | 'build' | 'start' | Note;
+export type Change = 'immediate' | 'agent' | 'build' | 'system' | 'start' | Note;
 
 /** The settings that rule a live move out. The first of a VM is named. */
 export const SPEC_OBSTACLES = ['hypervisor', 'architecture', 'device', 'userNetwork', 'routedTap'] as const;

@@ -29,7 +29,9 @@ const BUILT = {
   privileged: false,
   isPrivate: false,
 } as const;
-/** The same, but the host applies it at each start. */
+/** The same, for a source of its NixOS system. */
+const OF_SYSTEM = { ...BUILT, change: 'system' } as const;
+/** A part of the machine that the host applies at each start. */
 const AT_START = { ...BUILT, change: 'start' } as const;
 /** How the cluster treats the VM. The test of a backup does without it. */
 const POLICY = { ...BUILT, change: 'immediate', rollback: 'kept', test: () => undefined } as const;
@@ -62,17 +64,17 @@ function networkObstacle(interfaces: readonly Interface[]): SpecObstacle | undef
 
 const FLAKE: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
   kind: BUILT,
-  ref: { ...BUILT, privileged: ofOwnFlake },
-  attribute: BUILT,
+  ref: { ...OF_SYSTEM, privileged: ofOwnFlake },
+  attribute: OF_SYSTEM,
   networks: { ...BUILT, privileged: ofNetworks },
 };
 
 const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
   kind: BUILT,
   hypervisor: { ...BUILT, blocksLiveMove: (name) => (name === 'qemu' ? undefined : 'hypervisor') },
-  nixpkgs: { ...BUILT, privileged: ofInput },
-  microvm: { ...BUILT, privileged: ofInput },
-  modules: { ...BUILT, privileged: ofModules },
+  nixpkgs: { ...OF_SYSTEM, privileged: ofInput },
+  microvm: { ...OF_SYSTEM, privileged: ofInput },
+  modules: { ...OF_SYSTEM, privileged: ofModules },
   volumes: { ...BUILT, clone: clonedVolumes },
   interfaces: {
     ...BUILT,

@@ -1,0 +1,148 @@
+/** The calls of `guest-switch.sh` in a guest. Root in the guest writes the answers, so they are cut and checked. */
+import { backoffDelay } from '@n3x/core/base/backoff';
+import { UNITS_FUNCTIONS } from '@n3x/core/guest/boot-problems';
+import { FAILED_UNITS_MAX, UNIT_NAME } from '@n3x/core/model/console-signs';
+import type { ObservedSwitch } from '@n3x/core/ports/switch';
+import { scriptText } from '../../../base/inline-script.ts';
+import { pause } from '../../../base/waiting.ts';
+import { AgentFailure, type GuestAgent, unlessRefused } from '../../guest-agent/client.ts';
+import { guestText } from '../../guest-agent/commands.ts';
+import { type GuestProcess, withAgent } from '../../guest-agent/port.ts';
+import { CommandRefused } from '../../qmp/request.ts';
+import { READ_ACTIVATION } from '../../system/read-activation.ts';
+
+const SCRIPT = [READ_ACTIVATION, UNITS_FUNCTIONS, scriptText(new URL('guest-switch.sh', import.meta.url))].join('\n');
+const HERE = '/run/n3x-switch';
+
+/** Time in ms for one turn at the agent, and for one that only reads. */
+const TURN_MS = 60_000;
+const READ_MS = 10_000;
+/** Time in ms for all attempts at one call. It outlasts a freeze of the guest's file systems. */
+const PATIENCE_MS = 90_000;
+/** The same for a port that no agent has open. An agent that restarts is back by then. */
+const NO_AGENT_MS = 5_000;
+
+const MODULE = "import n3x's nixosModules.guest-switch into a guest from your own flake";
+
+/** The guest must reboot instead. The message follows "because". */
+export class CannotSwitch extends Error {}
+
+/** What a guest has noted about a switch. */
+export interface GuestLog extends Pick<ObservedSwitch, 'problem' | 'units'> {
+  readonly phase: 'interrupted' | 'activating' | 'refused' | 'trial' | 'kept' | 'reverted';
+}
+
+/** Reads the lines that `guest-switch.sh` describes. */
+export function readLog(text: string): GuestLog {
+  // The last line may be unfinished.
+  const lines = text.split('\n').slice(0, -1);
+  const after = (word: string) => lines.find((line) => `${line} `.startsWith(`${word} `))?.slice(word.length + 1);
+  const has = (word: string) => after(word) !== undefined;
+  const unitsAfter = (word: string) => (after(word) ?? '').split(' ').filter((name) => UNIT_NAME.test(name));
+  const textAfter = (word: string) => (has(word) ? guestText(after(word) ?? '') : undefined);
+  if (has('refused')) return { phase: 'refused', problem: textAfter('refused') };
+  if (has('reverted')) return { phase: 'reverted' };
+  if (!has('ended')) return { phase: has('armed') ? 'activating' : 'interrupted' };
+  const failedBefore = unitsAfter('old').slice(0, FAILED_UNITS_MAX);
+  const failed = [...unitsAfter('new'), ...failedBefore].slice(0, FAILED_UNITS_MAX);
+  return { phase: has('kept') ? 'kept' : 'trial', units: { failed, failedBefore }, problem: textAfter('problem') };
+}
+
+/** A frozen guest refuses most commands, which must not pass for a missing file or a blocked command. */
+async function whenThawed<T>(agent: GuestAgent, work: () => Promise<T>): Promise<T> {
+  if ((await unlessRefused(agent.execute('guest-fsfreeze-status'))) === 'frozen') throw new AgentFailure('Busy');
+  return await work();
+}
+
+/** One switch in one guest. Every call may be repeated, and rejects with {@link CannotSwitch} unless it says otherwise. */
+export class GuestSide {
+  readonly #guest: GuestProcess;
+  readonly #id: string;
+  readonly #signal: AbortSignal;
+  #parts = 0;
+
+  /** `id` has only letters and digits. */
+  constructor(guest: GuestProcess, id: string, signal: AbortSignal) {
+    this.#guest = guest;
+    this.#id = id;
+    this.#signal = signal;
+  }
+
+  /** Installs the script. Returns those of the store paths, by name, that the guest lacks, and its room for them in bytes. */
+  async prepare(to: string, seconds: number, names: readonly string[]): Promise<{ missing: string[]; room: number }> {
+    const file = `${HERE}/${this.#id}.sh`;
+    const said = await this.#run(`PATH=/run/booted-system/sw/bin:$PATH
+mkdir -p -m 700 ${HERE} && cat >${file} <<'N3X_END' || exit
+here=${HERE} id=${this.#id} to=${to} seconds=${seconds} units_max=${FAILED_UNITS_MAX}
+${SCRIPT}
+N3X_END
+exec /bin/sh ${file} prepare <<'N3X_END'
+${[...names, 'N3X_END'].join('\n')}
+`);
+    const [first = '', ...rest] = said.split('\n');
+    if (first === 'unable') throw new CannotSwitch(`its running system lacks system.switch.enable: ${MODULE}`);
+    if (first === 'writable') throw new CannotSwitch('its store has a writable overlay');
+    const room = /^room (\d{1,15})$/.exec(first)?.[1];
+    if (room === undefined) throw new CannotSwitch('its guest agent has sent no valid answer');
+    // A guest gets nothing but the closure of its system, whatever it asks for.
+    const lacking = new Set(rest);
+    return { missing: names.filter((name) => lacking.has(name)), room: Number(room) };
+  }
+
+  /** Sends the next part of the archive. Each has its own file, so a repetition does no harm. */
+  async send(part: Buffer): Promise<void> {
+    const path = `${HERE}/parts/${this.#id}.${String(this.#parts++).padStart(7, '0')}`;
+    await this.#patiently((agent) => agent.write(path, part));
+  }
+
+  /** Arms the timer, and starts the activation. */
+  async begin(): Promise<void> {
+    await this.#run(`exec /bin/sh ${HERE}/${this.#id}.sh begin`);
+  }
+
+  /** Cancels the timer, unless it has fired. {@link GuestSide.read} tells which. */
+  async keep(): Promise<void> {
+    await this.#run(`exec /bin/sh ${HERE}/${this.#id}.sh keep`);
+  }
+
+  /** Makes one attempt. Rejects with an `AgentFailure`. */
+  async read(): Promise<GuestLog> {
+    const path = `${HERE}/${this.#id}.log`;
+    const text = await withAgent(this.#guest, READ_MS, (agent) =>
+      whenThawed(agent, () => unlessRefused(agent.read(path))),
+    );
+    return readLog(text ?? '');
+  }
+
+  async #run(script: string): Promise<string> {
+    // Two turns, so that a freeze between them does not start a second script.
+    const pid = await this.#patiently((agent) => agent.start(script));
+    const { code, said, output } = await this.#patiently((agent) => agent.ended(pid));
+    if (code !== 0)
+      throw new CannotSwitch(`a script of the switch has failed in the guest: ${said || 'no reason given'}`);
+    return output;
+  }
+
+  async #patiently<T>(work: (agent: GuestAgent) => Promise<T>): Promise<T> {
+    const beganMs = performance.now();
+    for (let attempts = 1; ; attempts += 1) {
+      this.#signal.throwIfAborted();
+      try {
+        return await withAgent(this.#guest, TURN_MS, (agent) => whenThawed(agent, () => work(agent)));
+      } catch (error) {
+        const why = reasonToGiveUp(error, performance.now() - beganMs);
+        if (why !== undefined) throw new CannotSwitch(why, { cause: error });
+      }
+      await pause(backoffDelay(attempts, [100, 2000]), this.#signal);
+    }
+  }
+}
+
+/** Undefined if another attempt may succeed. Throws any error that does not come from the agent. */
+function reasonToGiveUp(error: unknown, waitedMs: number): string | undefined {
+  if (error instanceof CommandRefused) return `its guest agent refuses: ${error.message}`;
+  if (!(error instanceof AgentFailure)) throw error;
+  if (error.code === 'NoPort') return `its runner has no port for a guest agent: ${MODULE}`;
+  if (error.code === 'NoAgent') return waitedMs < NO_AGENT_MS ? undefined : 'no guest agent runs in it';
+  return error.code !== 'BadAnswer' && waitedMs < PATIENCE_MS ? undefined : error.message;
+}

@@ -1,0 +1,159 @@
+/** The work for one switch of one guest: it sends the new system, and then follows the guest until the switch is decided. */
+import { basename } from 'node:path';
+import { backoffDelay } from '@n3x/core/base/backoff';
+import { describeError } from '@n3x/core/base/errors';
+import { type RunnerSystem, systemToSwitchTo } from '@n3x/core/guest/runner-difference';
+import type { Probe } from '@n3x/core/model/health';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { readProcess } from '../../../base/process-identity.ts';
+import type { Slots } from '../../../base/slots.ts';
+import { pause } from '../../../base/waiting.ts';
+import type { NixOptions } from '../../../nix/nix-calls.ts';
+import type { GuestProcess } from '../../guest-agent/port.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import { readRunnerFiles } from '../../microvm/runner.ts';
+import { protectRunner, SWITCHED_MAX, type SwitchRecord } from '../../microvm/switch-file.ts';
+import type { Answer } from '../probes/probe.ts';
+import { CannotSwitch, type GuestLog, GuestSide } from './guest-side.ts';
+import { findClosure, removeUnpacked, sendPaths, sizeOf } from './new-paths.ts';
+
+/** Time in ms for everything before the activation. */
+const SEND_MS = 900_000;
+/** Time in ms that a new daemon waits for a guest's first answer, before the time limit of the switch counts. */
+const UNKNOWN_MS = 30_000;
+/** The first and the longest pause in ms between two questions to a guest. */
+const POLL_MS = [100, 500] as const;
+const MIB = 1_048_576;
+
+/** What the switches of a host need. */
+export interface SwitchContext {
+  readonly layout: Layout;
+  readonly journal: Pick<JournalPort, 'log'>;
+  nix(): NixOptions;
+  probe(guest: GuestProcess, probe: Probe): Promise<Answer>;
+  /** Asks for a new poll of the host. */
+  onChange(): void;
+}
+
+/** What only a guest or this daemon knows about an open switch. */
+export interface Progress extends Omit<GuestLog, 'phase'> {
+  readonly phase: 'sending' | 'interrupted' | 'unknown' | 'activating' | 'trial';
+  readonly probeSaid?: string | undefined;
+}
+
+/** One switch, as its work sees it. */
+export interface OpenSwitch {
+  readonly guest: GuestProcess;
+  readonly record: SwitchRecord;
+  readonly progress: Progress | undefined;
+  /** Fires when another switch has replaced it, or its process has ended. */
+  readonly signal: AbortSignal;
+  /** Changes the record. Does nothing after the signal. */
+  note(change: Partial<SwitchRecord>): Promise<void>;
+  show(progress: Progress): void;
+}
+
+async function systemOf({ layout }: SwitchContext, { guest, record }: OpenSwitch): Promise<RunnerSystem> {
+  const booted = await layout.readLink(guest.name, 'booted');
+  if (booted === undefined) throw new CannotSwitch('its host does not know which runner it has booted');
+  const found = systemToSwitchTo(await readRunnerFiles(booted), await readRunnerFiles(record.runner));
+  if (typeof found === 'string') throw new CannotSwitch(found);
+  // A process in the guest may still use any system since the boot. With a store disk, the guest has its own copies.
+  const isNeeded = (other: string) => found.storeDisk === undefined || other === record.keptRunner;
+  if (await protectRunner(layout, guest.name, record.runner, isNeeded)) return found;
+  throw new CannotSwitch(`its host keeps ${SWITCHED_MAX} systems for it since its boot`);
+}
+
+async function sendSystem(context: SwitchContext, open: OpenSwitch, seconds: number, packing: Slots): Promise<void> {
+  const { guest, record } = open;
+  const signal = AbortSignal.any([open.signal, AbortSignal.timeout(SEND_MS)]);
+  const side = new GuestSide(guest, record.id, signal);
+  const { system, storeDisk } = await systemOf(context, open);
+  // A system arrives last of its paths, or with the disk. So the way back needs no closure, which may take long to find.
+  const { missing: lacksSystem } = await side.prepare(
+    system,
+    seconds,
+    storeDisk === undefined ? [] : [basename(system)],
+  );
+  if (storeDisk === undefined || lacksSystem.length === 0) return;
+  const directory = context.layout.directory(guest.name);
+  await packing.run(async () => {
+    try {
+      const closure = await findClosure(context.nix(), directory, { system, storeDisk }, signal);
+      const { missing, room } = await side.prepare(system, seconds, closure.names);
+      const paths = { ...closure, names: missing };
+      const bytes = await sizeOf(paths, signal);
+      if (bytes > room) {
+        const sizes = `${roughSizeMib(Math.ceil(bytes / MIB))}, and ${roughSizeMib(Math.floor(room / MIB))} are left`;
+        throw new CannotSwitch(`its switches may use a tenth of its memory: the new store paths have ${sizes}`);
+      }
+      const sentBytes = await sendPaths(paths, (part) => side.send(part), signal);
+      const counts = { paths: missing.length, closurePaths: closure.names.length, bytes, sentBytes };
+      context.journal.log('info', 'microvm.switchSent', { vm: guest.name, ...counts });
+    } finally {
+      await removeUnpacked(directory);
+    }
+  }, signal);
+}
+
+/** Takes a new switch as far as its activation. Returns whether that may have begun. Rejects if the record cannot be written. */
+export async function beginSwitch(
+  context: SwitchContext,
+  open: OpenSwitch,
+  timerSeconds: number,
+  packing: Slots,
+): Promise<boolean> {
+  try {
+    await sendSystem(context, open, timerSeconds, packing);
+    // The record comes first, so that the next daemon asks the guest.
+    await open.note({ phase: 'activating', sinceMs: context.layout.markerMs() });
+    open.show({ phase: 'activating' });
+    await new GuestSide(open.guest, open.record.id, open.signal).begin();
+    return true;
+  } catch (error) {
+    const problem = error instanceof CannotSwitch ? error.message : `its switch did not begin: ${describeError(error)}`;
+    await open.note({ phase: 'refused', problem });
+    return false;
+  }
+}
+
+async function firstFailure(context: SwitchContext, { guest, record }: OpenSwitch): Promise<string | undefined> {
+  for (const probe of record.probes) {
+    const answer = await context.probe(guest, probe);
+    if (!answer.ok) return answer.said;
+  }
+  return undefined;
+}
+
+/** The first result and the first error stay, so that a guest cannot fill the cluster's log with other words. */
+async function showTrial(context: SwitchContext, open: OpenSwitch, log: GuestLog): Promise<void> {
+  const known = open.progress?.phase === 'trial' ? open.progress : undefined;
+  if (known !== undefined && known.probeSaid === undefined) return;
+  const said = await firstFailure(context, open);
+  open.show({ ...(known ?? log), phase: 'trial', probeSaid: said && (known?.probeSaid ?? said) });
+}
+
+/** Asks the guest until the switch is decided, and cancels its timer once the record allows that. Rejects like {@link beginSwitch}. */
+export async function followSwitch(context: SwitchContext, open: OpenSwitch): Promise<void> {
+  const { guest, signal } = open;
+  const side = new GuestSide(guest, open.record.id, signal);
+  const beganMs = performance.now();
+  // The guest may be frozen, or restart its agent. The reconciler limits the time.
+  const unheard = (): undefined => undefined;
+  for (let polls = 1; !signal.aborted && (await readProcess(guest.pid)) !== undefined; polls += 1) {
+    if (open.record.isApproved === true) await side.keep().catch(unheard);
+    const log = await side.read().catch(unheard);
+    // A guest cannot keep a system by its own word.
+    const phase = log?.phase === 'kept' && open.record.isApproved !== true ? 'trial' : log?.phase;
+    if (phase === 'refused' || phase === 'kept' || phase === 'reverted') {
+      await open.note({ phase, problem: log?.problem, units: log?.units });
+      return;
+    }
+    if (log !== undefined && phase === 'trial') await showTrial(context, open, log);
+    else if (open.progress?.phase === 'unknown' && (phase !== undefined || performance.now() - beganMs >= UNKNOWN_MS))
+      open.show({ phase: phase ?? 'activating' });
+    if (open.progress?.phase === 'interrupted') return;
+    await pause(backoffDelay(polls, POLL_MS), signal);
+  }
+}

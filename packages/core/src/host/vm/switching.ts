@@ -1,0 +1,184 @@
+/**
+ * Switches a running guest to its new build, in place of the stop and the start of an update. The verdict goes into the log as for
+ * any build, and the guest keeps the system only after that. A failed build goes back as any does: the log restores the previous
+ * one, which is then the next switch. `docs/internals/decisions/guest-switches.md` has the reasons.
+ */
+import { lastReady } from '../../machine/vm/revisions.ts';
+import { causesText, rebootCauses } from '../../machine/vm/spec-changes.ts';
+import { healthProbe } from '../../model/care.ts';
+import type { Probe } from '../../model/health.ts';
+import { SWITCHING, switchObstacle, switchSeconds, timerSeconds } from '../../model/switching.ts';
+import { buildGeneration, type Vm } from '../../model/vm.ts';
+import type { ObservedVm } from '../../ports/driver.ts';
+import type { ObservedSwitch, SwitchAction } from '../../ports/switch.ts';
+import { type BackoffView, purposeOf } from './backoff.ts';
+import { judged, newlyFailedText, runsBuild } from './build-trial.ts';
+import type { Seen } from './seen.ts';
+import type { Step } from './step.ts';
+
+/** Attempts at one build, after which the guest reboots instead. */
+const ATTEMPTS_MAX = 3;
+/** Time in ms beyond the guest's timer for its last answer. */
+const ANSWER_MS = 30_000;
+
+/** A VM with a process. */
+export interface SwitchTurn {
+  readonly vm: Vm;
+  readonly observed: ObservedVm;
+  /** Its status without the switch. */
+  readonly running: Seen;
+  readonly backoff: BackoffView;
+  readonly nowMs: number;
+  readonly bootMs: number;
+}
+
+function waiting({ running }: SwitchTurn, message = 'switches to its new build'): Step {
+  return { seen: running.phase === 'running' ? { ...running, reason: SWITCHING, message } : running };
+}
+
+/** A step with `action`, unless it is too early for it. */
+function acting(turn: SwitchTurn, action: SwitchAction): Step {
+  const attempt = turn.backoff.attempt(action.name, action.type, purposeOf(action));
+  return attempt === undefined || turn.nowMs >= attempt.notBeforeMs ? { ...waiting(turn), action } : waiting(turn);
+}
+
+/** How long, in ms, the guest has had for a switch. After a freeze it gets its whole time again. */
+function elapsedMs({ observed, bootMs }: SwitchTurn, { sinceMs }: ObservedSwitch): number {
+  return bootMs - Math.max(sinceMs, observed.thawedAtMs ?? sinceMs);
+}
+
+/** Whether the guest's timer must have fired, unless it was cancelled. */
+function isOverdue(turn: SwitchTurn, last: ObservedSwitch): boolean {
+  return last.phase !== 'unknown' && elapsedMs(turn, last) >= timerSeconds(turn.vm.spec) * 1000 + ANSWER_MS;
+}
+
+/** Whether the log lets a guest keep the build of this generation. A failed one stays if there is nothing to go back to. */
+function mayStay(vm: Vm, generation: number): boolean {
+  if (generation === buildGeneration(vm)) return vm.revision?.state !== 'pending';
+  return vm.revisions?.find((past) => past.generation === generation)?.outcome === 'ready';
+}
+
+/**
+ * Cancels the timer of a switch that may stay. This comes before the next build, or the guest could lose a system that the log
+ * counts as good. Undefined if there is no such switch.
+ */
+export function stepToKept(turn: SwitchTurn): Step | undefined {
+  const { vm, observed } = turn;
+  const last = observed.lastSwitch;
+  if (last === undefined || !mayStay(vm, last.generation)) return undefined;
+  const { phase, generation, attempt, isApproved, problem } = last;
+  const hasPassed = phase === 'trial' && problem === undefined;
+  if (hasPassed && !isApproved) return acting(turn, { type: 'keep', name: vm.name, uid: vm.uid, generation, attempt });
+  const mayPass = phase === 'unknown' || (phase === 'activating' && vm.revision?.state !== 'failed');
+  return (hasPassed || mayPass) && !isOverdue(turn, last) ? waiting(turn) : undefined;
+}
+
+/**
+ * Tells the cluster why the guest reboots. Undefined once it knows: the host's record ends with the process. A changed setting
+ * says more than what the driver has found in the runners.
+ */
+function beforeReboot({ vm, running }: SwitchTurn, found: string): Step | undefined {
+  const generation = buildGeneration(vm);
+  if (vm.status.rebootCause?.generation === generation) return undefined;
+  const causes = rebootCauses(lastReady(vm.revisions ?? [])?.spec ?? vm.spec, vm.spec);
+  const message = causes.length === 0 ? found : `the update changes its ${causesText(causes)}`;
+  return { seen: { ...running, rebootCause: { generation, message: message.slice(0, 512) } } };
+}
+
+/** The step before a requested restart. Undefined if the stop may follow. */
+export function beforeRestart(turn: SwitchTurn): Step | undefined {
+  const { vm, observed } = turn;
+  if (vm.spec.switch !== true || vm.revision?.state !== 'pending') return undefined;
+  const hasCause = !runsBuild(vm, observed) || rebootCauses(vm.revisions?.at(-1)?.spec ?? vm.spec, vm.spec).length > 0;
+  return hasCause ? beforeReboot(turn, 'a restart was requested') : undefined;
+}
+
+/** The probes that can be repeated. One that failed before the switch says nothing about the new system. */
+function probesOf({ vm: { spec }, observed }: SwitchTurn): Probe[] {
+  const ofBoot = healthProbe({ readiness: spec.readiness });
+  const ofHealth = observed.unhealthy === true || spec.health?.probe === undefined ? undefined : healthProbe(spec);
+  return [ofBoot, ofHealth].flatMap((probe) => probe ?? []);
+}
+
+function obstacleOf({ vm, observed }: SwitchTurn): string | undefined {
+  if (observed.runState !== undefined) return `its guest stood still (${observed.runState})`;
+  return switchObstacle(vm.spec) ?? (observed.ready ? undefined : 'its guest was not ready');
+}
+
+/** Begins the next attempt. `spent` is the cause of the reboot if none is left. */
+function begin(turn: SwitchTurn, spent: string): Step | undefined {
+  const { vm, observed, backoff } = turn;
+  const generation = buildGeneration(vm);
+  const attempt = (observed.lastSwitch?.generation === generation ? observed.lastSwitch.attempt : 0) + 1;
+  const action: SwitchAction = {
+    type: 'switch',
+    name: vm.name,
+    uid: vm.uid,
+    generation,
+    attempt,
+    timerSeconds: timerSeconds(vm.spec),
+    probes: probesOf(turn),
+  };
+  const { failure, attempts = 0 } = backoff.attempt(vm.name, 'switch', purposeOf(action)) ?? {};
+  const isHopeless = attempts >= ATTEMPTS_MAX || failure?.retriable === false;
+  const why = attempt > ATTEMPTS_MAX ? spent : isHopeless ? `its switch did not begin: ${failure?.message}` : undefined;
+  const cause = obstacleOf(turn) ?? why;
+  return cause === undefined ? acting(turn, action) : beforeReboot(turn, cause);
+}
+
+/** A new build that fails goes back. For any other there is nothing better, so a reboot gets its chance. */
+function giveUp(turn: SwitchTurn, why: string): Step | undefined {
+  const { vm } = turn;
+  if (vm.revision?.state === 'pending' && vm.revision.restores === undefined)
+    return { ...waiting(turn), ...judged(vm, 'failed', why) };
+  return beforeReboot(turn, `its switch has failed: ${why}`);
+}
+
+function judgeTrial(turn: SwitchTurn, last: ObservedSwitch): Step | undefined {
+  const { vm } = turn;
+  const { phase, problem, units, probeSaid } = last;
+  const fault = (units && newlyFailedText(units.failed, units.failedBefore)) ?? problem;
+  if (fault !== undefined) return giveUp(turn, fault);
+  if (phase === 'trial' && probeSaid === undefined) return { ...waiting(turn), ...judged(vm, 'ready', '') };
+  const seconds = switchSeconds(vm.spec);
+  if (elapsedMs(turn, last) < seconds * 1000)
+    return waiting(turn, probeSaid && `has switched, and waits: ${probeSaid}`);
+  return giveUp(turn, `not ready ${seconds} s after its switch began: ${probeSaid ?? 'the activation has not ended'}`);
+}
+
+/** The step for a guest that does not run its installed build. Undefined if it must reboot for that. */
+export function stepToSwitched(turn: SwitchTurn): Step | undefined {
+  const { vm, observed } = turn;
+  const last = observed.lastSwitch;
+  // The decision for a reboot is final, or a guest that recovers would switch after all.
+  if (vm.status.rebootCause?.generation === buildGeneration(vm)) return undefined;
+  if (last?.generation !== buildGeneration(vm) || last.runner !== observed.currentRunner) {
+    // A set goes back to a template that may lack the setting.
+    const takesBack = last !== undefined && last.phase !== 'kept' && vm.revision?.restores !== undefined;
+    return vm.spec.switch === true || takesBack ? begin(turn, 'its runner was replaced during the switch') : undefined;
+  }
+  const isJudged = mayStay(vm, last.generation);
+  switch (last.phase) {
+    case 'sending':
+    case 'unknown':
+    case 'kept':
+      return waiting(turn);
+    case 'interrupted':
+      return begin(turn, 'n3xd has ended during each switch');
+    case 'refused':
+      return beforeReboot(turn, last.problem ?? 'its guest has refused the switch');
+    case 'reverted':
+      if (isJudged) return begin(turn, 'its guest went back each time before n3x could confirm the switch');
+      return giveUp(turn, 'the guest went back by its own timer, because n3x did not confirm the switch in time');
+    case 'activating':
+    case 'trial':
+      if (!isJudged) return judgeTrial(turn, last);
+      return beforeReboot(turn, `its switch has failed: ${last.problem ?? 'the guest has not confirmed it'}`);
+  }
+}
+
+/** The runner whose system a guest has switched to. Undefined if it runs the booted one, as far as the host knows. */
+export function switchedRunnerOf({ lastSwitch: last, bootedRunner }: ObservedVm): string | undefined {
+  const runner = last?.phase === 'trial' || last?.phase === 'kept' ? last.runner : last?.keptRunner;
+  return runner === bootedRunner ? undefined : runner;
+}

@@ -1,0 +1,150 @@
+/** The parts of a run with switches: users who update and roll back guests and a set, and faults that aim at each phase. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { lastReady } from '@n3x/core/machine/vm/revisions';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import { specOf } from '@n3x/core/notes/vm-change';
+import { SwitchRules } from '../checkers/switches.ts';
+import type { Trace } from '../trace/trace.ts';
+import { BAD_MODULE } from '../world/driver-parts.ts';
+import type { MicroVm } from '../world/micro-vm.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import { SimulatedSwitches } from '../world/simulated-switches.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+/** VMs that stay where they are. The users of live migrations bring others. */
+const SITES = 4;
+const SET = 'farm';
+/** Most sources are well. `hang`: the activation never ends. `kernel`: it needs a reboot. */
+const KINDS = ['well', 'well', 'well', 'well', 'well', 'unit', 'unit', 'hang', 'kernel'];
+/** One in so many phases meets a fault. */
+const FAULT_ODDS = 24;
+/** The longest fault in ms. The timer of a guest fires within the long one, which comes once in a run. */
+const FAULT_MS = 3_000;
+const LONG_FAULT_MS = 90_000;
+
+type Asked = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmRollback' | 'vmSetCreate' | 'vmSetUpdate' }>;
+
+function withSource(spec: VmSpec, text: string): VmSpec {
+  if (spec.source.kind !== 'inline') return spec;
+  const source = { ...spec.source, modules: [{ kind: 'text', name: BAD_MODULE, text } as const] };
+  return { ...spec, source, switch: true, readyTimeoutSeconds: 20 };
+}
+
+function choose(state: ClusterState, pick: Pick, random: Random): Asked[] {
+  const uid = `s${random.below(2 ** 30)}`;
+  const first = withSource(vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, failover: 'stay' }), 'well');
+  const site = `site-${random.below(SITES)}`;
+  if (state.vm(site) === undefined) return [{ type: 'vmCreate', name: site, uid, spec: first, power: 'running' }];
+  const set = state.table('vmset').get(SET);
+  const onFailure = pick(['rollback', 'pause', 'keep'] as const) ?? 'rollback';
+  if (set === undefined)
+    return [{ type: 'vmSetCreate', name: SET, uid, template: first, replicas: 2, maxUnavailable: 1, onFailure }];
+  // The next update should sometimes come between a verdict and its confirmation.
+  const unconfirmed = [...state.vms()].filter(
+    ({ status, revision }) => status.switching && revision?.state === 'ready',
+  );
+  const vm = pick(unconfirmed) ?? pick([...state.vms()]);
+  if (vm === undefined || (vm.revision?.state === 'pending' && random.below(4) > 0)) return [];
+  // A VM that keeps a source which cannot be built never runs again.
+  const goesBack = vm.memberOf === undefined && lastReady(vm.revisions ?? []) !== undefined;
+  const text = pick(goesBack ? [...KINDS, 'build'] : KINDS) ?? '';
+  if (vm.memberOf !== undefined)
+    return random.below(3) > 0
+      ? []
+      : [{ type: 'vmSetUpdate', name: SET, template: withSource(specOf(set), text), rebuild: true }];
+  const kind = random.below(20);
+  if (kind < 2) return [{ type: 'vmRollback', name: vm.name }];
+  const { switch: _, ...rebooting } = withSource(vm.spec, text);
+  return [{ type: 'vmUpdate', name: vm.name, spec: kind === 2 ? rebooting : withSource(vm.spec, text), rebuild: true }];
+}
+
+/** What a run needs to exercise and check switches. */
+export class SwitchParts implements Parts {
+  readonly rules: SwitchRules;
+  readonly observer: SwitchRules;
+  /** A guest's timer, and the reboot that may follow it. */
+  readonly settleMs = 150_000;
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #switches: SimulatedSwitches;
+  #users: Asker<Asked> | undefined;
+  #trace: Trace | undefined;
+  #hadLongFault = false;
+  /** Ends the fault that goes on. */
+  #repair: (() => void) | undefined;
+
+  constructor(world: () => World, random: Random) {
+    this.#world = world;
+    this.#random = random;
+    this.rules = new SwitchRules(world);
+    this.observer = this.rules;
+    this.#switches = new SimulatedSwitches(world, random.fork('guests'), (host, vm) => this.#strike(host, vm));
+  }
+
+  around(inner: Tampering): Tampering {
+    return {
+      ...inner,
+      ports: (observed, ports, deliver) => {
+        const host = this.#world().hosts.find((one) => one === observed);
+        if (host !== undefined) this.#switches.attach(host);
+        return inner.ports?.(observed, ports, deliver) ?? ports;
+      },
+    };
+  }
+
+  start(trace: Trace): void {
+    this.#trace = trace;
+    this.#users = new Asker(this.#world(), this.#random, trace, {
+      name: 'switches',
+      pauseMs: 400,
+      choose: (state, _through, pick) => choose(state, pick, this.#random),
+      text: ({ type, name }) => `asks for ${type} of ${name}`,
+    });
+    this.#users.start();
+  }
+
+  finish(): void {
+    this.#users?.finish();
+    this.#trace = undefined;
+    this.#repair?.();
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    return this.rules.whyNotSettled(state);
+  }
+
+  /** Kills the daemon of a guest, or cuts it off from the quorum. One fault at a time, beside the profile's faults. */
+  #strike(host: SimulatedHost, { lastSwitch, fenced }: MicroVm): void {
+    const phase = lastSwitch?.phase;
+    if (phase === 'reverted') this.rules.counts.switchTimers += 1;
+    // A guest with a lease would be frozen long before its timer fires.
+    const isLong = !this.#hadLongFault && !fenced && (phase === 'activating' || phase === 'trial');
+    const { timeline, network } = this.#world();
+    const random = this.#random;
+    if (
+      this.#trace === undefined ||
+      this.#repair !== undefined ||
+      !host.isUp ||
+      random.below(isLong || phase === 'trial' ? FAULT_ODDS / 3 : FAULT_ODDS) > 0
+    )
+      return;
+    this.#hadLongFault ||= isLong;
+    const isCut = random.below(2) === 0;
+    this.#trace.record({
+      type: 'note',
+      text: `${host.name} loses its ${isCut ? 'links' : 'daemon'} at the phase ${phase}`,
+    });
+    if (!isCut) host.crash('process');
+    const repair = isCut ? network.block((from, to) => from === host.id || to === host.id) : () => host.start();
+    this.#repair = () => {
+      this.#repair = undefined;
+      repair();
+    };
+    timeline.after(isLong ? LONG_FAULT_MS : 100 + random.below(FAULT_MS), () => this.#repair?.());
+  }
+}

@@ -1,0 +1,138 @@
+/** The NixOS system inside a simulated guest, and the switches that change it. A guest's part goes on without a daemon. */
+import type { Random } from '@n3x/core/base/random';
+import type { DriverOutcome } from '@n3x/core/ports/driver';
+import type { ObservedSwitch, SwitchAction } from '@n3x/core/ports/switch';
+import { failedUnitsIn, type GuestSystem, guestSystemOf, type MicroVm } from './micro-vm.ts';
+import type { SimulatedHost } from './simulated-host.ts';
+import type { World } from './world.ts';
+
+/** The longest time in ms for sending the store paths, for an activation, and for an answer of the agent. */
+const SEND_MS = 800;
+const ACTIVATE_MS = 1_500;
+const ANSWER_MS = 300;
+/** The agent of a guest whose name ends with 0 or 2 takes only one in so many confirmations, as during a snapshot. */
+const BUSY_ODDS = 20;
+
+/** Whether two runners differ only in their system. Their names end with `/VCPU/REBUILDS/KIND`. */
+function maySwitch(booted: string, next: string): boolean {
+  const [from, to] = [booted, next].map((runner) => runner.split('/').slice(-3));
+  return from?.[0] === to?.[0] && (from?.[2] === 'kernel') === (to?.[2] === 'kernel');
+}
+
+/** The switches of all machines. */
+export class SimulatedSwitches {
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #onPhase: (host: SimulatedHost, vm: MicroVm) => void;
+
+  /** `onPhase` is told each phase that a daemon learns of. */
+  constructor(world: () => World, random: Random, onPhase: (host: SimulatedHost, vm: MicroVm) => void) {
+    this.#world = world;
+    this.#random = random;
+    this.#onPhase = onPhase;
+  }
+
+  /** A daemon starts. It has only the records, and must ask the guests. */
+  attach(host: SimulatedHost): void {
+    host.driver.switches = (vm, action) => this.#perform(host, vm, action);
+    for (const vm of host.driver.vms.values()) {
+      const last = vm.lastSwitch;
+      if (last?.phase === 'sending') vm.lastSwitch = { ...last, phase: 'interrupted' };
+      if (last?.phase !== 'activating' && last?.phase !== 'trial' && last?.phase !== 'unknown') continue;
+      vm.lastSwitch = { ...last, phase: 'unknown', units: undefined };
+      this.#world().timeline.after(0, () => this.#follow(host, vm));
+    }
+  }
+
+  #perform(host: SimulatedHost, vm: MicroVm, action: SwitchAction): DriverOutcome {
+    const { generation, attempt } = action;
+    const last = vm.lastSwitch;
+    const isSame = last?.generation === generation && last.attempt === attempt;
+    if (vm.process === undefined || host.loop === undefined) return { ok: true };
+    if (action.type === 'keep') {
+      if (isSame) vm.lastSwitch = { ...last, isApproved: true, sinceMs: host.clock.nowMs };
+    } else if (!isSame) {
+      const keptRunner = last?.phase === 'kept' ? last.runner : last?.keptRunner;
+      vm.lastSwitch = {
+        runner: vm.runner,
+        generation,
+        attempt,
+        phase: 'sending',
+        sinceMs: host.clock.nowMs,
+        keptRunner,
+      };
+      this.#asDaemon(host, vm, SEND_MS, (sent) => this.#begin(host, vm, sent, action.timerSeconds));
+    }
+    return { ok: true };
+  }
+
+  /** Runs `work` a little later, if the same daemon still follows the same switch. It waits for a guest that stands still. */
+  #asDaemon(host: SimulatedHost, vm: MicroVm, mostMs: number, work: (last: ObservedSwitch) => void): void {
+    const { loop } = host;
+    const { process, lastSwitch: asked } = vm;
+    this.#world().timeline.after(1 + this.#random.below(mostMs), () => {
+      const last = vm.lastSwitch;
+      if (loop === undefined || host.loop !== loop || vm.process !== process || last === undefined) return;
+      if (last.generation !== asked?.generation || last.attempt !== asked.attempt) return;
+      if (host.isStalled || vm.frozen || vm.paused) this.#asDaemon(host, vm, mostMs, work);
+      else work(last);
+    });
+  }
+
+  /** Runs `work` in the guest, unless a later switch has replaced this one. */
+  #inGuest(vm: MicroVm, delayMs: number, trial: GuestSystem['trial'], work: (guest: GuestSystem) => void): void {
+    const { process } = vm;
+    this.#world().timeline.after(delayMs, () => {
+      if (vm.process !== process || vm.guestSystem?.trial !== trial) return;
+      if (vm.frozen || vm.paused) this.#inGuest(vm, ANSWER_MS, trial, work);
+      else work(guestSystemOf(vm));
+    });
+  }
+
+  #show(host: SimulatedHost, vm: MicroVm, next: ObservedSwitch): void {
+    if (next.phase === vm.lastSwitch?.phase) return;
+    vm.lastSwitch = next;
+    host.driver.processes.tell();
+    this.#onPhase(host, vm);
+  }
+
+  #begin(host: SimulatedHost, vm: MicroVm, last: ObservedSwitch, timerSeconds: number): void {
+    const { runner } = last;
+    if (!maySwitch(vm.bootedRunner, runner)) {
+      this.#show(host, vm, { ...last, phase: 'refused', problem: 'its kernel has changed' });
+      return;
+    }
+    const guest = guestSystemOf(vm);
+    const trial: GuestSystem['trial'] = { phase: 'activating' };
+    guest.trial = trial;
+    if (!runner.endsWith('/hang')) {
+      this.#inGuest(vm, 1 + this.#random.below(ACTIVATE_MS), trial, () => {
+        if (trial.phase === 'activating') Object.assign(guest, { runner });
+        if (trial.phase === 'activating') trial.phase = 'trial';
+      });
+    }
+    this.#inGuest(vm, timerSeconds * 1000, trial, () => {
+      if (trial.phase === 'kept') return;
+      trial.phase = 'reverted';
+      guest.runner = guest.good;
+    });
+    this.#follow(host, vm);
+    this.#show(host, vm, { ...last, phase: 'activating', sinceMs: host.clock.nowMs });
+  }
+
+  #follow(host: SimulatedHost, vm: MicroVm): void {
+    this.#asDaemon(host, vm, ANSWER_MS, (last) => {
+      const guest = guestSystemOf(vm);
+      const { trial, runner, good } = guest;
+      if (trial === undefined) return;
+      const isBusy = /[02]$/.test(vm.name) && this.#random.below(BUSY_ODDS) > 0;
+      if (trial.phase === 'trial' && last.isApproved && !isBusy) {
+        trial.phase = 'kept';
+        guest.good = runner;
+      }
+      const units = { failed: failedUnitsIn(vm.name, runner), failedBefore: failedUnitsIn(vm.name, good) };
+      if (trial.phase === 'activating' || trial.phase === 'trial') this.#follow(host, vm);
+      this.#show(host, vm, { ...last, phase: trial.phase, ...(trial.phase === 'trial' && { units }) });
+    });
+  }
+}
