@@ -74,12 +74,20 @@ export class Author {
     return this.#branch.push({ ...content, parent, isSigned, evaluates });
   }
 
-  /** Pushes a commit that must work. It also declares the guests that the head has dropped. */
+  /** Pushes a commit that must work. It also declares the guests and hosts that the head has dropped. */
   pushRepair(): Commit {
     const parent = this.#branch.head;
     const { guests, systems } = this.#repaired(parent);
     const all = new Map([...this.#newGuests([...VMS, SET]), ...guests]);
-    return this.#branch.push({ guests: all, systems, parent, isSigned: true, evaluates: true });
+    const hosts = this.#branch.heads.flatMap((head) => [...head.systems.keys()]);
+    const sound = hosts.map((host): [string, string] => [host, `${SOUND}${this.#serial}.0`]);
+    return this.#branch.push({
+      guests: all,
+      systems: new Map([...sound, ...systems]),
+      parent,
+      isSigned: true,
+      evaluates: true,
+    });
   }
 
   #oneIn(count: number): boolean {
