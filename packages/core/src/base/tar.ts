@@ -1,10 +1,23 @@
-/** Tar files (POSIX ustar): exports of VMs, the disks with secrets, and support bundles. */
+/** Tar files. n3x writes POSIX ustar, and also reads the extended headers of pax and of GNU tar. */
 
 /** Size of a tar header in bytes. Contents are padded to a multiple of it. */
 export const TAR_BLOCK = 512;
 
 /** Offsets of the fields of a header. */
-const AT = { mode: 100, size: 124, time: 136, sum: 148, type: 156, magic: 257 } as const;
+const AT = { mode: 100, owner: 108, size: 124, time: 136, sum: 148, type: 156, target: 157, magic: 257 } as const;
+
+/** The types of entries. */
+export const TAR_TYPE = {
+  file: '0',
+  hardLink: '1',
+  link: '2',
+  directory: '5',
+  pax: 'x',
+  globalPax: 'g',
+  longPath: 'L',
+  longTarget: 'K',
+  sparse: 'S',
+} as const;
 
 /** The sum of a header's bytes, with spaces in place of the sum itself. */
 function sumOf(header: Uint8Array): number {
@@ -30,18 +43,78 @@ export function tarHeader(name: string, bytes: number, atMs: number, { mode = 0o
   return header;
 }
 
-/** Reads a header. Undefined when the block is none. Entries that are no plain files have `isFile: false`. */
-export function readTarHeader(header: Uint8Array): { name: string; bytes: number; isFile: boolean } | undefined {
-  const text = (from: number, to: number): string =>
-    String.fromCharCode(...header.subarray(from, to)).split('\0')[0] ?? '';
+/** One entry of an archive. Its texts are bytes, with one character for each. */
+export interface TarEntry {
+  /** The path as the archive has it. */
+  readonly path: string;
+  /** The path without a leading `./` or `/`. */
+  readonly name: string;
+  readonly type: string;
+  readonly isFile: boolean;
+  /** The target of a link. */
+  readonly target: string;
+  readonly bytes: number;
+  readonly mode: number;
+  readonly modifiedAtMs: number;
+}
+
+/** What extended headers say about the entry that follows them. */
+export interface TarExtension extends Partial<Pick<TarEntry, 'path' | 'target' | 'bytes'>> {
+  /** Its content is a map and the parts of a sparse file. */
+  readonly isSparse?: true;
+}
+
+function latin1(bytes: Uint8Array): string {
+  return bytes.reduce((text, byte) => text + String.fromCharCode(byte), '');
+}
+
+function untilZero(bytes: Uint8Array): string {
+  return latin1(bytes).split('\0', 1)[0] ?? '';
+}
+
+/** Reads a header. Undefined when the block is none. */
+export function readTarHeader(header: Uint8Array, extension: TarExtension = {}): TarEntry | undefined {
+  const text = (from: number, to: number): string => untilZero(header.subarray(from, to));
+  const octal = (from: number, to: number): number => Number.parseInt(text(from, to), 8);
   // From 8 GiB on, GNU tar writes a binary number.
-  const bytes =
+  const size =
     header[AT.size] === 0x80
       ? header.subarray(AT.size + 1, AT.time).reduce((sum, byte) => sum * 256 + byte, 0)
-      : Number.parseInt(text(AT.size, AT.time), 8);
-  if (header.length < TAR_BLOCK || Number.parseInt(text(AT.sum, AT.type), 8) !== sumOf(header) || !(bytes >= 0))
-    return undefined;
-  return { name: text(0, AT.mode).replace(/^\.?\//, ''), bytes, isFile: text(AT.type, AT.type + 1) === '0' };
+      : octal(AT.size, AT.time);
+  const { path = text(0, AT.mode), target = text(AT.target, AT.magic), bytes = size } = extension;
+  if (header.length < TAR_BLOCK || octal(AT.sum, AT.type) !== sumOf(header) || !(bytes >= 0)) return undefined;
+  const type = text(AT.type, AT.target) || TAR_TYPE.file;
+  return {
+    path,
+    name: path.replace(/^\.?\//, ''),
+    type,
+    isFile: type === TAR_TYPE.file,
+    target,
+    bytes,
+    mode: octal(AT.mode, AT.owner),
+    modifiedAtMs: (octal(AT.time, AT.sum) || 0) * 1000,
+  };
+}
+
+/** Whether the content of this header describes the next entry. */
+export function isTarExtension({ type }: TarEntry): boolean {
+  return type === TAR_TYPE.pax || type === TAR_TYPE.longPath || type === TAR_TYPE.longTarget;
+}
+
+/** Reads the content of an extended header. The caller limits its size. */
+export function readTarExtension({ type }: TarEntry, content: Uint8Array): TarExtension {
+  if (type === TAR_TYPE.longPath) return { path: untilZero(content) };
+  if (type === TAR_TYPE.longTarget) return { target: untilZero(content) };
+  const records = latin1(content);
+  const path = /^\d+ path=(.*)$/m.exec(records)?.[1];
+  const target = /^\d+ linkpath=(.*)$/m.exec(records)?.[1];
+  const size = /^\d+ size=(\d+)$/m.exec(records)?.[1];
+  return {
+    ...(path !== undefined && { path }),
+    ...(target !== undefined && { target }),
+    ...(size !== undefined && { bytes: Number(size) }),
+    ...(/^\d+ GNU\.sparse\./m.test(records) && { isSparse: true }),
+  };
 }
 
 /** The number of bytes that follow a content of this size in a tar file. */

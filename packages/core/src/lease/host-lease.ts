@@ -5,6 +5,7 @@
  * the process. The switch then still watches running VMs, and nothing starts before the next process has a lease of its
  * own.
  */
+import { assert } from '../base/assert.ts';
 import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 
 /** Most unanswered renewals that are remembered. */
@@ -88,6 +89,7 @@ export class HostLease {
 
   /** Ends the restart: the earlier run's lease no longer counts. Call this only while {@link isFormer} is false. */
   forgetFormer(): void {
+    assert(!this.isFormer, 'the deadline of an earlier run counts until the watchdog has another');
     this.#formerMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -143,6 +145,10 @@ export class HostLease {
   #take(granted: Granted): void {
     if (granted.deadlineMs <= (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY)) return;
     if (this.#granted !== null && this.#earlier.push(this.#granted) > EARLIER_MAX) this.#earlier.shift();
+    assert(
+      this.#earlier.every(({ deadlineMs }) => deadlineMs < granted.deadlineMs),
+      'the latest grant ends last',
+    );
     this.#granted = granted;
   }
 
@@ -186,6 +192,7 @@ export class HostLease {
     const staysFormer = isRestarting && !isSteady && this.#formerMs > granted.deadlineMs;
     const deadlineMs = staysFormer ? this.#formerMs : granted.deadlineMs;
     if (deadlineMs === this.#armedMs || (deadlineMs < this.#armedMs && !this.isFormer)) return undefined;
+    assert(deadlineMs > nowMs, 'the watchdog is armed only for the future');
     this.#arming = deadlineMs;
     return deadlineMs;
   }
@@ -227,6 +234,6 @@ export class HostLease {
     }
     // Only an earlier run's restart lease is ever replaced with an earlier deadline.
     this.#armedMs = this.isFormer ? deadlineMs : Math.max(this.#armedMs, deadlineMs);
-    if (deadlineMs !== this.#formerMs) this.forgetFormer();
+    if (deadlineMs !== this.#formerMs) this.#formerMs = Number.NEGATIVE_INFINITY;
   }
 }

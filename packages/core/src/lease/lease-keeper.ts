@@ -7,6 +7,7 @@
  * All times are in ms on the leader's boot clock.
  */
 
+import { assert } from '../base/assert.ts';
 import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { awaitsBoot } from '../machine/vm/failover.ts';
@@ -127,6 +128,7 @@ export class LeaseKeeper {
   /** Whether the caller should now prove that this host is leader in `term`. A true result counts as started. */
   wantsProof(term: Term): boolean {
     if (this.#proving !== null || this.#waiting.size === 0) return false;
+    assert(this.#inOffice, 'only a leader has renewals to grant');
     this.#proving = { renewals: this.#waiting, term };
     this.#waiting = new Map();
     return true;
@@ -146,6 +148,7 @@ export class LeaseKeeper {
     this.#proving = null;
     if (proving === null || proving.term !== term || !this.#inOffice) return [];
     const timing = leaseTimingOf(state.cluster?.settings);
+    assert(holderLimitMs(timing) < leaderLimitMs(timing), 'a lease ends on its host before it ends on the leader');
     const grants: Grant[] = [];
     for (const [to, { message, receivedMs, isRelayed }] of proving.renewals) {
       const host = state.host(to);
@@ -202,6 +205,7 @@ export class LeaseKeeper {
         if (awaitsBoot(vm, host)) continue;
         const graceSeconds = graceSecondsOf(state, vm, host);
         if (this.#nowMs < fencedMs + graceSeconds * 1000) continue;
+        assert(this.#inOffice, 'only a leader takes VMs from a host');
         const command = {
           type: 'vmFailover',
           name,

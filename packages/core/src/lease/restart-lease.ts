@@ -5,6 +5,7 @@
  * armed for a normal lease.
  */
 
+import { assert } from '../base/assert.ts';
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -125,6 +126,7 @@ export class RestartLease {
 
   /** Proposes the request, or takes its promise. */
   #pursue(request: Request, { state, lease, propose }: RestartSituation): void {
+    assert(request.deadlineMs === null, 'a request gets one promise');
     const restarting = state.host(this.#hostId)?.restarting;
     const { id: bootId, cause } = request;
     if (restarting?.bootId === bootId) {
@@ -168,6 +170,7 @@ export class RestartLease {
 
   /** Gives the lease up, so that the VMs can start elsewhere. */
   #release({ state, propose }: RestartSituation): void {
+    assert(this.#areGuestsOff, 'a host gives its lease up only when all its guests have ended');
     const restarting = state.host(this.#hostId)?.restarting;
     this.#isReleased = restarting?.cause !== 'shutdown';
     if (restarting === undefined || this.#isReleased) return;

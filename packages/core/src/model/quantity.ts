@@ -46,3 +46,10 @@ export function roughSizeMib(mib: number): string {
   if (mib < 1024 || exact.length <= 4) return exact;
   return mib < 1_048_576 ? `${(mib / 1024).toFixed(1)}G` : `${(mib / 1_048_576).toFixed(1)}T`;
 }
+
+/** A number of bytes for a message, like `12 bytes`, `4 KiB` or `1.5 GiB`. */
+export function sizeText(bytes: number): string {
+  if (bytes < 1024) return `${bytes} bytes`;
+  if (bytes < 1024 ** 2) return `${Math.ceil(bytes / 1024)} KiB`;
+  return bytes < 1024 ** 3 ? `${(bytes / 1024 ** 2).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
+}

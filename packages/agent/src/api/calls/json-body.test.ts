@@ -22,6 +22,7 @@ t.test('a body that arrived while the caller was checked is read, unless its cli
     const results: unknown[] = [];
     const take = (result: unknown) => void results.push(result);
     readJsonBody(request, undefined, take, take);
+    if (!request.destroyed) await once(request, 'close');
     t.same(results, hasLeft ? [] : [[1]]);
     client.destroy();
   }

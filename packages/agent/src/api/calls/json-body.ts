@@ -46,26 +46,29 @@ export function readJsonBody(
   }
   const parts: Buffer[] = [];
   let bytes = 0;
-  takeParts(request, (part) => {
-    if (part !== null) {
-      parts.push(part);
-      bytes += part.length;
-      const isUntyped = request.headers['content-type'] === undefined;
-      if (!isUntyped && bytes <= BODY_BYTES_MAX) return true;
-      failed(isUntyped ? notJson() : tooLarge());
-      return false;
-    }
+  const take = (part: Buffer): void => {
+    parts.push(part);
+    bytes += part.length;
+    const isUntyped = request.headers['content-type'] === undefined;
+    if (!isUntyped && bytes <= BODY_BYTES_MAX) return;
+    release();
+    failed(isUntyped ? notJson() : tooLarge());
+  };
+  const end = (): void => {
+    release();
     let body: unknown;
     try {
       body = parsed((parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts));
     } catch (error) {
       const what = error instanceof SyntaxError ? error.message : String(error);
       failed(new N3xError('N3X_INVALID', route?.privateBody ?? `the body is not valid JSON: ${what.slice(0, 200)}`));
-      return false;
+      return;
     }
     done(body);
-    return false;
-  });
+  };
+  // An idle connection keeps its last request, which must not keep the body. The stream goes on flowing, and drops the rest.
+  const release = (): void => void request.off('data', take).off('end', end);
+  request.on('data', take).on('end', end);
 }
 
 function parsed(bytes: Buffer): unknown {
@@ -75,28 +78,6 @@ function parsed(bytes: Buffer): unknown {
   if (text.trim() === '') return undefined;
   // Some programs of Windows begin a file with a byte order mark.
   return JSON.parse(text.startsWith('\ufeff') ? text.slice(1) : text);
-}
-
-/**
- * Passes each part of a body to `take`, and then null. Once `take` returns false, the rest is dropped.
- *
- * Node's parser pushes the parts into the request's stream. Starting, ending and closing that stream takes five ticks, and
- * a fifth of Node's work for a short request. So this takes the place of `push`, and the stream never ends.
- */
-function takeParts(request: IncomingMessage, take: (part: Buffer | null) => boolean): void {
-  request.push = (part: Buffer | null): boolean => {
-    // An idle connection keeps its last request, which must not keep the body.
-    if (!take(part)) request.push = drop;
-    return true;
-  };
-  // The stream has buffered what arrived while the caller was checked.
-  if (request.readableLength > 0) request.push(request.read());
-  if (request.complete) request.push(null);
-  else request._read(0);
-}
-
-function drop(): boolean {
-  return true;
 }
 
 function notJson(): UnusableRequest {

@@ -108,7 +108,7 @@ t.test('a mirror is in sync or degraded', async (t) => {
 t.test('a full pool of block devices is found, although its directory has room', async (t) => {
   const files = { 'n3xd.toml': '[[pools]]\nname = "tank"\npath = "/tmp"\ntype = "zfs"\ndataset = "tank/vms"' };
   const subject = await hostOf(t, files, `filesystem\t${2 ** 30}\t0\tdev\n`);
-  t.match(await finding(subject, 'disk-space'), /^bad: pool tank has only 0 MiB of 1.0 GiB free \$ zfs list/);
+  t.match(await finding(subject, 'disk-space'), /^bad: pool tank has only 0 bytes of 1.0 GiB free \$ zfs list/);
 });
 
 t.test('data in memory is found, also before its directory exists', async (t) => {

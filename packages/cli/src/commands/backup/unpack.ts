@@ -6,26 +6,17 @@ import { chmod, link, lstat, lutimes, mkdir, open, readlink, symlink, utimes } f
 import { posix } from 'node:path';
 import type { GuestFile } from '@n3x/core/api/backup-content-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { readTarHeader, TAR_BLOCK, tarPadding } from '@n3x/core/base/tar';
+import { TAR_TYPE, type TarEntry, tarPadding } from '@n3x/core/base/tar';
 import type { ByteReader } from '../import/byte-reader.ts';
+import { nextTarEntry } from '../import/tar-entries.ts';
 
-const NAME_BYTES_MAX = 8192;
 /** Without setuid, setgid and sticky. */
 const PERMISSIONS = 0o777;
-/** The types of entries of GNU tar. */
-const TYPE = { file: '0', hardLink: '1', link: '2', directory: '5', longName: 'L', longTarget: 'K' } as const;
 const SPECIAL_TYPES = ['3', '4', '6'];
 /** ntfs-3g shows a file that it cannot read as a link with this target. */
 const PLACEHOLDER = 'unsupported reparse ';
 
 type Attributes = Pick<GuestFile, 'bytes' | 'mode' | 'modifiedAtMs'>;
-
-/** Its names are bytes, with one character for each. */
-interface Entry extends Attributes {
-  readonly name: string;
-  readonly type: string;
-  readonly target: string;
-}
 
 function damaged(how: string): N3xError {
   return new N3xError(ERROR_CODES.corrupt, `the download ${how}, so nothing is kept: try again, or use another backup`);
@@ -49,30 +40,11 @@ export async function writeNew(reader: ByteReader, path: string | Buffer, attrib
 }
 
 /** Undefined at the end of the archive. */
-async function nextEntry(reader: ByteReader): Promise<Entry | undefined> {
-  const text = (bytes: Buffer): string => bytes.toString('latin1').split('\0', 1)[0] ?? '';
-  const long = new Map<string, string>();
-  for (;;) {
-    const block = await reader.take(TAR_BLOCK);
-    if (block.length < TAR_BLOCK) throw damaged('ends too early');
-    if (block.every((byte) => byte === 0)) return undefined;
-    const bytes = readTarHeader(block)?.bytes;
-    if (bytes === undefined) throw damaged('is no archive');
-    const field = (offset: number, length: number): string => text(block.subarray(offset, offset + length));
-    const type = field(156, 1);
-    if ((type === TYPE.longName || type === TYPE.longTarget) && bytes <= NAME_BYTES_MAX) {
-      long.set(type, text(await reader.take(bytes + tarPadding(bytes))));
-      continue;
-    }
-    return {
-      name: (long.get(TYPE.longName) ?? field(0, 100)).replace(/\/$/, ''),
-      type,
-      target: long.get(TYPE.longTarget) ?? field(157, 100),
-      bytes,
-      mode: Number.parseInt(field(100, 8), 8),
-      modifiedAtMs: (Number.parseInt(field(136, 12), 8) || 0) * 1000,
-    };
-  }
+async function nextEntry(reader: ByteReader): Promise<TarEntry | undefined> {
+  const entry = await nextTarEntry(reader);
+  if (entry === 'truncated') throw damaged('ends too early');
+  if (entry === 'invalid') throw damaged('is no archive');
+  return entry === 'end' ? undefined : entry;
 }
 
 /** On some systems, `link` follows a symbolic link. */
@@ -85,7 +57,7 @@ async function linkAgain(from: Buffer, to: Buffer): Promise<void> {
  * Creates the directory `top` from an archive of `.`. Its parent must be private. Returns notes on what it lacks.
  */
 export async function unpack(reader: ByteReader, top: string): Promise<string[]> {
-  const directories = new Map<string, Entry>();
+  const directories = new Map<string, TarEntry>();
   const leftOut = new Set<string>();
   let placeholders = 0;
   const pathOf = (name: string): Buffer => {
@@ -100,22 +72,23 @@ export async function unpack(reader: ByteReader, top: string): Promise<string[]>
     return Buffer.concat([Buffer.from(top), Buffer.from(name.slice(1), 'latin1')]);
   };
   for (let entry = await nextEntry(reader); entry !== undefined; entry = await nextEntry(reader)) {
-    const { name, type, target, bytes } = entry;
+    const { type, target, bytes } = entry;
+    const name = entry.path.replace(/\/$/, '');
     const path = pathOf(name);
-    if (type === TYPE.directory) {
+    if (type === TAR_TYPE.directory) {
       await mkdir(path, 0o700);
       directories.set(name, entry);
-    } else if (type === TYPE.file) {
+    } else if (type === TAR_TYPE.file) {
       await writeNew(reader, path, entry);
       await reader.skip(tarPadding(bytes));
-    } else if (SPECIAL_TYPES.includes(type) || (type === TYPE.hardLink && leftOut.has(target))) leftOut.add(name);
-    else if (type === TYPE.link && target.startsWith(PLACEHOLDER)) {
+    } else if (SPECIAL_TYPES.includes(type) || (type === TAR_TYPE.hardLink && leftOut.has(target))) leftOut.add(name);
+    else if (type === TAR_TYPE.link && target.startsWith(PLACEHOLDER)) {
       leftOut.add(name);
       placeholders += 1;
-    } else if (type === TYPE.link) {
+    } else if (type === TAR_TYPE.link) {
       await symlink(Buffer.from(target, 'latin1'), path);
       await lutimes(path, new Date(), new Date(entry.modifiedAtMs));
-    } else if (type === TYPE.hardLink) await linkAgain(pathOf(target), path);
+    } else if (type === TAR_TYPE.hardLink) await linkAgain(pathOf(target), path);
     else throw damaged('has an unknown kind of file');
   }
   if (!directories.has('.')) throw damaged('is no directory');

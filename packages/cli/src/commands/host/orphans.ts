@@ -92,7 +92,7 @@ function leftTable(hosts: readonly HostOrphans[]): string {
   return `\n${table}`;
 }
 
-function sizeText({ usedBytes, mayBeLarger, isMounted }: SetAsideView): string {
+function usedText({ usedBytes, mayBeLarger, isMounted }: SetAsideView): string {
   if (isMounted) return 'still mounted';
   return mayBeLarger ? `at least ${formatBytes(usedBytes)}` : formatBytes(usedBytes);
 }
@@ -105,7 +105,7 @@ function setAsideTable(hosts: readonly HostOrphans[]): string {
       { head: 'HOST', cell: ({ host }) => host },
       { head: 'SET ASIDE', cell: ({ data }) => (data.isMounted ? '-' : printable(data.what)) },
       { head: 'FROM', cell: ({ data }) => printable(data.owner) },
-      { head: 'SIZE', cell: ({ data }) => sizeText(data) },
+      { head: 'SIZE', cell: ({ data }) => usedText(data) },
       { head: 'PATH', cell: ({ data }) => printable(data.path) },
     ],
     rows,

@@ -1,10 +1,11 @@
 /** Reads the file of `incus export` in one pass, and unpacks nothing to disk. The root disk follows the VM's other files. */
 import { join } from 'node:path';
-import { readTarHeader, TAR_BLOCK, tarPadding } from '@n3x/core/base/tar';
+import { TAR_TYPE, type TarEntry, tarPadding } from '@n3x/core/base/tar';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { container, type ForeignVm, MIB } from './foreign-vm.ts';
 import { readIncus } from './incus.ts';
+import { nextTarEntry } from './tar-entries.ts';
 
 const OWN = 'backup/virtual-machine';
 const INDEX = 'backup/index.yaml';
@@ -13,10 +14,6 @@ const STATE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.(?:fd|bin)|tpm\.[
 /** Limits of what is kept in memory. */
 const FILES_MAX = 16;
 const FILE_BYTES_MAX = 4 * MIB;
-/** Offsets in a tar header. */
-const TYPE = 156;
-const LINK = 157;
-const LINK_END = 257;
 
 /** The files of an export, by the paths of the VM's parts. */
 export interface Packed {
@@ -29,21 +26,10 @@ function incomplete(): UsageError {
   return new UsageError('the export ends before the end of its disk: copy it again, or repeat `incus export`');
 }
 
-async function nextEntry(reader: ByteReader) {
-  let extended = '';
-  for (;;) {
-    const block = await reader.take(TAR_BLOCK);
-    const header = readTarHeader(block);
-    if (header === undefined) throw incomplete();
-    const type = block.toString('latin1', TYPE, LINK);
-    if (type === 'x' && header.bytes <= MIB) {
-      extended = (await reader.take(header.bytes + tarPadding(header.bytes))).toString();
-      continue;
-    }
-    // From 8 GiB on, the size is in a record of pax.
-    const bytes = Number(/^\d+ size=(\d+)$/m.exec(extended)?.[1] ?? header.bytes);
-    return { ...header, bytes, link: type === '2' ? block.toString('utf8', LINK, LINK_END).split('\0')[0] : undefined };
-  }
+async function nextEntry(reader: ByteReader): Promise<TarEntry> {
+  const entry = await nextTarEntry(reader);
+  if (typeof entry === 'string') throw incomplete();
+  return entry;
 }
 
 async function* diskPieces(reader: ByteReader, bytes: number): AsyncGenerator<Uint8Array> {
@@ -72,8 +58,8 @@ export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; p
   let target = nvram;
   let entry = await nextEntry(reader);
   for (; entry.name !== `${OWN}.img` || !entry.isFile; entry = await nextEntry(reader)) {
-    const { name, bytes, isFile, link } = entry;
-    if (name === nvram && link !== undefined) target = join(OWN, link.replace(/.*\//, ''));
+    const { name, bytes, isFile, type } = entry;
+    if (name === nvram && type === TAR_TYPE.link) target = join(OWN, entry.target.replace(/.*\//, ''));
     const isWanted = isFile && (name === INDEX || name === BACKUP || STATE.test(name));
     if (isWanted && bytes <= FILE_BYTES_MAX && files.size < FILES_MAX) files.set(name, await reader.take(bytes));
     else await reader.skip(bytes);

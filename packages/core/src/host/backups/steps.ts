@@ -13,6 +13,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob, Manifest, Replaces } from '../../model/backup-job.ts';
 import type { BackupTarget } from '../../model/backup-target.ts';
 import { poolAbilities } from '../../model/pool.ts';
+import { sizeText } from '../../model/quantity.ts';
 import { canRead, hasViewed, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
 import type { Stored } from '../../model/stored-backup.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
@@ -68,11 +69,6 @@ export function failed(message: string): End {
 
 function succeeded(message: string): End {
   return { type: 'end', ok: true, message };
-}
-
-function sizeText(bytes: number): string {
-  if (bytes < 1_048_576) return `${Math.ceil(bytes / 1024)} KiB`;
-  return bytes < 1024 ** 3 ? `${(bytes / 1_048_576).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
 }
 
 function targetOf({ state, job }: Begun, name = job.target): BackupTarget {

@@ -1,7 +1,9 @@
 /** Checks of disks. */
+
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { PoolFacts } from '@n3x/core/model/pool';
+import { sizeText } from '@n3x/core/model/quantity';
 import {
   COLLECT_GARBAGE,
   type FileSystemSpace,
@@ -26,10 +28,6 @@ const GIB = 1024 * MIB;
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 const WRITES = 200;
 const WRITING_MS = 3_000;
-
-function sizeText(bytes: number): string {
-  return bytes < GIB ? `${Math.floor(bytes / MIB)} MiB` : `${(bytes / GIB).toFixed(1)} GiB`;
-}
 
 /** Judges the times of synced writes against the shortest election timeout, all in ms. */
 export function syncVerdict(times: readonly number[], electionMs: number): CheckResult {

@@ -1,6 +1,8 @@
 /** Turns a downloaded or uploaded file into a sparse raw image. */
+
 import { join } from 'node:path';
 import type { NixSystem } from '@n3x/core/model/names';
+import { sizeText } from '@n3x/core/model/quantity';
 import { chmod, mkdir, rename, rm, stat, truncate } from '../../../../base/disk.ts';
 import { hasCode } from '../../../../base/files.ts';
 import { type Content, SECTOR, withContent } from './file-bytes.ts';
@@ -8,7 +10,7 @@ import { checkHeader, type DiskFormat, type FileFormat, formatOf, PACKINGS, type
 import { claimedBytes, systemOf } from './layout.ts';
 import { diskOfOva } from './ova.ts';
 import { convertToRaw } from './qemu-img.ts';
-import { asFailure, damaged, refused, sizeText, tooLarge } from './refusals.ts';
+import { asFailure, damaged, refused, tooLarge } from './refusals.ts';
 import { type Bounds, copySparse, unpack } from './unpack.ts';
 
 /** A packed OVA with a packed disk has the most. */

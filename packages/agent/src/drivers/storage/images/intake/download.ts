@@ -1,12 +1,14 @@
 /** Downloads a file, and continues where an earlier attempt has ended (RFC 9110, sections 13.1.5 and 14). */
+
 import { createHash, type Hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
+import { sizeText } from '@n3x/core/model/quantity';
 import { constants, type FileHandle, open, rm } from '../../../../base/disk.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { readIfThere } from '../../../../base/files.ts';
 import { chunksOf } from './file-bytes.ts';
 import { type Answer, bodyOf, downloadFailed, get, type Patience, webUrl, wrongStatus } from './http-get.ts';
-import { asFailure, sizeText, tooLarge } from './refusals.ts';
+import { asFailure, tooLarge } from './refusals.ts';
 import { SparseFile } from './sparse-file.ts';
 import { fetchSum, type Sum } from './sums.ts';
 

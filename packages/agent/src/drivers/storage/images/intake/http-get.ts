@@ -2,10 +2,10 @@
 
 import { isUtf8 } from 'node:buffer';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
+import { sizeText } from '@n3x/core/model/quantity';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { sendRequest, UntrustedServer } from '../../../../base/http-client.ts';
 import { Reach } from './reach.ts';
-import { sizeText } from './refusals.ts';
 
 const REDIRECTS = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 10;

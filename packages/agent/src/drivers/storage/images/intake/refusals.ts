@@ -1,13 +1,8 @@
 /** The failures that several steps of an image's intake share. */
-import { roughSizeMib } from '@n3x/core/model/quantity';
+import { sizeText } from '@n3x/core/model/quantity';
 import { CANCELLED } from '@n3x/core/ports/driver';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { isFull } from '../../../../base/files.ts';
-
-/** A size for people. */
-export function sizeText(bytes: number): string {
-  return bytes < 2 ** 20 ? `${bytes} bytes` : roughSizeMib(Math.ceil(bytes / 2 ** 20));
-}
 
 /** Words from an image, a server or a program, made short and harmless for a terminal. */
 export function printable(text: string): string {
